@@ -1,4 +1,9 @@
-"""Reads a history from bytes, in our own format or a third-party one."""
+"""Reads a history from bytes, in our own format or a third-party one.
+
+A third-party file goes to the fastest reader that accepts it: native code for a known format (`plain_history`),
+inference from a sample, or inference from all records. The format `records` is any unknown one. `Options` are parsed
+flags: `--fields key=term` is `{("fields", "key"): "term"}`.
+"""
 
 import os
 from functools import partial
@@ -25,7 +30,7 @@ def read(name: str, data: bytes, format: str | None, options: Options, more: Opt
     """
     options = {**options, **more}
     try:
-        with without_collector():
+        with without_collector():  # Pauses the garbage collector.
             format = format or detect(name, data)
             if format != "splitbrain":
                 return _with_or_without_calls(name, data, format, options)
@@ -41,6 +46,7 @@ def read(name: str, data: bytes, format: str | None, options: Options, more: Opt
 
 
 def _with_or_without_calls(name: str, data: bytes, format: str, options: Options) -> History:
+    """Read the file. If it is a Jepsen history with only completions, add the earliest possible invocations."""
     try:
         return _read_third_party(name, data, format, options)
     except HistoryError:
@@ -60,10 +66,12 @@ def _read_third_party(name: str, data: bytes, format: str, options: Options) -> 
     plain = plain_history(data, format, options)
     if plain is None and (sampled := _read_by_sample(name, data, format, options)):
         return sampled.with_reader(partial(read, name, data, format, options))
+    # This is a `History` if the format's fixed field mapping applies, and otherwise a table of records.
     records = plain or records_in(name, data, format, options, native=False)
     if isinstance(records, History) and not options and store_of(name, None).workload:
         return records  # Maelstrom records responses exactly, so "4" is not 4, and no string is a status token.
     mapping = infer(records, options)
+    # The `--answers` entries that matched nothing. Their keys are `TOKEN` or `OPERATION:TOKEN`.
     unused_tokens = [key.rpartition(":")[2].strip('"') for flag, key in mapping.unused if flag == "answers"]
     could_infer_fields = mapping.format not in ("records", "jepsen-log", "etcd")
     if could_infer_fields and any(os.fsencode(token) in data for token in unused_tokens):

@@ -1,4 +1,8 @@
-"""One run's operations and nemesis events, in the order in which they happened."""
+"""One run's operations and nemesis events, in the order in which they happened.
+
+A history has two views, each built on demand from the other: `operations` (objects) and `columns` (arrays). `resolve`
+imports a function when it is called, which keeps pandas and the higher layers out of this module's imports.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
@@ -138,12 +142,13 @@ class History:
         return None if self.source.file is None else self._reread
 
     def _reread(self, options: Options) -> "History":
+        """Reread the file, and repeat the changes that turned the history as `loaded` into this one."""
         file = self.source.file
         assert file is not None
         other = file.read(options)
-        if self.source.unjudged != file.loaded.source.unjudged:
+        if self.source.unjudged != file.loaded.source.unjudged:  # The reason why it cannot be reported as valid.
             other = other.with_source(unjudged=self.source.unjudged)
-        if self.columns is not file.loaded.columns:
+        if self.columns is not file.loaded.columns:  # It was sliced, filtered or translated.
             other = other.with_operations(same_part(self.operations, file.loaded.operations, other.operations))
         return other if self.initial == file.loaded.initial else other.with_initial(self.initial)
 
@@ -300,7 +305,7 @@ class History:
 
     def with_reader(self, read: "Callable[[Options], History]") -> "History":
         """Return a copy with a function that rereads its file with additional options."""
-        loaded = self.with_columns(self.columns)
+        loaded = self.with_columns(self.columns)  # Its copies share one `columns` object, which `_reread` tests.
         return loaded.with_source(file=File(read, loaded))
 
     def _metadata(self) -> dict[str, object]:
@@ -407,7 +412,7 @@ def _items(expected: str, argument: Iterable[Any]) -> Iterable[Any]:
     if (
         isinstance(argument, Iterable)
         and not isinstance(argument, str | bytes | Mapping)
-        and not hasattr(argument, "itertuples")
+        and not hasattr(argument, "itertuples")  # A DataFrame would yield its column names.
     ):
         return argument
     raise argument_error(f"History() takes {expected}", argument, conversion_advice(argument))

@@ -17,6 +17,7 @@ def parse(text: str) -> Value:
     try:
         decoded = msgspec.json.decode(text)
         if isinstance(decoded, dict) and decoded:
+            # History values have no maps, so a map becomes pairs behind a marker.
             return BY_KEY, tuple((key, to_value(value)) for key, value in decoded.items())
         return to_value(decoded)
     except (msgspec.DecodeError, UnicodeError, RecursionError, HistoryError):
@@ -46,7 +47,7 @@ def with_initial(history: History, initial: Value) -> History:
 
     Raises UsageError if its format prescribes a different initial value.
     """
-    if history.null_stands_for is not None:
+    if history.null_stands_for is not None:  # The format's initial value, such as 0, was loaded as null.
         if initial not in (None, history.null_stands_for):
             raise UsageError(f"in this format every key starts as {history.null_stands_for}: omit --initial")
         return history

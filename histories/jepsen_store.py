@@ -62,6 +62,7 @@ def file_of(path: str) -> str:
 def store_of(file: str, mapping: FieldMapping | None) -> Store:
     """Read the metadata for a history file. Its folder is used only if the file has a name from `HISTORIES`."""
     folder, name = os.path.split(file)
+    # The reader lists `:final?` among its ignored fields (`none`), so the file must be searched again.
     final = _count_final_operations(file) if mapping and "final?" in mapping.fields.get("none", ()) else 0
     if not name.startswith(HISTORIES):  # It may have a compression suffix.
         return Store(final=final)
@@ -111,10 +112,11 @@ def _stored_options(test: bytes) -> dict[str, list[str]]:
     """
     keyword = rb"\xca\xf7\xcd(?:\xe3.|[\xda-\xe1])([\w?-]+)"
     options = {}
+    # The most keywords in each option's value. For `log-net-send`, only its presence matters.
     keyword_limits = {b"workload": 1, b"availability": 1, b"consistency-models": 7, b"log-net-send": 0}
     for name, max_keywords in keyword_limits.items():
         if match := re.search(rb"(?s)\xe3.%s([\xe5-\xeb]?)((?:%s)*)" % (name, keyword), test):
-            count = match[1][0] - 0xE4 if match[1] else 1
+            count = match[1][0] - 0xE4 if match[1] else 1  # A short list's header is 0xE4 plus its length.
             keywords = [word.decode() for word in re.findall(keyword, match[2], re.S)]
             options[name.decode()] = keywords[: min(count, max_keywords)]
     return options
@@ -124,6 +126,7 @@ def _workload(folder: str, options: dict[str, list[str]]) -> str | None:
     """Identify the Maelstrom workload from the options or, without them, the path `WORKLOAD/TIME` or the results."""
     if options:
         named = "".join(options.get("workload", ()))
+        # Only Maelstrom has the option `log-net-send`, and network statistics in its results.
         return named if "log-net-send" in options and named in WORKLOADS else None
     results = _read_head(folder, "results.edn")
     if results and not re.search(rb":net\s+\{|:msgs-per-op", results):

@@ -27,9 +27,9 @@ class _Part(msgspec.Struct, frozen=True):
     clients: frozenset[int | str]
     keys: frozenset[Value]
     span: tuple[int, int]
-    layout: Hashable
+    layout: Hashable  # The suffix without digits, and the client and operation fields. Equal within a run.
     client_field: str | None
-    is_sequential: bool
+    is_sequential: bool  # No operations overlap, so a file without a client field may be one client.
 
     def overlaps(self, other: "_Part") -> bool:
         """Whether both use a key, and their times overlap."""
@@ -64,6 +64,7 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
     contents = {path: data for path in paths if (data := files.read(path)).strip()}
     formats = {format or detect(path, data) for path, data in contents.items()}
     parts = {path: part for path in contents if (part := _summarize(path, format, options))}
+    # One name in two files at the same time stands for two clients, which must be renamed.
     share_clients = any(
         one.clients & other.clients and one.overlaps(other) for one, other in combinations(parts.values(), 2)
     )
@@ -71,7 +72,7 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
     warnings: list[str] = []
     if formats == {"jepsen"} and not share_clients:
         lines = [*contents.values()]
-    elif formats and formats <= {"records", "paired", "events", "elle"}:
+    elif formats and formats <= {"records", "paired", "events", "elle"}:  # The formats that `Records` parses.
         lines = []
         for path, data in contents.items():
             source = Records(path, data)
@@ -117,7 +118,7 @@ def _candidates(paths: Sequence[str], format: str | None, options: Options) -> l
     for path in paths:
         if (part := _summarize(path, format, options)) is None:
             continue
-        if parts and len(part.clients & parts[-1].clients) > 1:
+        if parts and len(part.clients & parts[-1].clients) > 1:  # Several shared clients suggest separate runs.
             return []
         if part.clients or part.is_sequential:
             parts.append(part)

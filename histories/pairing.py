@@ -68,6 +68,7 @@ class _Pairing:
         number, process = event.operation, event.process
         if number in self.position:
             raise HistoryError(f"operation {number} is invoked a second time: every operation needs its own number")
+        # A lock's holder is identified by its process, so it may continue after an unknown outcome.
         if process in self.busy and not self._is_of_lock(process, event):
             raise HistoryError(self._why_busy(event))
         if type(event.key) is not str or type(event.input) not in ATOMS:
@@ -151,9 +152,9 @@ def _fill_gaps(
     """Insert the `info` completions into gaps between the ranks, each after its invocation and earliest first."""
     filled: list[Invocation | Completion] = []
     called = {operation.call: operation for operation in unknown}
-    eligible: list[tuple[int, int, Operation]] = []
+    eligible: list[tuple[int, int, Operation]] = []  # A heap of those already invoked, by completion time.
     for rank, event in events:
-        while len(filled) < rank and eligible:
+        while len(filled) < rank and eligible:  # Ranks 0, 1, 3 leave a gap at 2.
             filled.append(_completion(heappop(eligible)[2]))
         filled.append(event)
         if rank in called:

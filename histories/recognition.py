@@ -38,6 +38,7 @@ def _resembles_history(path: str, head: bytes) -> bool:
     if not records:
         return os.path.splitext(path)[1].lower() in _RECORD_SUFFIXES
     fields = [field for record in records for field in fields_of(record)]
+    # The roles that the field names suggest: `f` is the operation name, and `call` the start time.
     meanings = {meaning for name, _ in fields for meaning in candidate_meanings(name)}
     words = {value.split()[0].lower() for _, value in fields if isinstance(value, str) and value.strip()}
     names_operations = any(word in _SQL_KEYWORDS or operation(word) in OPERATIONS for word in words)

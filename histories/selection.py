@@ -1,4 +1,7 @@
-"""Selects operations from a long history without creating `Operation` objects for the rest."""
+"""Selects operations from a long history without creating `Operation` objects for the rest.
+
+A history's columns hold *numbers*, which index `columns.values`. Equal values may have several numbers.
+"""
 
 import re
 from collections.abc import Collection, Iterable, Mapping, Set
@@ -59,11 +62,13 @@ def concerning(
         return value in targets or str(value) in targets or (isinstance(value, tuple) and any(map(concerns, value)))
 
     columns = history.columns
+    # With only integers, strings and null in the history, a set lookup replaces the slower `concerns`.
     simple = targets | {
         int(target) for target in targets if type(target) is str and re.fullmatch(r"-?[0-9]{1,99}", target)
     }
     are_simple = {*map(type, columns.values)} <= {int, str, type(None)}
     matching = {*compress(count(), map(simple.__contains__ if are_simple else concerns, columns.values))}
+    # A read's null input and a write's null output only mean that the field is unused.
     nulls = {number for number in matching if columns.values[number] is None}
     reads = {number for number in distinct(columns.f) if columns.values[number] in READS}
     read_rows = rows_with(columns.f, reads)

@@ -48,6 +48,7 @@ def load(
         history = load_with(path, format, options)
     except MemoryError:
         raise HistoryError("there is not enough memory for the history", os.fsdecode(path)) from None
+    # Reject options that name a token or an operation which the file lacks.
     require_effect(history.reading.unused if history.reading else (), options)
     return history
 
@@ -65,7 +66,7 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
         return load_bytes(name, data, format, options)
     from .formats.excerpts.detect import extract_excerpt
 
-    excerpt = extract_excerpt(name, data)
+    excerpt = extract_excerpt(name, data)  # Converts a fragment, as pasted into a bug report, to records.
     history = load_bytes(name, excerpt.records, format, options)
     if excerpt.warning:
         history = history.with_warnings((excerpt.warning, *history.warnings))
@@ -75,10 +76,11 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
 def load_bytes(name: str, data: bytes, format: str | None, options: Options) -> History:
     """Parse a history from a file's content, trying the transaction readers first."""
     try:
+        # With a user's own model, operations stay as they were recorded.
         history = None if format or OWN_MODEL in options else transactions.read(name, data, options)
         return read(name, data, format, options) if history is None else history
     except HistoryError:
-        transactions.refuse_log_without_results(name, data)
+        transactions.refuse_log_without_results(name, data)  # Raises a more helpful error for a server's SQL log.
         raise
 
 
@@ -134,7 +136,7 @@ _TABLE_SUFFIXES: Final = frozenset(
     (".arrow", ".csv", ".feather", ".parquet", ".pickle", ".pkl", ".tsv", ".xls", ".xlsx")
 )
 _COMPRESSORS: Final[Mapping[str, tuple[str, Mapping[str, int]]]] = {
-    ".gz": ("gzip", {"mtime": 0}),
+    ".gz": ("gzip", {"mtime": 0}),  # Without a timestamp, equal histories give equal files.
     ".bz2": ("bz2", {}),
     ".xz": ("lzma", {}),
 }

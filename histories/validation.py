@@ -140,8 +140,10 @@ def _have_positions(operations: Sequence[Operation]) -> bool:
 def _with_positions(operations: Sequence[Operation]) -> tuple[tuple[Operation, ...], bool]:
     """Replace `call` and `return_` with consecutive event positions. Also return whether the order is coarse."""
     order, coarse = in_time_order(*([*map(attrgetter(name), operations)] for name in ("process", "call", "return_")))
+    # In `order`, `n` is the call of operation n, and `~n` is its return.
     calls = {event: position for position, event in enumerate(order) if event >= 0}
     returns = {~event: position for position, event in enumerate(order) if event < 0}
+    # A coarse order breaks ties arbitrarily, so only the timestamps can still show which events were tied.
     if coarse and any((op.call, op.return_) != (op.invoked, op.completed) for op in operations):
         raise HistoryError(
             "several processes return and call again at one position: give each event a position of its own, "

@@ -71,7 +71,7 @@ def _to_value(raw: object, depth: int) -> Value:
     if isinstance(raw, int):
         return int(raw)
     if isinstance(raw, str):
-        return str.__str__(raw)
+        return str.__str__(raw)  # Unlike `str()`, this ignores a subclass's own `__str__`.
     if depth and callable(plain := getattr(raw, "tolist", None)):  # NumPy scalars and arrays
         return _to_value(plain(), depth - 1)
     if type(raw).__name__ in ("NAType", "NaTType"):  # pandas' missing values

@@ -1,4 +1,8 @@
-"""Counts and describes the effects of faults, and detects runs in which no fault had an effect."""
+"""Counts and describes the effects of faults, and detects runs in which no fault had an effect.
+
+A `Fault` is a schedule entry, and `fault.unit` is its id. A `Unit` is that fault with its resolved targets: `nodes`, or
+a `grudge` of directed (source, destination) links. An `Effect` records what it did.
+"""
 
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
@@ -53,12 +57,12 @@ def add_losses(effect: Effect, losses: Sequence[Loss]) -> None:
 def describe_targets(unit: Unit) -> str:
     """Describe a fault's targets, as in `s1 | s2 s3 (halves)`. The history stores this text (see display.py)."""
     fault = unit.fault
-    if unit.operation:
+    if unit.operation:  # An administrative operation.
         return f"{unit.operation} {format_input(unit.input)}" if unit.input is not None else NO_TARGET
-    if unit.amounts:
+    if unit.amounts:  # A clock fault, with one amount per node.
         errors = [format_clock_error(amount, fault.family) for amount in unit.amounts]
         return ", ".join(f"{name} {amount}" for name, amount in zip(unit.nodes, errors, strict=True))
-    if unit.nodes and unit.writes and fault.family in KILLS:
+    if unit.nodes and unit.writes and fault.family in KILLS:  # `writes` names the interrupted write sequence.
         return f"{' '.join(unit.nodes)} {BETWEEN_WRITES} ({unit.writes})"
     if fault.family == "idle":
         return f"{fault.delay / SECOND / 3600:.3g} hours"
@@ -111,7 +115,7 @@ def _describe_request_fault(fault: Fault) -> str:
 def format_clock_error(amount: int, family: Family) -> str:
     """Format a clock's drift or jump, as in `+0.50%` or `-20 ms`."""
     if family == "clock.drift":
-        return f"{amount / SECOND:+.2%}"
+        return f"{amount / SECOND:+.2%}"  # A drift is in nanoseconds per second.
     return ("+" if amount > 0 else "-") + format_milliseconds(abs(amount))
 
 
@@ -133,7 +137,7 @@ def describe_cut(links: Grudge) -> str:
         return " | ".join(" ".join(side) for side in components)
     senders = sorted({src for src, _ in links})
     receivers = sorted({dst for _, dst in links})
-    if len(links) == len(senders) * len(receivers):
+    if len(links) == len(senders) * len(receivers):  # Every sender is cut off from every receiver.
         return f"{' '.join(senders)} → {' '.join(receivers)}"
     bidirectional = [f"{src}–{dst}" for src, dst in links if src < dst and (dst, src) in links]
     unidirectional = [f"{src} → {dst}" for src, dst in links if (dst, src) not in links]

@@ -12,6 +12,9 @@ from .family import FAMILIES, Family
 from .loss import Loss
 from .selectors import reference_in
 
+# The less obvious events: `writes` is between two writes, and `point` is a crash point or a suspension point. `served`
+# is when all clients are served again after fault injection. `return` is the end of an outage. `caught` is when a
+# request fault intercepts its request or response.
 TriggerEvent = Literal[
     "invoke", "complete", "role", "before_send", "after_send", "deliver", "sync_start", "sync_done", "start", "stop",
     "writes", "served", "outage", "failover", "return", "point", "caught", "first_start",
@@ -245,7 +248,7 @@ class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     nodes: tuple[str, ...] = ()
     grudge: tuple[tuple[str, str], ...] = ()
     downgraded: str = ""
-    chosen: tuple[str, ...] = ()
+    chosen: tuple[str, ...] = ()  # Unlike `nodes`, also set for link faults. Selectors such as `unit:3` use it.
     deposes: bool = False
     """Whether it is an outage that has hit a leader, so that roles will show the failover."""
     amounts: tuple[int, ...] = ()
@@ -295,7 +298,7 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
             return "no effect"
         if self.seen:
             return self.seen
-        label = FAMILIES[self.family].count_labels[self.count != 1]
+        label = FAMILIES[self.family].count_labels[self.count != 1]  # (singular, plural)
         return f"{self.count:,} {label.replace('message', 'packet') if self.packets else label}"
 
 

@@ -1,4 +1,8 @@
-"""Known operation names, status tokens, null tokens and database error messages."""
+"""Known operation names, status tokens, null tokens and database error messages.
+
+An operation's *kind* is the name that models use for it. A *token* is a recorded status or response. It means `ok`,
+`fail` (definitely no effect), `info` (unknown outcome), `absent` (key not found) or `null` (no value).
+"""
 
 import re
 from collections.abc import Iterable
@@ -15,8 +19,8 @@ def words(text: str) -> frozenset[str]:
     return frozenset(text.split())
 
 
-NEMESIS: Final = "nemesis"
-CONNECT_ERROR: Final = "connect-error"
+NEMESIS: Final = "nemesis"  # The process name of fault events.
+CONNECT_ERROR: Final = "connect-error"  # The event type of a client that could not connect.
 
 OPERATIONS: Final = {
     "read": "r rd smembers members elements load fetch query lookup select retrieve balances getbalances readbalances",
@@ -109,6 +113,7 @@ _WORDS: Final = {
 }
 _MEANINGS: Final = {word: meaning for meaning, text in _WORDS.items() for word in text.split()}
 _KIND_BY_ALIAS: Final = {other: ours for ours, others in OPERATIONS.items() for other in (ours, *others.split())}
+# As in `OpRead`, `kRead`, `ErrNoKey` and `ReadRequest`, after normalization.
 _AFFIX: Final = r"^(?:op|k|err)(?=..)|(?<=...)(?:op|operation|request|req|command|cmd)$"
 
 FAILURE: Final = (
@@ -255,7 +260,7 @@ def _http_meaning(status: int) -> str:
         return "ok"
     if status in (404, 410):
         return "absent"
-    is_rejected = 400 <= status < 452 and status not in (408, 425)
+    is_rejected = 400 <= status < 452 and status not in (408, 425)  # Request Timeout, Too Early
     return "fail" if is_rejected else "info"
 
 
@@ -263,7 +268,7 @@ def _listed_meaning(value: object) -> str | None:
     if value is None or value in ("", "-"):
         return "null"
     if isinstance(value, bool):
-        return "ok" if value else "info"
+        return "ok" if value else "info"  # `ok: false` does not rule out a timeout.
     if isinstance(value, int) and 200 <= value < 600:
         return _http_meaning(value)
     if not isinstance(value, str):
@@ -279,6 +284,7 @@ def _listed_meaning(value: object) -> str | None:
     if re.search(r"(?i)\b(?:rejected|not applied|rolled back|(?:transaction|txn) aborted)$", value):
         return "fail"
 
+    # The error's name: `Aborted` in gRPC's `code = Aborted`, in `Aborted(...)` or in `Aborted: ...`.
     head = re.search(r"\bcode = (\w+)", value) or re.match(r"([^(:]+)(?:\(|: )", value)
     head = None if head and stems(head[1])[0] in UNSPECIFIC else head  # In `failed: reason`, only the reason matters.
     name, *shorter = stems(value)

@@ -20,6 +20,7 @@ def as_transactions(history: History) -> History:
     if {f for f, _ in history.counts} != {"insert"} or not all(map(_parts, history)):
         return history
     converted = history.with_operations(map(_transaction, history))
+    # The workload is known now, so drop the field mapping's guesses and ambiguities about `insert`.
     settled = history.reading and replace(history.reading, questions=(), names={}, answers={})
     resolved_warnings = set(map(str, history.reading.questions if history.reading else ()))
     warnings = (warning for warning in history.warnings if warning not in resolved_warnings)
@@ -40,6 +41,7 @@ def _parts(operation: Operation) -> tuple[int, str, int] | None:
 def _transaction(operation: Operation) -> Operation:
     parts: Any = _parts(operation)
     key, table, row = parts
+    # A row is the register (key, table, id), so this empty range scan covers the key's rows in both tables.
     steps = (SCAN, ((key,), (key + 1,)), ()), ("w", (key, table, row), row)
     output = steps if operation.outcome == "ok" else None
     return replace(operation, f="txn", key=None, input=request_of(steps), output=output)

@@ -1,6 +1,10 @@
 """Builds the `Transactions` columns incrementally. See `columns.py` for their meanings.
 
 As there, `t` is a transaction number and `k` a key number. `step_version` becomes the column `place`.
+
+A key's *versions* are numbered from 1, and 0 is its initial state. A read of the list `[7, 9]` sees version 2, whose
+writer appended 9. -1 is an undetermined version. *Canonical* values are tagged, as in `("float", 1.0)`, so that 1 and
+1.0 stay distinct.
 """
 
 from array import array
@@ -37,13 +41,13 @@ class Assembly:
         self.outcome = bytearray()
         self.call = array("i")
         self.return_ = array("i")
-        self.first = array("i")
+        self.first = array("i")  # Transaction t owns the steps from `first[t]` up to, but excluding, `last[t]`.
         self.last = array("i")
-        self.standing = array("i")
+        self.standing = array("i")  # The transactions in the order of `add`.
         self.kind = bytearray()
         self.key = array("i")
         self.step_version = array("i")
-        self.odd = array("i")
+        self.odd = array("i")  # Anomalies, as flat (Problem, transaction, step) triples.
         self.keys: dict[Hashable, int] = {}
         self.values_by_key: list[list[Hashable]] = []
         """Per key: a list's elements in order, or a register's values in order of first appearance."""
@@ -52,7 +56,7 @@ class Assembly:
         self.revisions: dict[tuple[int, int], Value] = {}
         self.appends: list[tuple[int, int, Hashable]] = []
         """(transaction, step, element) for each append."""
-        self.open: list[tuple[int, int, AmbiguousRead]] = []
+        self.open: list[tuple[int, int, AmbiguousRead]] = []  # (transaction, step, read) with several explanations.
 
     def begin(self, process: int, call: int) -> int:
         """Start a transaction at the event position `call`, and return its number."""
@@ -91,10 +95,10 @@ class Assembly:
                     version_column.append(self._version_of(k, value))
                 else:
                     written.append((t, len(kinds), value))
-                    version_column.append(0)
+                    version_column.append(0)  # `_resolve_appends` sets it, once the longest read is known.
                 kinds.append(WRITE)
                 key_column.append(k)
-            elif ok:
+            elif ok:  # Only committed reads are stored.
                 k = keys[key] if key in keys else self._new_key(key)
                 version = 0
                 if type(value) is AmbiguousRead:
@@ -155,7 +159,7 @@ class Assembly:
     ) -> Transactions:
         """Resolve each version's writer and return the columns. Call this after adding all steps."""
         names = list(self.keys)
-        versions = array("i", [0])
+        versions = array("i", [0])  # Where each key's versions start in `writers`.
         for order in self.values_by_key:
             versions.append(versions[-1] + len(order))
         writers = array("i", [UNWRITTEN]) * versions[-1]
@@ -219,7 +223,7 @@ class Assembly:
         for position, element in enumerate(self.values_by_key[k], 1):
             last = positions[element]
             if position != last:
-                if writers[base + last - 1] >= 0:
+                if writers[base + last - 1] >= 0:  # UNWRITTEN and AMBIGUOUS are negative.
                     self.odd.extend((Problem.DUPLICATE, writers[base + last - 1], k))
                 writers[base + position - 1] = AMBIGUOUS if writers[base + last - 1] != UNWRITTEN else UNWRITTEN
 

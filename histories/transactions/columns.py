@@ -34,8 +34,8 @@ WRITES: Final = frozenset(("w", "write"))
 APPEND: Final = "append"
 DELETE: Final = "delete"
 SCAN: Final = "scan"
-EXISTS: Final = "exists"
-IF_EMPTY: Final = "w-if-empty"
+EXISTS: Final = "exists"  # Found the key's row, without showing its value.
+IF_EMPTY: Final = "w-if-empty"  # Writes only if the previous scan found nothing.
 """The recorded names of steps."""
 
 UNORDERED: Final = 0

@@ -81,7 +81,7 @@ def read_binary(path: str) -> History:
     """Read a `.bincode` file. Raises HistoryError if it is unreadable or truncated."""
     try:
         with open(path, "rb") as file:
-            return without_zeros(list(_binary(file.read())))
+            return without_zeros(list(_binary(file.read())))  # A read of 0 is a read of the initial value.
     except OSError as error:
         raise HistoryError(f"cannot be read: {error.strerror}", path) from None
     except (struct.error, OverflowError):
@@ -99,7 +99,7 @@ def _binary(data: bytes) -> Iterator[ListedTransaction]:
     for _ in range(_HEADER_STRINGS):
         (length,) = take(_NUMBER)
         at += length
-    for session in range(*take(_NUMBER)):
+    for session in range(*take(_NUMBER)):  # Each list begins with its length.
         for _ in range(*take(_NUMBER)):
             events = [take(_EVENT) for _ in range(*take(_NUMBER))]
             steps = tuple(("w" if writes else "r", key, value) for writes, key, value, succeeded in events if succeeded)

@@ -45,7 +45,7 @@ class Envelopes(msgspec.Struct, frozen=True):
     ) -> Columns:
         """Combine the envelopes with these transaction columns into `Columns` with lazily decoded values."""
         size = len(process)
-        first = TXN + len(self.texts)
+        first = TXN + len(self.texts)  # The index of the first input in `_Values`.
         return Columns(
             process=process,
             f=array("i", [TXN]) * size,
@@ -69,7 +69,7 @@ def envelopes_in_text(notation: str, data: bytes, columns: Sequence[bytes], *, h
     Native code has not validated errors, nodes or nemesis events. Raises one of `NOT_PLAIN` for an invalid one.
     """
     invoked, completed, node, error, *spans = columns
-    inputs, outputs, texts, others = (array("q", raw) for raw in spans)
+    inputs, outputs, texts, others = (array("q", raw) for raw in spans)  # Flat (begin, end) offsets into `data`.
 
     def value(span: "array[int]", index: int) -> Value:
         text = data[span[2 * index] : span[2 * index + 1]]
@@ -80,7 +80,7 @@ def envelopes_in_text(notation: str, data: bytes, columns: Sequence[bytes], *, h
             raise HistoryError("expected one value, found several")
         return to_value(value_of(form))
 
-    named = [value(texts, number) for number in range(1, len(texts) // 2)]
+    named = [value(texts, number) for number in range(1, len(texts) // 2)]  # Text 0 stands for none.
     if notation == "ours" and not all(type(text) is str for text in named):
         raise HistoryError("errors and nodes must be strings")
     lines = [data[begin:end] for begin, end in zip(others[::2], others[1::2], strict=True)]

@@ -34,6 +34,7 @@ def read(name: str, data: bytes, options: Options) -> History | None:
 
         if (history := read_statements(name, data, options)) is not None:
             return history
+    # Jepsen's G2 test, whose values look like `[3 [nil 7]]`.
     if b":insert" in begin and re.search(rb":value\s+\[\d+,?\s+\[(?:nil,?\s+\d+|\d+,?\s+nil)]]", begin):
         from .adya_inserts import as_transactions
 
@@ -57,12 +58,13 @@ def reader_of_sessions(name: str, begin: bytes) -> Callable[[str, bytes], Histor
         return lambda path, _: read_binary(path)  # Reread the file, because the loader has decoded the bytes as text.
     if begin.startswith(b"{") and b'"committed"' not in begin:  # the patterns below take a millisecond to compile
         return None
+    # Plume's `w(1,2,0,0)`, or AWDIT's `w 1 2`.
     if re.match(rb"[-=\s]*[rw](\(\d+(, ?-?\d+){3}\)| \d+ \d+)[ \t]*(\r?\n|\Z)", begin):
         from .session_files import read_sessions
 
         return read_sessions
     is_json = b'"committed"' in begin and re.search(rb'"events"\s*:\s*\[\s*\{\s*"(Read|Write)"', begin)
-    if is_json or re.match(rb"(?:[-\s]|//[^\n]*\n)*\[\s*\w+[:=]=[\d?]", begin):
+    if is_json or re.match(rb"(?:[-\s]|//[^\n]*\n)*\[\s*\w+[:=]=[\d?]", begin):  # As in `[x:=1 y==2]`.
         from .dbcop_files import read_json, read_text
 
         return read_json if is_json else read_text
@@ -71,6 +73,7 @@ def reader_of_sessions(name: str, begin: bytes) -> Callable[[str, bytes], Histor
 
 def _may_have_statements(begin: bytes) -> bool:
     """Return whether third-party text contains SQL, or a word for a transaction boundary or id."""
+    # An operation named `txn` is a whole transaction, so it must not count as the word `tx`.
     text = begin.lower().replace(b":f :txn", b"").replace(b'"f":"txn"', b"").replace(b'"f": "txn"', b"")
     words = (b"begin", b"commit", b"rollback", b"abort", b"tx", b"trx", b"xid", b"xact", b"transaction")
     sql = (b"select ", b"insert into", b"update ", b"delete from")
@@ -87,6 +90,7 @@ def _may_have_transactions(begin: bytes) -> bool:
 
 
 def _read(name: str, data: bytes, options: Options) -> History:
+    """Try the native reader, the general one, and then the one for events that lack invocations or processes."""
     from . import reader
     from .step_objects import with_steps
 
@@ -166,6 +170,7 @@ class TransactionFile(ColumnarHistory):
 
     @cached_property
     def outline(self) -> Columns:
+        """Like `columns`, but with lazily decoded values. The `envelopes` have the times, nodes and errors."""
         transactions, envelopes = self.transactions, self.transactions.envelopes
         if envelopes is None or not envelopes.has_times:
             return self.columns

@@ -49,6 +49,7 @@ class Comparison(Struct, frozen=True):
 
     def holds(self, operand: Any) -> bool | None:
         """Whether the comparison is true of a key or a value; None if databases would differ."""
+        # Null passes only `is null`. Any other value passes `is not null`.
         if operand == NULL or NULL in self.constants:
             return operand in self.constants if self.sign == "=" else operand != NULL
         kinds = {_kind(operand), *map(_kind, self.constants)}
@@ -84,6 +85,7 @@ def parse(text: str) -> Predicate | None:
         term = _TERM.match(text, offset)
         if term is None or term["name"].lower() not in (*KEYS, *VALUES):
             return None
+        # `between` gives two comparisons. The groups of the forms that did not match are None.
         signs = {">=": term["low"], "<=": term["high"], "=": term["listed"]}
         signs[(term["sign"] or "").replace("==", "=")] = term["constant"]
         comparisons = of_key if term["name"].lower() in KEYS else of_value

@@ -8,14 +8,14 @@ class Problem(IntEnum):
     """The anomaly in a step. Only AMBIGUOUS, a value that was written twice, is not a violation."""
 
     AMBIGUOUS = 0
-    UNWRITTEN = 1
-    ABORTED = 2
-    INTERMEDIATE = 3
-    INCOMPATIBLE = 4
-    DUPLICATE = 5
-    FUTURE = 6
-    INTERNAL = 7
-    MISPLACED = 8
+    UNWRITTEN = 1  # A read of a value that was never written.
+    ABORTED = 2  # A read of an aborted transaction's write.
+    INTERMEDIATE = 3  # A read of a write that was not its transaction's last one to the key.
+    INCOMPATIBLE = 4  # Two reads of a list, neither of which is a prefix of the other.
+    DUPLICATE = 5  # An element that was appended once occurs twice.
+    FUTURE = 6  # A read of the transaction's own later write.
+    INTERNAL = 7  # A read that contradicts the transaction's earlier steps.
+    MISPLACED = 8  # A transaction's appends were read in a different order.
 
 
 NAMES: Final = {

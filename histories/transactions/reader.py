@@ -58,6 +58,7 @@ def read(data: bytes) -> Transactions | None:
         transactions = _read(data)
     except NOT_PLAIN:
         return None
+    # `odd` has flat (Problem, transaction, step) triples. AMBIGUOUS is a value that was written twice.
     return None if transactions is None or Problem.AMBIGUOUS in transactions.odd[::3] else transactions
 
 
@@ -75,14 +76,15 @@ def _in_text(notation: str, data: bytes, begin: int) -> Transactions | None:
     if not native_result:
         return None
     *raw_columns, steps, names, elements, values, (*envelope_columns, has_times) = native_result
-    envelopes = envelopes_in_text(notation, data, envelope_columns, has_times=has_times)
+    envelopes = envelopes_in_text(notation, data, envelope_columns, has_times=has_times)  # Times, nodes and errors.
+    # Flat (begin, end) offsets of each transaction's steps, key's name, list's longest read and register value.
     step_spans, name_spans, list_spans, value_spans = (array("q", raw) for raw in (steps, names, elements, values))
     columns: dict[str, Any] = {
         name: array(type_code, raw) for (name, type_code), raw in zip(_COLUMN_TYPES.items(), raw_columns, strict=True)
     }
 
     # `value_spans` has the values of all registers, key after key.
-    versions = columns["versions"]
+    versions = columns["versions"]  # The number of versions before each key k.
     is_list = columns["ordered"]
     value_counts = (0 if is_list[k] else versions[k + 1] - versions[k] for k in range(len(is_list)))
     first_value = [0, *accumulate(value_counts)]

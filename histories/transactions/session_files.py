@@ -74,6 +74,7 @@ def read_events(path: str, data: bytes) -> History | None:
 
     if not any(event["value"] for event in events):
         return None
+    # An event without a process gets a negative session of its own, which `history_of` renumbers.
     if all(event["type"] != "invoke" for event in events):
         return history_of(
             (event.get("process", -1 - n), event["type"], event["value"]) for n, event in enumerate(events)
@@ -88,7 +89,7 @@ def history_of(transactions: Iterable[ListedTransaction]) -> History:
     """Build a history in which all transactions have the same time, so that only session order applies."""
     operations = []
     processes: dict[int, int] = {}
-    continued: list[tuple[int, int]] = []
+    continued: list[tuple[int, int]] = []  # (new process, its session), for reports.
     listed = list(transactions)
     fresh = count(max((session for session, _, _ in listed), default=0) + 1)
 
@@ -111,6 +112,7 @@ def history_of(transactions: Iterable[ListedTransaction]) -> History:
             processes[session] = next(fresh)
             if session >= 0:
                 continued.append((processes[session], session))
+    # With `coarse`, equal times count as concurrent, whatever the positions `call` and `return_` say.
     return History(operations, warnings=(_NO_TIMES,), coarse=True, labels=Labels("none", clients=tuple(continued)))
 
 

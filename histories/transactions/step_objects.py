@@ -57,6 +57,7 @@ def with_steps(data: bytes) -> bytes | None:
 
     lines = []
     for record in records:
+        # Unless they are sets, there is only one field.
         steps = _of_sets(record, fields) if are_sets else _steps(record.get(min(fields)))
         if steps is None:
             return None
@@ -99,6 +100,7 @@ def _transaction(rest: _Record, steps: Sequence[Sequence[Any]]) -> _Record:
         return rest  # a header, or a note
     if type(rest.get("committed")) is bool and "success" not in rest:
         rest["success"] = rest.pop("committed")
+    # The input omits the results of reads. `more` is the value, and perhaps its version.
     request = [[f, key, None, *more[1:]] if STEPS[f] in QUERIES else [f, key, *more] for f, key, *more in steps]
     return {"f": "txn", **rest, "input": request, "output": steps}
 
@@ -127,6 +129,7 @@ def _step(value: Any) -> Sequence[Any]:
     """Convert an object or a list to a step. Return () if it is not one, for example if it also has timestamps."""
     if isinstance(value, list):
         return [_name(value[0]), *value[1:]] if 2 <= len(value) <= 4 and _name(value[0]) in STEPS else ()
+    # Each field of the object must be a different one of the four in `NAMES`.
     if not isinstance(value, dict) or len(value) != sum(not value.keys().isdisjoint(names) for names in NAMES.values()):
         return ()
     parts = [next((value[name] for name in names if name in value), None) for names in NAMES.values()]

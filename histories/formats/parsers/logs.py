@@ -40,6 +40,7 @@ _JOINED: Final = re.compile(
 _LIST: Final = re.compile(r"\[\s*[\w.:&]*\s*$")
 """Matches the opening of a list of records. The text before it describes the list, not its first record."""
 
+# Matches `name=value`. The value is quoted, bracketed, or a bare word such as `3` or `Some(3)`.
 _PAIR: Final = re.compile(
     r"""(?<![\w.-])([A-Za-z_][\w.-]*)=(?!>)("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'"""
     r"""|\[(?:[^\[\]]|\[[^\[\]]*\])*+\]+|\[[^\]]*\]+|\([^)]*\)|\{[^}]*\}|<[^<>]*>"""
@@ -56,6 +57,7 @@ def notation_of(text: str) -> re.Pattern[str] | None:
     first, *_ = lines = re.sub(r"\{\s+", "{", text).split("\n")
     for line in lines[:MAX_DETECTION_LINES]:
         if _OBJECT.search(line) or len(_PAIR.findall(line)) >= _MIN_PAIRS:
+            # In a table, the first line has as many delimiters as this one.
             is_table = line != first and any(first.count(sign) == line.count(sign) > 1 for sign in "\t;|")
             return None if is_table or _is_header(first, line) else LOGGED
     begin = printed.RECORD_START.search(text)
@@ -87,12 +89,13 @@ def records(source: Source, text: str, notation: re.Pattern[str]) -> Iterator[Re
                 else str(error)
             )
             why = describe_json_error(error, b"") if isinstance(error, RecursionError) else why
+            # A last line with over three record starts is not skipped. (`+ 1`: the line's end matches too.)
             source.reject_record(
                 why, is_truncated="\n" not in text[offset:] and len(notation.findall(text, offset)) <= _MIN_PAIRS + 1
             )
             break
         if len(parsed) == 1 and notation is LOGGED:
-            source.note_spellings(_PAIR.findall(text, offset, end), parsed[0])
+            source.note_spellings(_PAIR.findall(text, offset, end), parsed[0])  # `1.10` may differ from `1.1`.
         yield from parsed
         if not parsed and (not offset or text[offset - 1] == "\n") and re.search(r"[\w\0]", text[offset:end]):
             skipped_lines.append(source.number)
@@ -110,8 +113,8 @@ def parse_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tu
     plain_text = ""
     start = at
     is_list = False
-    while (begin := notation.search(text, at)) and begin[0]:
-        if not begin["record"]:
+    while (begin := notation.search(text, at)) and begin[0]:  # An empty match is the line's end.
+        if not begin["record"]:  # A quoted value, as in `msg="{a=1}"`.
             plain_text = plain_text + text[at : begin.end()]
             at = begin.end()
             continue
@@ -124,7 +127,7 @@ def parse_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tu
         is_list |= _LIST.search(before[-100:]) is not None
         if notation is PRINTED:
             return [_logged("" if is_list else before) | parsed], at
-        name = re.search(r"([\w.-]+)=[\w.&]*$", before[-100:])
+        name = re.search(r"([\w.-]+)=[\w.&]*$", before[-100:])  # The `req` of `req=Put{key=1}`.
         plain_text += before.removesuffix(name[0]) if name else before
         if name:
             objects.append({name[1]: parsed})
@@ -141,7 +144,7 @@ def _assembled(objects: list[Record], plain_text: str, *, is_object: bool) -> li
     """Combine a line's objects with the surrounding pairs and text. Objects with different fields are merged."""
     texts = _PAIR.findall(plain_text)
     names = [name for name, _ in texts]
-    are_several = len(names) - len({*names}) >= _MIN_PAIRS
+    are_several = len(names) - len({*names}) >= _MIN_PAIRS  # Repeated names mean several records.
     are_separated = are_several or 2 * plain_text.count("; ") >= len(names) - 1  # else a semicolon is part of its value
     pairs = [(name, _value(text.removesuffix(";") if are_separated else text)) for name, text in texts]
 
@@ -152,6 +155,7 @@ def _assembled(objects: list[Record], plain_text: str, *, is_object: bool) -> li
         pairs = pairs[: begins[0]]
 
     fields = nested(dict(pairs))
+    # `{"op": "read"} -> {"value": 3}` is one record. Objects that share two fields are separate records.
     have_different_fields = len({*map(frozenset, objects)}) == len(objects)
     if have_different_fields and all(len(a.keys() & b) < 2 for a, b in pairwise(objects)):
         merged = {name: value for record in objects for name, value in record.items()}

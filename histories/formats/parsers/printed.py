@@ -29,6 +29,7 @@ _COLLECTIONS: Final = words("set frozenset list tuple deque array")
 @lru_cache
 def _tokens(sign: str) -> re.Pattern[str]:
     """Return the tokenizer for records that separate field names from values with `sign`."""
+    # `==` and `::` are not separators. In the pattern, `kind` is the type name before a bracket, as in `Some(`.
     before, after = {"=": ("(?<!=)", "(?!=)"), ":": (r"(?<!\w:)", "(?!:)")}.get(sign, ("", ""))
     return re.compile(
         rf"""\s*(?P<comma>,\s*)?(?:
@@ -46,7 +47,7 @@ def parse_bracket(text: str, at: int, sign: str) -> tuple[Any, int]:
     """Parse the bracket that opens just before `at`. Return its value and the next offset. Raises `ValueError`."""
     fields: dict[str, Any] = {}
     items: list[Any] = []
-    name = None
+    name = None  # The field whose value comes next. Values before any name are list `items`.
     is_list = text[at - 1] == "["
     while token := _tokens(sign).match(text, at):
         at = token.end()
@@ -89,6 +90,7 @@ def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
         return value[0] if isinstance(value, list) and value and isinstance(value[0], list) else value or [], at
     if kind and (token["open"].endswith("(") or kind == "Optional") and not inner:  # a variant such as Some(3)
         return {kind: value[0] if isinstance(value, list) and len(value) == 1 else value}, at
+    # A type name is dropped, unless it names the operation, as in `Write { value: 3 }`.
     return ({kind: value} if kind and operation(kind) in OPERATIONS else value), at
 
 
@@ -101,6 +103,7 @@ def with_literals(text: str) -> str:
     """Rewrite the reprs of Python enums and datetimes as string literals. Lines with JSON are unchanged."""
 
     def literal(match: re.Match[str]) -> str:
+        """`<Op.READ: 1>` becomes `'Op.READ'`. The zeros fill in the parts that a datetime's repr omits."""
         if not match["date"]:
             return repr(match["name"]) if match["name"] else match[0]
         return "'{}-{:02}-{:02}T{:02}:{:02}:{:02}.{:06}'".format(*map(int, re.findall(r"\d+", match["date"])), *[0] * 6)

@@ -1,4 +1,9 @@
-"""Reads records from any container: JSON Lines, a JSON array or enclosing object, YAML, a log or a table."""
+"""Reads records from any container: JSON Lines, a JSON array or enclosing object, YAML, a log or a table.
+
+A record is a dict of fields, which are interpreted later. `candidate_meanings` gives the roles that a field's name
+suggests, such as `f` (the operation name) or `call` (the start time). A *wrapper* is an object around records, as in
+`{"id": 1, "ops": [...]}`. A *variant* is a serialized enum, such as `{"Ok": 5}`.
+"""
 
 import json
 import re
@@ -59,12 +64,13 @@ class Records(Source):
     def as_written(self) -> Iterator[Record]:
         """Return the records as written, without extracting nested records or flattening variants."""
         self.warnings.clear()
+        # A line of prose, a comment or a Markdown fence rules out the JSON parsers.
         is_log = re.search(rb"\n[#/`A-Za-z][^{}\"\n]*\n", self.data) is not None
         with suppress(*UNDECODABLE):
             is_strict = b"NaN" not in self.data and b"Infinity" not in self.data  # only Python's decoder has these
             first_of_several_lines = re.match(rb"\s*(\{.*)\n\s*\S", self.data) if is_strict and not is_log else None
             if first_of_several_lines and _decode(first_of_several_lines[1]) is not None:
-                return self.lines(_decode)
+                return self.lines(_decode)  # The fast path for JSON Lines.
 
         text = self.text()
         if _JSON.match(text) and not is_log:
@@ -73,7 +79,7 @@ class Records(Source):
             return _yaml_records(self, text)
         with suppress(NotYamlError):
             if may_be_flow(text) and (numbered := [(record, self.number) for record in _yaml_records(self, text)]):
-                return (record for record, self.number in numbered)
+                return (record for record, self.number in numbered)  # The loop restores each record's line.
         notation = logs.notation_of(text)
         return logs.records(self, text, notation) if notation else rows(self, text)
 
@@ -84,6 +90,7 @@ def head_records(data: bytes) -> list[Record]:
     text = data[:HEAD_BYTES].decode(errors="ignore")
     with suppress(HistoryError):
         records.extend(islice(Records("", text.encode()), HEAD_RECORD_COUNT))
+    # An enclosing object cannot be parsed once it is cut off, so start at its list.
     if not records and len(data) > HEAD_BYTES and (inside := re.search(_BEFORE_LIST, text)):
         return head_records(text[inside.end() :].encode())
     return records
@@ -138,12 +145,14 @@ def _nested_records(wrapper: Record, operation_shapes: set[tuple[str, ...]]) -> 
     inherited = {("client" if name == "id" else name): value for name, value in wrapper.items() if name not in lists}
     records = [inherited | record for name in lists for record in wrapper[name]]
     for name, value in wrapper.items():
+        # The log parser adds the field `logged`, for the text around a record.
         if isinstance(value, dict) and not operation_shapes.isdisjoint((tuple(value), ("logged", *value))):
             records = [{other: wrapper[other] for other in wrapper if other != name} | value]
     return records
 
 
 def _records_in_strings(wrapper: Record) -> list[Record]:
+    """Parse the records in text fields, as in `{"log": "client=1 op=read value=3"}`."""
     texts = [value for value in wrapper.values() if isinstance(value, str) and ("{" in value or "=" in value)]
     lines = printed.with_literals("\n".join(texts)).splitlines()
     names = [name for name in wrapper if not candidate_meanings(str(name)).keys() & {"f", "output"}]
@@ -167,6 +176,7 @@ def _json_records(source: Source, text: str) -> Iterator[Record]:
         lists = operation_lists
     elif table_rows:
         lists = [("", table_rows)]
+    # The text is not a wrapper: it has no lists, or is itself an operation.
     if not lists or are_operations([{name: value for name, value in document.items() if not isinstance(value, dict)}]):
         yield from _documents(source, text, 0)
         return
@@ -195,7 +205,7 @@ def _documents(source: Source, text: str, at: int) -> Iterator[Record]:
     """
     header: Sequence[str] = ()
     in_array = False
-    counted = 0
+    counted = 0  # The offset up to which lines were counted.
     index = 0
     while begin := _NEXT.search(text, at):
         source.number = source.number + text.count("\n", counted, begin.start())
@@ -242,6 +252,7 @@ def _lists(document: Any, name: str = "", depth: int = 4) -> Iterator[tuple[str,
 
 def _pandas_rows(document: Record) -> list[Record]:
     """Return the rows of a table in pandas' `split` or `columns` orientation, or [] for any other document."""
+    # `split` is {"columns": ["op", ...], "data": [["read", ...]]}, and `columns` is {"op": {"0": "read"}, ...}.
     names, cells = ([value for value in document.values() if _is_list_of(kind, value)] for kind in (str, list))
     if len(names) == len(cells) == 1 and all(len(row) == len(names[0]) for row in cells[0]):
         return [dict(zip(names[0], row, strict=True)) for row in cells[0]]
@@ -269,7 +280,7 @@ def _yaml_records(source: Source, text: str) -> Iterator[Record]:
         if (
             is_map
             and are_operations([{name: v for name, v in document.items() if not _is_list_of(dict, v)}])
-            and parsed[1:]
+            and parsed[1:]  # There are several documents.
         ):
             lists = [[document]]
         elif is_map:

@@ -30,6 +30,7 @@ _CELL_CACHE_SIZE: Final = 1 << 16
 _MAX_CELL_CHARS: Final = 2**31 - 1
 _COMMENT: Final = re.compile(r'\s*"?(?:#|//|--|%|;)')
 _FOOTER: Final = re.compile(r"```|\(?\d+ rows?\b")
+# Matches a note above the table, such as `# initial value 0`.
 _INITIAL: Final = re.compile(r"""(?i)\binitial(?:ly|[ _-]?value|[ _-]?state)?\s*(?:is|[:=])?\s*(-?\d+\b|"[^"\n]*")""")
 
 
@@ -41,13 +42,16 @@ def header_of(text: str) -> tuple[str, int] | None:
     """
     beginning = [*islice(_lines(text), 20)]
     lines = {number: line for number, line in enumerate(beginning) if line.strip() and not _COMMENT.match(line)}
+    # Delimiters inside quotes and brackets do not count.
     bare = [re.sub(r'"[^"]*"|\[[^][]*\]|\{[^{}]*\}', "", line) for line in lines.values()]
     for delimiter in sorted(",\t;|", key=lambda candidate: _frequency(candidate, bare), reverse=True):
         for number, line in lines.items():
             cells = [cell.strip() for cell in line.split(delimiter) if cell.strip()]
             if len(cells) >= _MIN_COLUMNS:
                 counts = [text_line.count(delimiter) for text_line in beginning]
+                # A line with a number is data. Its header is the first line with as many delimiters.
                 return delimiter, counts.index(counts[number]) if any(map(str.isdecimal, cells)) else number
+    # Any prose has spaces, so they delimit cells only if the header names an operation (`f`) and a client.
     names = {normalize_name(cell)[0] for cell in next(iter(lines.values()), "").split()}
     is_header = len(names) >= _MIN_COLUMNS and all(names & words(NAMES[meaning]) for meaning in ("f", "client"))
     return (" ", min(lines)) if is_header else None
@@ -98,13 +102,14 @@ def rows(source: Source, text: str) -> Iterator[Record]:
             if source.number < first + reader.line_num:
                 next(csv.reader(lines[source.number - 1 : first + reader.line_num], reader.dialect, strict=True))
             cells = [*map(str.strip, row)]
+            # A usual row is certainly a record, so it skips the tests for comments, rules and footers.
             is_usual = len(row) == len(names) and delimiter != " " and any(map(str.isalnum, cells)) and row != header
             if not is_usual and _is_comment(row, len(names)):
                 comment_lines.append(source.number)
             elif is_usual or (row != header and _has_record(source, row, len(names), delimiter)):
                 record = dict(zip(names, map(parsed_cells.__getitem__, cells), strict=False))
                 record.pop("", None)
-                if not parsed_cells.spelled.isdisjoint(cells):
+                if not parsed_cells.spelled.isdisjoint(cells):  # Inference may need to tell `1.10` from `1.1`.
                     source.note_spellings(zip(names, cells, strict=False), record)
                 yield nested(record) if has_dotted_names else record
             source.number = first + 1 + reader.line_num
@@ -190,7 +195,7 @@ def nested(row: Record) -> Record:
                 parent[part] = {}
             parent = parent[part]
             if not isinstance(parent, dict):
-                return row
+                return row  # Both `args` and `args.value` have values, so the row stays flat.
         if value is not None or last not in parent:
             parent[last] = value
     return record
@@ -207,6 +212,7 @@ def value_of(cell: str, delimiter: str = ",") -> Any:
 def _value_of(cell: str, delimiter: str) -> Any:
     if cell in NULL_SPELLINGS:
         return None
+    # A shortcut for words: no JSON keyword is longer than `false`.
     if cell[0].isalpha() and len(cell) > len("false") and not cell[-1].isspace():
         return cell
     if cell[0].isdecimal():
@@ -215,7 +221,7 @@ def _value_of(cell: str, delimiter: str) -> Any:
         if re.fullmatch(r"[0-9]{1,3}(?:,[0-9]{3}){2,}", cell):
             return int(cell.replace(",", ""))
     if delimiter == ";" and re.fullmatch(r"[+-]?[0-9]+,[0-9]+", cell):
-        cell = cell.replace(",", ".")
+        cell = cell.replace(",", ".")  # A decimal comma.
     with suppress(*UNDECODABLE):
         value = msgspec.json.decode(cell.lower() if cell.lower() in ("true", "false") else cell)
         return int(value) if isinstance(value, float) and value.is_integer() else value

@@ -1,4 +1,7 @@
-"""Parses timestamps and durations: numbers in any unit, and dates."""
+"""Parses timestamps and durations: numbers in any unit, and dates.
+
+A `unit` is a name such as `ms` where it is a string, and the nanoseconds per unit where it is an integer.
+"""
 
 import re
 from collections.abc import Collection
@@ -52,13 +55,14 @@ def _number(value: Any) -> Any:
 def zone_of(time: Any) -> int | None:
     """Return the UTC offset of a date or time of day in nanoseconds, or None for other timestamps."""
     parts = _DATE.fullmatch(time.upper()) if isinstance(time, str) else None
-    return _date_ns("00:00") - _date_ns(f"00:00{parts[7] or ''}") if parts else None
+    return _date_ns("00:00") - _date_ns(f"00:00{parts[7] or ''}") if parts else None  # Group 7 is the zone.
 
 
 def is_missing_time(time: Any) -> bool:
     """Return whether the value is a placeholder for a missing end time: null, -1, the largest integer, or `timeout`."""
     if isinstance(time, str) and not time[:1].isdigit():
         return time.lower().lstrip("+") in ("inf", "infinity", "never") or known_meaning(time) not in (None, "ok")
+    # The date is Go's zero time. Only NaN differs from itself.
     return time in (None, -1, 2**63 - 1, 2**64 - 1, inf, "0001-01-01T00:00:00Z") or time != time
 
 
@@ -91,6 +95,7 @@ def unit_of(times: Collection[Any], count: int | None = None) -> str:
 
 def unit_between(least: float, largest: float, count: int, *, fractions: bool = False) -> str:
     """Like `unit_of`, given only the range and the number of the times."""
+    # Here, SECOND is just 10**9: a Unix time in seconds has 10 digits, and one in nanoseconds has 19.
     if SECOND <= least < SECOND * SECOND <= largest:
         raise HistoryError(f"times are in different units: {least} and {largest}")
     # Current Unix times lie between `size` and twice that.
@@ -130,9 +135,10 @@ def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
 
     Trailing zeros that all of them share are not significant, up to a resolution of `zeros` nanoseconds.
     """
+    # For 1200 ms and 3400 ms, `written` is 1 ms and `common` is 200, so the result is 100 ms if `zeros` allows it.
     written = min((_last_digit_ns(_number(time), unit) for time in times), default=1)
     common = gcd(*((duration_ns(time, unit) + written // 2) // written for time in times))
-    max_step = zeros if common else min(zeros, unit)
+    max_step = zeros if common else min(zeros, unit)  # `common` is 0 if all times are.
     step = written
     while 10 * step <= max_step and common % (10 * step // written) == 0:
         step *= 10
@@ -140,14 +146,16 @@ def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
 
 
 def _last_digit_ns(time: Any, unit: int) -> int:
+    """Return the nanoseconds that the last written digit is worth: 10 ms for `1.25` seconds."""
     if type(time) is float:
         short = f"{time:.15g}"  # without the noise of arithmetic, as in 0.30000000000000004
-        if abs(float(short) - time) > ulp(time):
+        if abs(float(short) - time) > ulp(time):  # The float's own precision is the limit.
             return max(round(2 * ulp(time) * unit), 1)
         return max(unit // 10 ** max(-int(Decimal(short).as_tuple().exponent), 1), 1)
     if not isinstance(time, str):
         return unit
     if parts := _DATE.fullmatch(time.strip().upper()):
+        # Groups 4 and 5 are the seconds and their fraction.
         return SECOND // 10 ** len(parts[5] or "") if parts[4] else 60 * SECOND
     *_, (fraction, name) = re.findall(r"\d(?:\.(\d+))? ?([^\d.]+)", time.strip().lower()) or [("", "ns")]
     return max(_NS_PER_UNIT.get(name, 1) // 10 ** len(fraction), 1)

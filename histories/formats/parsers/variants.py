@@ -13,7 +13,8 @@ from ..vocabulary import INVOKE, OPERATIONS, WRITE_OPS, known_meaning, normalize
 from .lines import Record
 from .tables import value_of
 
-_OPERATION: Final = words(NAMES["f"])
+_OPERATION: Final = words(NAMES["f"])  # The usual names of the field with the operation name.
+# The field names that suggest a time, and never a value.
 _TIMES: Final = {*RANKS["call"], *RANKS["return"], *RANKS["time"]} - {*RANKS["output"], *RANKS["input"]}
 _FLAGS: Final = dict.fromkeys(words("ok success succeeded successful"), (False, True))
 _BOOLEAN_MEANINGS: Final = {**_FLAGS, "isread": ("write", "read"), "iswrite": ("read", "write")}
@@ -82,6 +83,7 @@ def _split_call(text: str, record: Record) -> Any:
     recorded_values = [
         value for name, value in record.items() if candidate_meanings(str(name)).keys() & {"input", "value"}
     ]
+    # The argument differs from the recorded value, so it is not what was written.
     is_other = (
         operation(f) in WRITE_OPS and len(args) == 1 and any(value not in (None, *args) for value in recorded_values)
     )
@@ -91,6 +93,7 @@ def _split_call(text: str, record: Record) -> Any:
 
 def _variant(field: str, name: str, payload: Any) -> Any:
     """Convert the single-entry map `{name: payload}`, if it is an enum variant."""
+    # `{"ok": true}` and `{"success": "yes"}` are status flags, but Rust's `{"Ok": true}` holds a result.
     is_word = type(payload) is str or (type(payload) is int and name != "Ok")
     is_flag = (type(payload) is bool and name != "Ok") or (
         is_word and name.lower() in _FLAGS and known_meaning(payload)
@@ -101,7 +104,7 @@ def _variant(field: str, name: str, payload: Any) -> Any:
         return payload if isinstance(payload, dict) else {"value": payload}
     if name.endswith(("Err", "Error", "Failure")):
         return {"error": payload}
-    if field in ("event", "type", "kind", "phase"):
+    if field in ("event", "type", "kind", "phase"):  # As in `"event": {"Invoke": ...}`.
         is_invocation = normalize_name(name)[0] in INVOKE
         if is_invocation or known_meaning(name):
             return {"type": name, **without_variants({"op" if is_invocation else "result": payload})}
@@ -124,7 +127,7 @@ def _without_type(value: Any) -> Any:
             return bytes(data).decode(errors="replace")
         case [("$date", held)]:
             date = _without_type(held)
-            return date * 10**6 if isinstance(date, int) else date
+            return date * 10**6 if isinstance(date, int) else date  # MongoDB counts milliseconds.
         case [("$numberInt" | "$numberLong" | "N", held)] if re.fullmatch(r"-?[0-9]{1,30}", str(held)):
             return int(held)
         case [(kind, held)] if kind in _TYPES:

@@ -11,12 +11,13 @@ from .tables import value_of
 
 _NAME: Final = r"""(?:[\w.-]++|'[^'\n]*+'|"[^"\n]*+"):(?=\s)"""
 _BLANK_OR_COMMENT: Final = r" *+(?:#.*+)?\r?\n"
+# Matches up to a first record: `- {op: ...`, `- op: ...` with a second field, or a map between `---` lines.
 _BEGINNING: Final = re.compile(
     rf"(?:{_BLANK_OR_COMMENT}|(?:---|%YAML|{_NAME}| ++\S|- ).*+\n)*?"  # comments, and settings before the list
     rf"(?: *+-\s++(?:&\S++\s++)?(?:\{{{_NAME}|{_NAME}.*+\n(?:{_BLANK_OR_COMMENT}| ++.*+\n)*? ++{_NAME})"
     rf"|--- *+(?:\{{|\r?\n){_NAME}(?:.*+\n)+?---\s)"
 )
-_FLOW: Final = re.compile(r"(?:\{\w++: (?:(?:.|\n+ )*?:\s+)??)?\[(?:&\w++ )?\{\w++: ")
+_FLOW: Final = re.compile(r"(?:\{\w++: (?:(?:.|\n+ )*?:\s+)??)?\[(?:&\w++ )?\{\w++: ")  # As in `{ops: [{op: `.
 _MAX_DETECTION_CHARS: Final = 1 << 14
 
 _CONSTANTS: Final = {
@@ -48,8 +49,8 @@ def documents(source: Source, text: str) -> tuple[list[Any], dict[int, int]]:
 
     parsed: list[Any] = []
     lines: dict[int, int] = {}
-    open_collections: list[tuple[Any, list[Any]]] = []
-    items = parsed
+    open_collections: list[tuple[Any, list[Any]]] = []  # Each one's start event, and its parent's items.
+    items = parsed  # The innermost collection's items. In a map, names and values alternate.
     try:
         for event in yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
             if isinstance(event, yaml.ScalarEvent):
@@ -58,6 +59,7 @@ def documents(source: Source, text: str) -> tuple[list[Any], dict[int, int]]:
                     and len(items) % 2 == 0
                     and isinstance(open_collections[-1][0], yaml.MappingStartEvent)
                 )
+                # A scalar with a `style`, such as quotes, is always a string.
                 items.append(event.value if event.style or is_name else _plain(event.value))
                 continue
             source.number = event.start_mark.line + 1 if event.start_mark else 0

@@ -1,4 +1,8 @@
-"""Builds `Columns` from recorded operations by assigning process numbers and interning values."""
+"""Builds `Columns` from recorded operations by assigning process numbers and interning values.
+
+An *interned* value is stored in `Columns.values`, and columns hold its index. In an event `order`, `n` is the call of
+operation n, and `~n` is its completion: `[0, 1, ~0, ~1]` has two overlapping operations.
+"""
 
 from array import array
 from collections import Counter
@@ -20,7 +24,7 @@ from ...value import ATOMS, to_value
 
 def combinations(columns: Columns, *names: str) -> Iterator[tuple[Any, ...]]:
     """The distinct combinations of values in these columns."""
-    first = group_equal_rows(*(getattr(columns, name) for name in names))[1]
+    first = group_equal_rows(*(getattr(columns, name) for name in names))[1]  # One row per combination.
     return zip(*(_values(columns, name, first) for name in names), strict=True)
 
 
@@ -33,6 +37,7 @@ def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: 
     new = [*map(convert, *(_values(columns, source, first) for source in sources or [name]))]
     numbers = take_rows(getattr(columns, name), first)
     values = [*columns.values]
+    # Only the groups for which `convert` returned a different object need a new index.
     changed = [*compress(count(), map(is_not, new, map(values.__getitem__, numbers)))]
     for group, number in zip(changed, intern_values([*map(new.__getitem__, changed)], values, {None: 0}), strict=True):
         numbers[group] = number
@@ -129,6 +134,7 @@ def _assign_processes(
         free = free_processes[client]
         if event >= 0:
             if not free:
+                # Each list becomes [count, line of the first, client of the first].
                 split = while_open if pending_count[client] > 0 else after_unknown
                 split[0] += 1
                 if split[0] == 1:
@@ -139,6 +145,7 @@ def _assign_processes(
         elif outcome[index] != "info":
             return_[index] = position
 
+        # The operation ends here. An abandoned one ends at its own call.
         if event < 0 or (completed[index] is None and abandons_pending):
             pending_count[client] -= 1
             if return_[index] != NEVER or (not for_own_model and is_lock_operation(f[index])):

@@ -52,6 +52,8 @@ def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
 
 def to_columns(raw: Sequence[bytes]) -> Columns:
     """Build `Columns` from the native reader's raw arrays. Raises one of `NOT_PLAIN`."""
+    # `raw` has the columns in the field order of `Columns` (the letters are their array type codes), then the byte
+    # ranges of the other lines, and then all values as a JSON list.
     fields: list[Any] = [*map(array, "qiiiiBiiqqii", raw), decoded_values(raw[-1])]
     return Columns(*fields)
 
@@ -73,5 +75,5 @@ def other_lines(data: bytes, raw: Sequence[bytes]) -> list[bytes]:
 
 def has_texts(columns: Columns) -> bool:
     """Whether all names of operations are texts, and all nodes and errors texts or null."""
-    numbers = distinct(columns.f) | (distinct(columns.node) | distinct(columns.error)) - {0}
+    numbers = distinct(columns.f) | (distinct(columns.node) | distinct(columns.error)) - {0}  # Value 0 is null.
     return all(type(columns.values[number]) is str for number in numbers)

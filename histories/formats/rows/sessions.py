@@ -22,7 +22,7 @@ from ..vocabulary import READ_ONLY_OPS
 
 def with_whole_sessions(history: History, names: Mapping[str, str]) -> History:
     """Reassign processes so that no read ends a session. `names` has the kind of each operation name."""
-    splits = history.source.process_splits
+    splits = history.source.process_splits  # The operations that the reader moved to new processes.
     if not splits.has_any_after_unknown:
         return history
     columns = history.columns
@@ -32,6 +32,7 @@ def with_whole_sessions(history: History, names: Mapping[str, str]) -> History:
     if not read_rows:
         return history
 
+    # `labels.clients` maps each process that the reader numbered to its client in the file.
     process = _reassigned(columns.process, dict(history.labels.clients), read_rows)
     history = history.with_columns(replace(columns, process=process))
     if len(read_rows) < len(unknown_rows):
@@ -52,7 +53,7 @@ def _reassigned(process: "array[int]", clients: Mapping[int, int | str], read_ro
     begins = {process[row]: row for row in first_rows}
     successors = _successors(process, begins, clients, read_rows)
 
-    session_of = {number: number for number in begins}
+    session_of = {number: number for number in begins}  # The process with which each one's session began.
     for row, successor in successors.items():
         session_of[successor] = session_of[process[row]]
     new_process = _take_64_bit([*session_of.values()], process_indices)

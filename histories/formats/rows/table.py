@@ -1,4 +1,8 @@
-"""Records as a table: a column for each field, nested ones too."""
+"""Records as a table: a column for each field, nested ones too.
+
+`raw` has the cells as parsed, and `column` converts them to hashable history values. An *excerpt* is a subclass that
+holds only a sample of a large file (`sampled/excerpt.py`).
+"""
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import chain
@@ -27,7 +31,7 @@ class Table:
         numbered = [(record, source.number) for record in with_deadline_checks(records)]
         self.lines = [line for _, line in numbered]
         self.raw: dict[str, list[Any]] = {}
-        self.types: dict[str, set[type]] = {}
+        self.types: dict[str, set[type]] = {}  # The types in each column, except that of null.
         self._cache: dict[str, Any] = {}
         self._add_columns("", [record for record, _ in numbered])
 
@@ -55,6 +59,7 @@ class Table:
         column = self.raw[field]
         if self.types[field] <= (SCALARS | {tuple} if self.format.startswith("jepsen") else SCALARS):  # values already
             return column
+        # If `args.key` is used, `{"key": "x"}` in `args` only holds fields, and is not itself a value.
         if inner := {name[len(field) + 1 :].partition(".")[0] for name in used if name.startswith(f"{field}.")}:
             parts = (type(cell) is dict and (not cell or inner & {str(value_of(n)) for n in cell}) for cell in column)
             return [None if is_part else value_of(cell) for cell, is_part in zip(column, parts, strict=True)]
@@ -80,7 +85,7 @@ class Table:
     def spellings_of(self, field: str) -> list[str]:
         """The values of a field as the file spells them; empty where there is none."""
         both = zip(self.lines, self.column(field), strict=True)
-        noted = self.source.spellings
+        noted = self.source.spellings  # Texts that parsing lost, such as `1.10`, by line and field.
         return [noted.get(line, {}).get(field) or (str(v) if type(v) in (int, str) else "") for line, v in both]
 
     def keep_text(self, fields: Iterable[str], text: str) -> None:

@@ -30,8 +30,9 @@ def in_time_order(clients: Sequence[Any], calls: Sequence[int], ends: Sequence[i
     coarse = False
     for _, group in groupby(sorted(events), key=itemgetter(0)):
         tied = [~number if is_return else number for _, is_return, number in group]
-        has_calls_and_returns = tied[0] >= 0 > tied[-1]
+        has_calls_and_returns = tied[0] >= 0 > tied[-1]  # Calls were sorted first.
         if has_calls_and_returns:
+            # If a client ends 0 and calls 1, while others call 2 and end 3, the order is [2, ~0, 1, ~3].
             handovers = _handovers(tied, clients, client_order)
             coarse |= len(handovers) > 1
             middle = dict.fromkeys(event for handover in handovers for event in handover)

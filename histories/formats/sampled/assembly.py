@@ -1,4 +1,9 @@
-"""Builds the history of a scanned file, as `mapping/operations.py` does for a table."""
+"""Builds the history of a scanned file, as `mapping/operations.py` does for a table.
+
+The `scan` has a row for each record, and the `timeline` has the rows and times of each operation. Operations that the
+mapping treats alike share a *shape*. The mapping runs on one example per shape, from the `excerpt`, and yields
+`templates`. `take_rows(per_shape, shapes)` then gives each operation its shape's entry.
+"""
 
 from array import array
 from collections.abc import Sequence
@@ -50,12 +55,13 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
     lines = timeline.at_invocation(scan.lines)
     keeps_process = take_rows(_keeps_process(mapping, templates["f"], templates["outcome"]), shapes)
 
+    # Only a log of separate invocation and completion events has `mapping.invocations`.
     is_in_line_order = mapping.invocations and not timeline.unsorted_rows
     calls, returns = _line_order(scan, timeline) if is_in_line_order else (timeline.invoked, completed)
     ordered = _reader.order_operations(clients, calls, returns, lines, outcomes, keeps_process)
     if ordered is None:
         raise NeedsGeneralReaderError("an operation without a start, or a huge client number")
-    call_order, process, call, return_ = map(array, "iqii", ordered[:4])
+    call_order, process, call, return_ = map(array, "iqii", ordered[:4])  # The letters are array type codes.
     splits, coarse, continued = ordered[4:]
     del ordered, clients, calls, returns  # Free this memory before the values are decoded.
 
@@ -74,6 +80,7 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
     named_splits = ProcessSplits(*((number, line, names.get(client, client)) for number, line, client in splits))
     warnings = [*excerpt.source.warnings, *cells.layout.warnings, *named_splits.warnings()]
     history = History.from_columns(_normalized(columns, cells), faults_in(cells), warnings, coarse=bool(coarse))
+    # Whether each output came from a field of its own, rather than from the event's `value`.
     stated = take_rows(array("B", templates["stated"]), take_rows(shapes, call_order))
     history = with_value_conventions(cells, history, stated).with_source(process_splits=named_splits)
     require(malformed_comparison(mapping, history) is None, "a malformed compare-and-set")
@@ -83,6 +90,7 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
 
 def _end_times(timeline: Timeline, outcomes: "array[int]") -> "array[int]":
     """Without a recorded end, a failure ends at once, and a success at the end of the history."""
+    # A missing end is NO_TIME, which is less than any start.
     endless = rows_with(compare_columns(timeline.completed, timeline.invoked), {LESS})
     failed, succeeded = (filter_rows(endless, outcomes, {OUTCOMES.index(outcome)}) for outcome in ("fail", "ok"))
     completed = timeline.completed[:] if failed or succeeded else timeline.completed
@@ -98,6 +106,7 @@ def _line_order(scan: Scan, timeline: Timeline) -> "tuple[array[int], array[int]
 
 
 def _keeps_process(mapping: FieldMapping, functions: Sequence[str], outcomes: Sequence[str]) -> "array[int]":
+    """Return whether the client keeps its process after each shape. A lock's holder is identified by its process."""
     are_locks = [is_lock_operation(f) and not mapping.is_for_own_model for f in functions]
     return array("B", [is_lock or outcome != "info" for is_lock, outcome in zip(are_locks, outcomes, strict=True)])
 
@@ -118,6 +127,7 @@ def _clients(scan: Scan, timeline: Timeline, fields: Sequence[str]) -> "tuple[ar
 
 
 def _client_labels(names: dict[int, str], continued: "array[int]") -> tuple[tuple[int, int | str], ...]:
+    """Return (process, client) pairs. In `continued`, each new process is followed by its client's number."""
     fresh = zip(continued[::2], continued[1::2], strict=True)
     return (*names.items(), *((process, names.get(client, client)) for process, client in fresh))
 

@@ -2,6 +2,9 @@
 
 `selection.py` defines shapes. Each `require_*` function raises NeedsGeneralReaderError if the rest of the file could
 change a conclusion that was drawn from the sample.
+
+The `scan` and the `timeline` cover the whole file, while the `excerpt` and its `Cells` cover the sample. `indices` are
+the sampled operations. *Endings* are the status and error columns, and a *token* is a value in one of them.
 """
 
 from array import array
@@ -54,16 +57,16 @@ def require_same_layout(mapping: FieldMapping, excerpt: Excerpt, timeline: Timel
 
 def require_exact_times(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline) -> None:
     """Mirrors `infer_rounding`: starts and ends must have similar resolutions."""
-    if mapping.invocations or "rounded" in mapping.fields:
+    if mapping.invocations or "rounded" in mapping.fields:  # Event logs are never widened for rounding.
         return
     source = excerpt.scan.excerpt(excerpt.source.path, evenly_spaced(timeline.invocations))
     table = Table(source, source.as_written())
-    fields = {meaning: mapping.fields[meaning][0] for meaning in TIMES[:2]}
+    fields = {meaning: mapping.fields[meaning][0] for meaning in TIMES[:2]}  # `call` and `return`
     require(table.raw.keys() >= {*fields.values()}, "hardly any operation ends")
     times = {
         meaning: [time for time in table.raw[field] if not is_missing_time(time)] for meaning, field in fields.items()
     }
-    for is_crowded in (False, True):
+    for is_crowded in (False, True):  # Whether a client's operations overlap. The sample cannot tell.
         rounding = rounding_of_samples(mapping, times, [*fields.values()], is_instant=False, is_crowded=is_crowded)
         require(rounding is None, "rounded times")
 
@@ -85,7 +88,7 @@ def require_one_spelling(mapping: FieldMapping, scan: Scan) -> None:
 def messages_that_matter(cells: Cells, indices: Sequence[int]) -> Iterator[tuple[str, list[int]]]:
     """Each unused field that may explain failures, with the sampled operations for which its text matters."""
     endings = [*cells.endings()]
-    if not endings or not cells.fields("none"):
+    if not endings or not cells.fields("none"):  # Unused fields have the meaning `none`.
         return
     unsuccessful = []
     for meaning, column in endings:
@@ -114,6 +117,8 @@ def require_decided_statuses(cells: Cells, options: Options) -> None:
     ]
 
     for meaning, column in (*endings, *remarks):
+        # A token is decided by a read that returned a written value (`proven`), or by a write whose value was read
+        # (`visible`). If the sample has neither, the rest of the file still might.
         proven = {*compress(column, evidence.proven)}
         undecided = {token for token in {*compress(column, reads_text)} - proven if known_meaning(token) != "ok"}
         if meaning == "outcome":

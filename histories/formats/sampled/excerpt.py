@@ -1,4 +1,8 @@
-"""A table with some records of a scanned file, as the general reader parses them."""
+"""A table with some records of a scanned file, as the general reader parses them.
+
+Inference runs on this table instead of the whole file. The `scan` has all records as columns of cell numbers, and the
+`timeline` pairs them into operations. If a `require` fails, the general reader takes over.
+"""
 
 from array import array
 from collections.abc import Sequence
@@ -25,6 +29,8 @@ class Excerpt(Table):
         # The general reader must see the same records and fields as the scan.
         require(len(numbered) == len(rows) and not source.warnings, "a row that is no record")
         require([*source.rewritten(self.records)] == self.records, "a variant, or a record inside another")
+        # The general reader searches a record's strings for records, unless it is an operation. Like that reader, test
+        # only the first record with each set of fields.
         with_messages = {tuple(record): record for record in reversed(self.records) if _has_message(record)}
         require(all(are_operations([record]) for record in with_messages.values()), "a text may hold a record")
 
@@ -46,16 +52,19 @@ class Excerpt(Table):
         return other
 
     def count_times(self, fields: Sequence[str]) -> int | None:
+        """Count the numeric timestamps in the whole file, or return None if a field was not scanned as a time."""
         if not self.scan.times.keys() >= {*fields}:
             return None
         numbers = {TimeType.INTEGER, TimeType.WHOLE_DECIMAL, TimeType.DECIMAL}
         return sum(len(rows_with(self.scan.cells[field], numbers)) for field in fields)
 
     def require_all_duplicates(self, fields: Sequence[str]) -> None:
+        """Require unique request ids, because the sample might lack an operation that shares one."""
         assert self.timeline is not None
         columns = [
             self.scan.merge_equal_values(self.timeline.at_invocation(self.scan.column(field))) for field in fields
         ]
+        # The operations with a value in the last field. It must be unique alone, or together with the other fields.
         filled = rows_with(compare_columns(columns[-1], array("i", [ABSENT]) * len(columns[-1])), {GREATER})
         ids = [take_rows(column, filled) for column in columns]
         is_unique = any(len(group_equal_rows(*scope)[1]) == len(filled) for scope in (ids[-1:], ids))

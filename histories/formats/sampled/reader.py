@@ -1,4 +1,9 @@
-"""Reads a file using a sample. The result equals the general reader's, including its ambiguities."""
+"""Reads a file using a sample. The result equals the general reader's, including its ambiguities.
+
+The *layout* says which fields hold operation names, event types and times. It is guessed from the first records,
+because the native `Scan` needs it, and then inferred again from the sample: a `Selection` of operations, parsed into an
+`Excerpt`. Each `require` leaves the file to the general reader if the sample may be misleading.
+"""
 
 from contextlib import suppress
 from typing import Final
@@ -69,6 +74,7 @@ def _as_recorded(path: str, data: bytes, format: str, options: Options) -> tuple
     coverage.require_one_spelling(builder.build(), scan)
     coverage.require_exact_times(builder.build(), excerpt, timeline)
 
+    # Now that the status fields are known, extend the sample with every status, and with every relevant message.
     selection.distinguish(builder.fields_for("outcome", "error"))
     excerpt = excerpt.with_rows(selection.rows())
     for field, examples in coverage.messages_that_matter(Cells(builder.build(), excerpt), sorted(selection.indices)):
@@ -101,6 +107,7 @@ def _guess_layout(path: str, format: str, head: Scan, options: Options) -> Field
 
 def _timestamp_units(mapping: FieldMapping) -> dict[str, int]:
     """The nanoseconds per unit of each timestamp field. An index is scanned like a timestamp."""
+    # An event has one time, and a record of a whole operation has two.
     meanings = ("time", "index") if mapping.invocations else ("call", "return")
     return {
         field: UNITS[mapping.units.get(meaning, "ns")]

@@ -27,7 +27,7 @@ ABSENT, OBJECT, NULL = range(3)
 """The fixed cell numbers of a missing field, a nested object and null."""
 
 _SPECIAL_VALUES: Final = (0, 1, -1, ())
-_MAX_DISTINGUISHED_LENGTH: Final = 6
+_MAX_DISTINGUISHED_LENGTH: Final = 6  # Longer lists are categorized as if they had this length.
 
 
 class NeedsGeneralReaderError(Exception):
@@ -156,6 +156,7 @@ class Scan:
         irregular_cells = rows_with(self.types, {CellType.IRREGULAR})
         keys = map(_category, irregular_cells, self.values(irregular_cells))
         number_by_key: dict[object, int] = {int: CellType.INTEGER, float: CellType.DECIMAL, str: CellType.STRING}
+        # New categories are numbered from 4, after the members of `CellType`.
         irregular_categories = [number_by_key.setdefault(key, len(number_by_key) + 1) for key in keys]
         scatter(categories, irregular_cells, array("i", irregular_categories))
         return categories
@@ -181,6 +182,6 @@ def _category(cell: int, value: Any) -> object:
     if is_special(value):
         return cell
     if type(value) is tuple:
-        is_variant = value[0] in ("ok", "error")
+        is_variant = value[0] in ("ok", "error")  # An Erlang result, such as `["ok", 5]`.
         return is_variant, type(value[0]), type(value[-1]), min(len(value), _MAX_DISTINGUISHED_LENGTH)
     return "record" if may_hold_record(value) else type(value)

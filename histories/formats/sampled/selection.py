@@ -3,6 +3,9 @@
 Operations have the same *shape* if their names and statuses are equal, and their other cells are of the same
 categories. `write 7 ok` and `write 8 ok` have one shape; `write 8 timeout` and `write null ok` each have another.
 The sample has an operation of every shape, wherever it is in the file.
+
+A *row* numbers a record of the file, and an *index* an operation, which has one or two records. Inference takes its own
+`Sample` of any table, so this one must include the operations that it would take from the whole file.
 """
 
 from array import array
@@ -41,7 +44,7 @@ class Selection:
         self.literal_fields = {*mapping.fields["f"], *mapping.fields.get("type", ())}
         of_records = self._record_shapes()
         columns = [timeline.at_invocation(of_records)]
-        if mapping.invocations:
+        if mapping.invocations:  # Completions are separate records.
             columns.append(take_rows(of_records, timeline.completions))
         self.shapes, self.examples = group_equal_rows(*columns)
         self.indices = {*self.examples}
@@ -82,7 +85,7 @@ class Selection:
 
     def _record_shapes(self) -> "array[int]":
         scan = self._scan
-        compared_by_cell = self.literal_fields | scan.times.keys()
+        compared_by_cell = self.literal_fields | scan.times.keys()  # A time's cell holds only its type.
         columns = (
             cells if name in compared_by_cell else take_rows(scan.categories, cells)
             for name, cells in scan.cells.items()
@@ -103,6 +106,7 @@ class Selection:
         return rows
 
     def _add_rows(self, rows: Iterable[int]) -> None:
+        """Add the operations to which these records belong."""
         for column in (self._timeline.invocations, self._timeline.completions):
             self.indices.update(rows_with(column, {*rows}))
 
@@ -119,6 +123,6 @@ class Selection:
         """Mirrors `Sample`, which takes the last occurrence of each of the first distinct values."""
         numbers, first = group_equal_rows(self._timeline.at_completion(self._scan.cells[field]))
         last = first[:]
-        scatter(last, numbers, self._all_indices)
+        scatter(last, numbers, self._all_indices)  # Later occurrences overwrite earlier ones.
         count = VALUES_PER_FIELD + _SPARE_VALUES
         self.indices.update(first[:count], last[:count])

@@ -3,6 +3,9 @@
 The example's ordinary values are replaced by placeholders first. The general reader then turns the record
 `op=cas old=<old> new=<new> ok=true` into the *templates* `input=(<old>, <new>)` and `output=True`, which are filled
 from the columns. The rules of the mapping therefore exist only once.
+
+Operations have one *shape* if they differ only in ordinary values, as `write 7 ok` and `write 8 ok` do. A *cell number*
+identifies a distinct text in the scanned file, and `scan.types` has an entry for each.
 """
 
 from array import array
@@ -60,6 +63,7 @@ def templates_of(
         records.append(_with_placeholders(record_in[first], _Placeholder, selection.literal_fields))
         if last != first:
             records.append(_with_placeholders(record_in[last], _CompletionPlaceholder, selection.literal_fields))
+        # In an event log (`mapping.invocations`), an operation with only one record never completed.
         layout.completion_rows.append(None if mapping.invocations and last == first else len(records) - 1)
         layout.invoked.append(timeline.invoked[index])
         layout.completed.append(None if end == NO_TIME else end)
@@ -79,7 +83,7 @@ def fill_templates(
     columns = {name: filler.column(templates[name]) for name in VALUE_COLUMNS}
     # Only the cells in use are decoded, and not those of fields such as request ids.
     is_used = array("B", [0]) * len(filler.values)
-    is_used[ABSENT] = True
+    is_used[ABSENT] = True  # The value table must begin with None.
     for column in columns.values():
         scatter(is_used, column, True)
     used = rows_with(is_used, {True})
@@ -102,18 +106,20 @@ class _Filler:
         self._numbers: dict[Any, int] = {None: ABSENT}
 
     def column(self, templates: Sequence[Any]) -> "array[int]":
+        """Return each operation's cell number, given one template per shape."""
         constants = [None if [*_placeholders_in(template)] else to_value(template) for template in templates]
         column = take_rows(intern_values(constants, self.values, self._numbers), self._shapes)
         shapes_by_template = defaultdict(set)
         for shape, template in enumerate(templates):
             if [*_placeholders_in(template)]:
-                shapes_by_template[repr(template)].add(shape)
+                shapes_by_template[repr(template)].add(shape)  # Unlike `==`, this tells placeholders from strings.
         for shapes in shapes_by_template.values():
             indices = rows_with(self._shapes, shapes)
             scatter(column, indices, self._cells(templates[min(shapes)], indices))
         return column
 
     def _cells(self, template: Any, indices: "array[int]") -> "array[int]":
+        """Fill the template for these operations, and return cell numbers. Each distinct tuple is built once."""
         if isinstance(template, _Placeholder):
             is_completion = isinstance(template, _CompletionPlaceholder)
             rows = self._timeline.completions if is_completion else self._timeline.invocations
@@ -125,6 +131,7 @@ class _Filler:
         return take_rows(intern_values(tuples, self.values, self._numbers), combination)
 
     def _instances(self, template: Any, indices: "array[int]") -> Iterable[Any]:
+        """Like `_cells`, but return decoded values."""
         if isinstance(template, _Placeholder):
             return self._scan.values(self._cells(template, indices))
         if type(template) is tuple and template:
@@ -138,6 +145,7 @@ def _with_placeholders(record: Record, kind: type[_Placeholder], literal: Contai
         if type(value) is dict:
             replaced[name] = _with_placeholders(value, kind, literal, f"{prefix}{name}.")
         else:
+            # The mapping interprets names, statuses, and special values such as null and 0, so it must see them.
             stays = prefix + name in literal or is_special(to_value(value))
             replaced[name] = value if stays else kind(prefix + name)
     return replaced

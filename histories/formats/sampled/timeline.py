@@ -1,4 +1,8 @@
-"""Finds the records and the times of each operation in a scanned file, as `mapping/layout.py` does in a table."""
+"""Finds the records and the times of each operation in a scanned file, as `mapping/layout.py` does in a table.
+
+A file has one record per operation or, if `mapping.invocations` is set, one per event. The scan's columns have a *row*
+per record, and hold numbers that stand for the cells' texts. If a `require` fails, the general reader takes over.
+"""
 
 from array import array
 from collections.abc import Callable, Sequence
@@ -40,6 +44,7 @@ class Timeline(Struct, frozen=True):
     """Two events whose lines are not in time order, if there are any."""
 
     def at_invocation(self, column: "array[int]") -> "array[int]":
+        """Convert a column of records to a column of operations, by taking each invocation's cell."""
         return take_rows(column, self.invocations)
 
     def at_completion(self, column: "array[int]", missing: int = ABSENT) -> "array[int]":
@@ -56,6 +61,7 @@ def timeline_of(scan: Scan, mapping: FieldMapping, format: str) -> Timeline:
         timeline = _event_timeline(scan, mapping, format, names, has_name)
     else:
         timeline = _operation_timeline(scan, mapping, has_name)
+    # NO_TIME, a missing end, is less than any start.
     early_ends = take_rows(timeline.completed, rows_with(compare_columns(timeline.completed, timeline.invoked), {LESS}))
     require(early_ends.count(NO_TIME) == len(early_ends), "an operation ends before it begins")
     return timeline
@@ -74,7 +80,7 @@ def _operation_timeline(scan: Scan, mapping: FieldMapping, has_name: "array[int]
     invoked = take_rows(scan.times[calls[0]], rows)
     completed = take_rows(scan.times[ends[0]], rows)
     for index in rows_with(take_rows(scan.cells[ends[0]], rows), {TimeType.ZERO}):
-        completed[index] = NO_TIME if invoked[index] > 0 else 0
+        completed[index] = NO_TIME if invoked[index] > 0 else 0  # An end of 0 after a later start means no end.
     return Timeline(rows, rows, invoked, completed, array("i"), rows_with(has_name, {False}))
 
 
@@ -97,7 +103,7 @@ def _event_timeline(
     last = array("i", last_bytes)
     require(not has_abandoned or format != "events", "a process has several operations open")
 
-    incomplete = rows_with(compare_columns(last, first), {LESS})
+    incomplete = rows_with(compare_columns(last, first), {LESS})  # A missing completion is -1.
     scatter(last, incomplete, take_rows(first, incomplete))
     completed = take_rows(times, last)
     scatter(completed, incomplete, NO_TIME)
@@ -130,6 +136,7 @@ def _event_flags(scan: Scan, mapping: FieldMapping, types: "array[int]", has_nam
 
 
 def _event_times(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
+    """Return each event's time from the first field that has one."""
     if not fields:
         return positions(len(rows))
     times = take_rows(scan.times[fields[0]], rows)
@@ -152,6 +159,7 @@ def _indices(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[in
 
 
 def _owners(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
+    """Number the request ids or clients, by which completions are matched to invocations."""
     columns = [scan.merge_equal_values(take_rows(scan.column(field), rows)) for field in fields]
     require(not any(rows_with(column, {ABSENT}) for column in columns), "an event without a client or an id")
     return columns[0] if len(columns) == 1 else group_equal_rows(*columns)[0]

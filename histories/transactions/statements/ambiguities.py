@@ -1,4 +1,7 @@
-"""The ambiguities specific to statement logs. The user resolves one with `--answers NAME=true` or `NAME=false`."""
+"""The ambiguities specific to statement logs. The user resolves one with `--answers NAME=true` or `NAME=false`.
+
+Asking is not interactive: the reader continues with the default, and the checker later tries the other choice too.
+"""
 
 from typing import Final
 
@@ -29,7 +32,7 @@ class YesOrNo(Struct, frozen=True):
 
     def record(self, builder: MappingBuilder, *, choice: bool) -> bool:
         """Record a definite choice in the field mapping, and return it."""
-        builder.outcomes.setdefault("", {})[self.name] = str(choice).lower()
+        builder.outcomes.setdefault("", {})[self.name] = str(choice).lower()  # "" means any operation.
         return choice
 
     def ask(self, builder: MappingBuilder) -> bool:

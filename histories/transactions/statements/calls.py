@@ -26,13 +26,14 @@ _Call = tuple[int, int | None, int | None, int | None]
 
 def statements_of(log: Log, builder: MappingBuilder) -> tuple[list[Statement], Labels]:
     """Return the statements in time order, and the labels for their timestamps. Raises HistoryError."""
+    # The names of the fields with the statement's text, its session and its transaction id.
     f, client, txn = (first_field(builder, meaning) for meaning in ("f", "client", "txn"))
     kind_named = cache(lambda text: kind_of(text, builder.options))
     calls, labels = _calls(log, builder)
     statements = []
     for begin, end, call, return_ in calls:
         request = log.records[begin]
-        response = None if end is None else log.records[end]
+        response = None if end is None else log.records[end]  # None makes the outcome unknown.
         text = request.get(f)
         kind = kind_named(text) if isinstance(text, str) else None
         if kind is None or text is None:
@@ -42,7 +43,7 @@ def statements_of(log: Log, builder: MappingBuilder) -> tuple[list[Statement], L
         if type(session) not in _PLAIN or type(name) not in _PLAIN:
             session = value_of(session)
             name = value_of(name)
-        if call is not None and return_ is None and kind != BEGIN:
+        if call is not None and return_ is None and kind != BEGIN:  # A start without an end means no response.
             response = None
         statements.append(Statement(log.lines[begin], text, kind, session, name, call, return_, request, response))
 
@@ -69,6 +70,7 @@ def _why_unknown(text: object, record: Record) -> str:
 
 
 def _calls(log: Log, builder: MappingBuilder) -> tuple[Iterator[_Call], Labels]:
+    """Pair requests with responses. They are separate records if `builder.invocations` is set."""
     if not builder.invocations and not builder.fields_for("call", "return"):
         return ((index, index, None, None) for index in range(len(log.records))), Labels("none")
     f = first_field(builder, "f")
@@ -78,6 +80,6 @@ def _calls(log: Log, builder: MappingBuilder) -> tuple[Iterator[_Call], Labels]:
                 raise HistoryError(_why_unknown(None, record), log.path, line)
     infer_rounding(builder, log.table)
     mapping = builder.build()
-    layout = widened_layout(mapping, log.table)
+    layout = widened_layout(mapping, log.table)  # Widens each interval by the rounding error of its times.
     calls = zip(layout.invocation_rows, layout.completion_rows, layout.invoked, layout.completed, strict=True)
     return calls, labels_of(mapping, log.table, layout, (), ())

@@ -5,6 +5,10 @@ update t set v = 11 where id = 1               1               exists 1, w 1 11
 update t set v = 11 where id = 1               0               r 1 null
 update t set v = v + 1 where id = 1 returning *   [[1, 11]]    r 1 10, w 1 11
 delete from t where v > 5 returning *          [[1, 10]]       scan "value > 5" [[1, 10]], delete 1
+
+The columns above are the statement, its row count or rows, and its steps. A step accesses a *register*, which is a row
+or one cell. Only *observed* columns, whose values affect some response, are checked. `computed.py` later resolves the
+placeholders `OLD` and `Computed`, and `uncounted.py` decides whether a change without a count found its row.
 """
 
 import re
@@ -48,6 +52,7 @@ class Changes:
             return [*self._insert(execution)]
         if statement.outcome == "ok" and not rows and (rows is not None or execution.response.count == 0):
             return self._no_change(execution)
+        # An `executemany` reports only a total, which can be divided only if each execution names one row.
         if statement.is_in_batch and statement.outcome == "ok" and len(execution.listed_keys() or ()) != 1:
             raise HistoryError(UNEVEN_BATCH)
 
@@ -93,10 +98,10 @@ class Changes:
                     continue
                 raise _unknown_value(unknown[0])
             if len(rows) == 1 and statement.outcome == "fail" and self._is_duplicate_key(statement.error or ""):
-                statement.duplicate = table.register(key, table.register_columns[0])
+                statement.duplicate = table.register(key, table.register_columns[0])  # This row must have existed.
             yield from _new_row(table, key, row)
 
-        for row in execution.rows or ():
+        for row in execution.rows or ():  # The rows of `returning` read the new cells back.
             if (key := table.key_of(row)) is not None:
                 yield from ((READ, table.register(key, name), row[name]) for name in table.observed if name in row)
 
@@ -127,14 +132,15 @@ class Changes:
 
         Such values must come from another statement, or from before the log if the log does not create the table.
         """
+        # A command tag such as `UPDATE 0` is from PostgreSQL, which counts unchanged rows too.
         if execution.statement.has_tag or execution.rows is not None or not execution.query.assigned:
             return False
         for name, term in execution.query.assigned.items():
             if isinstance(term, Formula) and term.column == name and term.operator != "*" and not term.is_second:
-                if term.linear_function(execution.constants) != LinearFunction():
+                if term.linear_function(execution.constants) != LinearFunction():  # `v = v + 1` changes the value.
                     return False
             elif (value := execution.value_of(term, name)) is not None:
-                is_created = self.table.has_primary_key is not None
+                is_created = self.table.has_primary_key is not None  # It is None without a `create table`.
                 is_new = is_created and not self.possible.was_written(name, value, execution.statement)
                 if is_new or holds(execution.test(name), value) is False:
                     return False
@@ -186,7 +192,7 @@ class _RowUpdate:
             cells = {name: self._new_value(name) for name in table.register_columns if name in assigned}
             steps = [(WRITE, table.register(self.key, n), value) for n, value in cells.items() if value is not None]
             return steps + self._contradictions(self.key, cells) if self.returned else steps
-        key = table.key_of(self.execution.assigned())
+        key = table.key_of(self.execution.assigned())  # A new key makes it a delete and an insert.
         if key is None:
             raise HistoryError("unsupported SQL (the new key is not a constant): record a delete and an insert")
         cells = {
@@ -207,11 +213,11 @@ class _RowUpdate:
         if (value := execution.value_of(term, name)) is not None:
             return value
         if name not in self.table.observed:
-            return PRESENT
+            return PRESENT  # Records only that the row exists.
 
         line = term.linear_function(execution.constants) if isinstance(term, Formula) else None
         if name in self.returned:
-            old = line.invert(self.returned[name]) if line else None
+            old = line.invert(self.returned[name]) if line else None  # If `v + 1` returned 11, v was 10.
             if isinstance(term, Formula) and old is not None and term.column not in (*self.table.key, *self.old):
                 self.old[term.column] = old
             elif not isinstance(term, Opaque) or term.reads_row:

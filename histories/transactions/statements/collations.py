@@ -11,6 +11,7 @@ from .execution import Execution
 from .query import SELECT
 from .statement import RESET, SETTING, ErrorLocation, Statement
 
+# Matches `citext`, and any collation but the binary ones.
 _INEXACT: Final = re.compile(r"(?i)\bcitext\b|collat(?:e|ion\w*)\b(?!\W*(?:to\W+)?(?:c|posix|binary|\w+_bin)\b)")
 
 
@@ -32,7 +33,7 @@ def require_exact_comparisons(executions: Sequence[Execution], location: ErrorLo
         for index, name in execution.query.where.compared.items()
         if isinstance(text := execution.constants[index], str)
     ]
-    spellings: dict[tuple[str, str], set[str]] = {}
+    spellings: dict[tuple[str, str], set[str]] = {}  # (column, folded text) -> the written spellings.
     if compared:
         for name, text in {*_written_texts(executions, location)}:
             spellings.setdefault((name, _folded(text)), set()).add(text)

@@ -1,4 +1,8 @@
-"""Normalizes the values of a column to one type, because SQL and drivers spell them in several ways."""
+"""Normalizes the values of a column to one type, because SQL and drivers spell them in several ways.
+
+`constants` are a column's values in statements, and `returned` its values in results. `NULL` is the string that stands
+for SQL's null.
+"""
 
 import math
 import re
@@ -74,6 +78,7 @@ def is_mixed(kind: str | None, constants: Collection[Value], returned: Collectio
     has_numbers = not {int, float}.isdisjoint(map(type, constants))
     if is_ordered and has_numbers:
         return True
+    # The column will be converted with `as_number`, which misses a written '007' that may have come back as 7.
     return any(as_decimal(value) != as_number(value) for value in {*constants} - {*returned})
 
 
@@ -81,13 +86,14 @@ def undeclared_kind(column: str, constants: Collection[Value], returned: Collect
     """Return `NUMBER` if the engine returns `100.00` for a written `100`. Raises HistoryError if this is ambiguous."""
     constants = {*constants} - {NULL}
     returned = {*returned} - {NULL}
+    # A `decimal(10, 2)` column returns every value with the same number of decimals.
     are_fixed = all(isinstance(value, str) and re.fullmatch(r"-?\d+\.\d+", value) for value in returned)
     if not are_fixed or len({len(str(value).partition(".")[2]) for value in returned}) != 1:
         return None
     numbers = {*map(as_decimal, constants)}
     if str in map(type, numbers):
         return None
-    if returned - constants or {*map(type, constants)} != {str}:
+    if returned - constants or {*map(type, constants)} != {str}:  # A text column would return the same strings.
         return NUMBER
     if len(numbers) < len(constants):
         advice = "begin the log with its `create table`"

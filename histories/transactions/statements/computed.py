@@ -3,6 +3,9 @@
 The old value is certain if the transaction wrote it or reads the new one back, or if the cell had only one value.
 Otherwise it is guessed: under row locks, an update sees the last committed write that completed before it. The checker
 treats the guess as a recorded read, so a valid verdict is sound, but an invalid one is reported as an ambiguity.
+
+For example, `set v = v + 1` arrives as the steps `r v OLD, w v Computed`. After a write of 10, they become `r v 10, w v
+11`. A *register* is the checker's key for a row or a cell.
 """
 
 from collections import Counter, defaultdict
@@ -87,12 +90,13 @@ class _Registers:
                 old[register] = value
                 self.has_guessed |= not is_certain
                 if value is None or (transaction.outcome == "fail" and not is_certain):
-                    f, value = EXISTS, None
+                    f, value = EXISTS, None  # Assert only that the row existed.
             elif isinstance(value, Computed):
                 value = value.line.apply(old[value.source])
-                value = PRESENT if value is None else value
+                value = PRESENT if value is None else value  # The row exists, but its value is unknown.
             if f == WRITE and statement.outcome != "fail":
                 own[register] = value
+                # An indeterminate transaction counts as committed if its value was read.
                 if transaction.outcome == "ok" or (transaction.outcome == "info" and (register, value) in self.seen):
                     self.latest[register] = value
             steps.append((f, register, value))
@@ -103,6 +107,7 @@ class _Registers:
         own = self.own[id(transaction)]
         steps = transaction.statements[index].steps
         writes = [(on, value.line) for f, on, value in steps if f == WRITE and _is_from(value, register)]
+        # The engine may round fractions differently.
         is_exact = all(type(line.factor) is type(line.term) is int for _, line in writes)
         if register in own:
             return own[register], is_exact and type(own[register]) is not float
@@ -110,6 +115,7 @@ class _Registers:
             if (old := line.invert(_read_back(transaction.statements[index + 1 :], target))) is not None:
                 return old, True
         old = self.latest.get(register)
+        # With only one other write in the whole log, the old value can only be that one.
         others = self.writes[register] - sum(target == register for target, _ in writes)
         return old, is_exact and others == 1 and type(old) in (int, str)
 

@@ -44,8 +44,9 @@ def _are_escapes(literals: set[str], statements: Sequence[Statement], builder: M
     verbatim = {*map(constant_of, literals)}
     shows_escapes = bool(returned & (as_escapes - verbatim))
     shows_none = bool(returned & (verbatim - as_escapes))
+    # Without escapes, the odd number of quotes in `'it\'s'` would leave a string unterminated.
     ends_in_a_text = any("\\'" in statement.text and statement.text.count("'") % 2 for statement in statements)
-    if shows_escapes == shows_none and not ends_in_a_text:
+    if shows_escapes == shows_none and not ends_in_a_text:  # No evidence, or evidence for both.
         return BACKSLASH_ESCAPES.ask(builder)
     return BACKSLASH_ESCAPES.record(builder, choice=shows_escapes or ends_in_a_text)
 

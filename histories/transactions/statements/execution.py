@@ -1,4 +1,9 @@
-"""One execution of a query, with its constants, table and result."""
+"""One execution of a query, with its constants, table and result.
+
+`update t set v = 11 where id = 1` has the query `update t set v = ? where id = ?`, which refers to the constants 11 and
+1 by index. `sql_steps.py` sets `response`, `table` and the later fields. In a row, None is an unknown value, and `NULL`
+is SQL's null.
+"""
 
 from collections.abc import Iterator
 from functools import lru_cache
@@ -30,7 +35,7 @@ class Execution(Struct, gc=False):
 
     def test(self, column: str, name: str = "value") -> str:
         """Return the condition on one column as a scan predicate, in which the column is called `name`."""
-        template = self.query.where.tests.get(column)
+        template = self.query.where.tests.get(column)  # As in `{column} > {0}`.
         return template.format(*map(literal_of, self.constants), column=name) if template else ""
 
     def opaque(self) -> str:
@@ -73,6 +78,7 @@ class Execution(Struct, gc=False):
                 row |= {name: None for name in table.key if row[name] == NULL}
             if returned:
                 key = table.key_of(row)
+                # Match the rows of `returning` by key if all keys are known, and otherwise by position.
                 returned_row = by_key.get(key, {}) if key and None not in by_key else returned[index % len(returned)]
                 row |= {name: value for name, value in returned_row.items() if row[name] is None}
             yield row

@@ -41,10 +41,11 @@ def _transaction_continues(
     """Whether the statements after a failed commit belong to its transaction."""
     if not sequel or sequel[0].txn != commit.txn or sequel[-1].kind == BEGIN:
         return False
-    if sequel[0].kind == COMMIT:
+    if sequel[0].kind == COMMIT:  # The client retries the commit.
         return True
     if sequel[0].kind in ENDS or rollback_scope(commit.error or "") != "statement":
         return False
+    # If the log records begins, an end without a new `begin` must belong to the old transaction.
     only_reads = all(step[0] in QUERIES for statement in sequel for step in statement.steps)
     is_evident = has_begins if sequel[-1].kind in ENDS else only_reads
     return is_evident or commit.txn is not None or not ERRORS_ABORT.ask(builder)

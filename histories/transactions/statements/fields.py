@@ -1,4 +1,9 @@
-"""Finds the meaning of each field of a log. Options and times are left to the general reader."""
+"""Finds the meaning of each field of a log. Options and times are left to the general reader.
+
+A *meaning* is a role in `--fields`: `f` is the statement's name or SQL, `low` and `high` are a scan's bounds, `type`
+tells requests from responses, and `none` is ignored. `builder.free` returns the fields that have no meaning yet. A
+statement's *kind* is in `STEPS` if it accesses rows, and is `SETTING` if it can be skipped.
+"""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -40,7 +45,7 @@ def kind_of(name: object, options: Options) -> str | None:
         return None
     if options and is_left_out(name, options):
         return SETTING
-    name = options.get(("f", name), name)
+    name = options.get(("f", name), name)  # The user's `--f NAME=KIND`.
     if kind := sql.kind_of(name):
         return kind
     plain = normalize_name(name)[0]
@@ -114,6 +119,7 @@ def _find_times(log: Log, builder: MappingBuilder) -> None:
     candidates = builder.free(fields_suggesting("type", log.names))
     types = builder.fields_for("type") or [field for field in candidates if _has_invocations(log, builder, field)]
     if types:
+        # Events are paired by client. Without one, the transaction id serves instead.
         if not fields_suggesting("client", builder.free(log.names)) and not builder.is_user_specified("client"):
             builder.options = {**builder.options, **field_option("client", *builder.fields_for("txn"))}
             builder.fields["client"] = (*builder.fields_for("txn"),)
@@ -123,6 +129,7 @@ def _find_times(log: Log, builder: MappingBuilder) -> None:
         if is_found:
             return
 
+    # Otherwise, look for a start and an end: in all rows, or in each transaction's first row.
     ids = log.table.joined([*fields_suggesting("client", log.names)[:1], *builder.fields_for("txn")])
     first_rows_of_transactions = (
         sorted({ids[row]: row for row in reversed(rows)}.values()) if builder.fields_for("txn") else []

@@ -58,7 +58,7 @@ def first_records(data: bytes) -> Log:
     with suppress(HistoryError, RecursionError):
         records.extend(islice(_as_written(Records("", text)), HEAD_RECORD_COUNT))
     if not is_edn(data) and not _has_sql(records):
-        records = head_records(data)
+        records = head_records(data)  # This also unwraps nested records and enum variants.
     with suppress(HistoryError, RecursionError):
         return _log("", records, range(len(records)), ())
     return Log("", (), (), ())
@@ -127,6 +127,7 @@ def _with_error_texts(record: Record) -> Record:
 
 
 def _is_data(name: str, value: Record) -> bool:
+    """Whether the object is a row or parameters, as `{"id": 1}` is, rather than a wrapper such as `{"rows": []}`."""
     is_named = stem(name) in ARGUMENT_LISTS | STATEMENT_NAMES["rows"] | STATEMENT_NAMES["input"]
     is_result = not candidate_meanings(name).keys().isdisjoint(("value", "output"))
     has_fields = any(

@@ -1,4 +1,8 @@
-"""Converts non-SQL statements, with a name such as `read` or `scan` and key and value fields, to steps."""
+"""Converts non-SQL statements, with a name such as `read` or `scan` and key and value fields, to steps.
+
+A step is `(kind, key, value)`. A change may also imply a read: `(READ, key, None)` asserts that the key had no row, and
+`(EXISTS, key, None)` that it had one. To *ask* is to record an ambiguity and continue with its default.
+"""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -23,7 +27,7 @@ def add_steps(statements: Sequence[Statement], builder: MappingBuilder, path: st
     """Set each statement's outcome and steps. Raises HistoryError if its effect cannot be determined."""
     reader = _Reader(statements, builder)
     with ErrorLocation(path) as location:
-        for location.statement in statements:
+        for location.statement in statements:  # An error gets this statement's line.
             reader.read(location.statement)
     reader.responses.ask()
     _decode_numbers(statements, reader.written, builder)
@@ -112,6 +116,7 @@ class _Reader:
             raise HistoryError("a scan needs [LOW, HIGH] as its key, or the fields low and high")
         if self._cell(statement, "input") is not None:
             raise HistoryError("this scan has arguments: record its bounds in the fields low and high")
+        # A single key is the lower bound.
         bounds = key if isinstance(key, tuple) else (key if low is None else low, high)
         return (*bounds, where) if where else bounds
 
@@ -133,6 +138,7 @@ class _Reader:
             yield (EXISTS if count == 0 else READ), key, None
         elif count == 0 and operation(statement.text) == "insert":
             yield EXISTS, key, None
+        # MariaDB also reports 0 for a row that already had the new value.
         elif count == 0 and (kind == DELETE or COUNTS_UNCHANGED.ask(self.builder)):
             yield READ, key, None
         elif needs_row and count:
@@ -146,7 +152,7 @@ class _Reader:
             return None
         if statement.kind == DELETE:
             return 1 if response.count is None and self.deletes_report_presence else response.count
-        is_code = not self.writes_report_counts and self._cell(statement, "output") == 0
+        is_code = not self.writes_report_counts and self._cell(statement, "output") == 0  # A return code, not a count.
         return None if is_code and self._cell(statement, "rows") is None else response.count
 
     def _needs_absence(self, name: str) -> bool:
@@ -174,6 +180,7 @@ def _decode_numbers(statements: Sequence[Statement], written: set[Value], builde
 
     steps = [tuple(decoded_step(*step) for step in statement.steps) for statement in statements]
     if steps != [statement.steps for statement in statements]:
+        # `--answers 'read:<all>=decoded'` says that it has, and `=value` compares the values as recorded.
         meaning = builder.user_meaning("read", ALL) or builder.choose_meaning(ALL, ("decoded", "value"), "read")
         if meaning == "decoded":
             for statement, own in zip(statements, steps, strict=True):

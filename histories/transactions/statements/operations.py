@@ -1,4 +1,8 @@
-"""Converts the transactions of a log to the operations of a history."""
+"""Converts the transactions of a log to the operations of a history.
+
+A transaction is usually one *part*, which becomes one operation. The checker ignores the reads of failed operations, so
+with `uncommitted-reads=true`, they become additional, successful parts. `QUERIES` are the read-only step kinds.
+"""
 
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
@@ -50,6 +54,7 @@ def operations_of(
     ends = [part.end for part in parts]
     processes, names = _processes(parts, ends)
 
+    # In `events`, `n` is the call of part n, and `~n` is its return. A log without times keeps its order.
     if parts and parts[0].statements[0].call is not None:
         events, _ = in_time_order(processes, calls, ends)
     else:
@@ -60,6 +65,7 @@ def operations_of(
     call_order = [event for event in events if event >= 0]
     for index, part_index in enumerate(call_order):
         part = parts[part_index]
+        # The reads of an indeterminate transaction are checked if it turns out to have committed.
         has_reads = part.outcome == "info" and any(step[0] in QUERIES for step in part.steps)
         operation = Operation(
             index=index,
@@ -105,6 +111,7 @@ def _parts(transaction: Transaction, builder: MappingBuilder) -> Iterator[_Part]
         else [step for statement in statements if statement.outcome == "ok" for step in statement.steps]
     )
     reads = reads_of(done) if done else ()
+    # The inserts that failed with a duplicate key error.
     duplicates = [statement for statement in statements if statement.duplicate is not None]
     if not (reads or duplicates) or not UNCOMMITTED_READS.ask(builder):
         yield _Part(statements, steps, outcome)
@@ -124,7 +131,7 @@ def _parts(transaction: Transaction, builder: MappingBuilder) -> Iterator[_Part]
     if outcome != "ok":
         written = {step[1] for step in done if step[0] not in QUERIES}
         for insert in duplicates:
-            if insert.duplicate not in written:
+            if insert.duplicate not in written:  # Otherwise, it may have hit the transaction's own row.
                 yield _Part((insert,), _duplicate(insert), "ok", is_outside_session=True)
 
 
@@ -148,6 +155,7 @@ def _steps(statement: Statement, outcome: Outcome) -> Sequence[Any]:
     changes = [step for step in statement.steps if step[0] not in QUERIES]
     if statement.outcome == "info":
         return statement.steps if changes else ()
+    # An aborted transaction keeps its failed writes, so that a read of one is an aborted read.
     return changes if outcome == "fail" else ()
 
 
@@ -159,7 +167,7 @@ def _processes(parts: Sequence[_Part], ends: Sequence[int | None]) -> tuple[list
     """The process of each part. A session gets a new one after an unknown outcome, and if its parts overlap."""
     processes: list[int] = []
     clients: list[Value] = []
-    last_of_session: dict[Value, tuple[int, int | None]] = {}
+    last_of_session: dict[Value, tuple[int, int | None]] = {}  # Its process, and when its last part ended.
     for part, end in zip(parts, ends, strict=True):
         first = part.statements[0]
         is_in_session = first.session is not None and not part.is_outside_session

@@ -1,4 +1,8 @@
-"""Examines the unmapped fields of a statement log. Each may be a time, an outcome, or part of the statement."""
+"""Examines the unmapped fields of a statement log. Each may be a time, an outcome, or part of the statement.
+
+To *ask* is to record an ambiguity and continue with its first choice. An `UnsupportedChoice` cannot be tried
+automatically, so it carries advice. `candidate_meanings` gives the roles that a field's name suggests.
+"""
 
 import re
 from collections import Counter
@@ -39,12 +43,13 @@ def account_for_others(log: Log, builder: MappingBuilder, statements: Sequence[S
     if others and not builder.fields_for("client", "txn"):
         advice = f"pass --fields client=FIELD or txn=FIELD, or none={'+'.join(others)} if there is one session"
         raise HistoryError(f"no field identifies the session of a statement: {advice}", log.path)
-    if statements[0].call is None:
+    if statements[0].call is None:  # No time fields were recognized.
         _ask_about_times(log, builder, others)
 
     ignored = []
     for field in others:
         values = log.values(field)
+        # A field such as `limit`, `condition` or `expected`.
         if (stem(field) in QUALIFIERS or "expected" in candidate_meanings(field)) and values:
             advice = f"if it changes no result, pass --fields none={field}"
             raise HistoryError(f"statements with the field {field} cannot be checked: {advice}", log.path)
@@ -97,6 +102,7 @@ def _is_named_like_time(field: str) -> bool:
 
 
 def _is_clock(values: Sequence[Any]) -> bool:
+    """Whether values that passed `_may_be_time` are dates, Unix times or ascending numbers, rather than durations."""
     if not is_time(values[0]) or zone_of(values[0]) is not None or any(is_recent(values[0], unit) for unit in UNITS):
         return True
     return all(isinstance(value, int | float) for value in values) and values == sorted(values)
@@ -117,9 +123,10 @@ def _may_matter(field: str, statements: Sequence[Statement]) -> bool:
     A field of `begin` alone says how the transaction runs. A field that has one value everywhere says nothing, and
     one that is everywhere with many values is a measurement, unless these are lists, as rows are.
     """
+    # The field's values as text, on reads and writes and on commits. A missing value is "null".
     on_steps = {option_token(_cell(statement, field)) for statement in statements if statement.kind in STEPS}
     on_commits = {option_token(_cell(statement, field)) for statement in statements if statement.kind == COMMIT}
-    is_failure_flag = on_commits == {"true"} and known_meaning(stem(field)) == "fail"
+    is_failure_flag = on_commits == {"true"} and known_meaning(stem(field)) == "fail"  # As in `aborted=true`.
     if 1 < len(on_commits) <= MAX_CATEGORIES or "false" in on_commits or is_failure_flag:
         return True
     if on_steps <= {"null"}:
@@ -134,4 +141,5 @@ def _may_group(field: str, statements: Sequence[Statement]) -> bool:
         return False
     cells = [(str(statement.session), option_token(_cell(statement, field))) for statement in statements]
     runs = Counter(cell for cell, _ in groupby(sorted(cells, key=lambda cell: cell[0])))
+    # Some session has several values, and some value covers several statements.
     return len({session for session, _ in cells}) < len(runs) < len(cells) and max(runs.values()) == 1

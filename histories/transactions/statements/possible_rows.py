@@ -2,6 +2,9 @@
 
 insert into t values (1, 10), (2, 20)
 update t set v = 0 where v > 15             1 row, which can only be that of the key 2
+
+This works only if the table `begins_empty`, so that the log has all inserts. A *test* is the condition on one column,
+and `holds` returns None if it cannot evaluate one. *Listed* keys are those in a condition such as `id in (1, 2)`.
 """
 
 from collections import defaultdict
@@ -65,12 +68,13 @@ class PossibleRows:
         return any(writer is not by_other_than for writer in chain(writers.get(value, ()), writers.get(None, ())))
 
     def _keys_of(self, execution: Execution, rows: Sequence[Row]) -> list[Key]:
+        """Deduce the keys of result rows: from the condition, from `order by` the key, or from the rows' values."""
         listed = execution.listed_keys()
         query = execution.query
         if listed is not None and len(listed) == 1:
             return listed * len(rows)
         possible = self._matching(execution) if self.table.begins_empty else []
-        are_numbers = all(type(part) is int for key in possible for part in key)
+        are_numbers = all(type(part) is int for key in possible for part in key)  # Strings sort by collation.
         if len(possible) == len(rows) and (len(rows) == 1 or ((query.order,) == self.table.key and are_numbers)):
             return sorted(possible, reverse=query.descends)
         fitting = [[key for key in possible if self._may_be(key, row)] for row in rows]
@@ -137,6 +141,7 @@ def written_by(execution: Execution) -> Iterator[tuple[Key | None, Row, bool]]:
         if cells.keys().isdisjoint(table.key):
             yield from ((key, cells, False) for key in listed) if listed else [(None, cells, False)]
         else:
+            # A moved row; its other cells are unknown.
             yield table.key_of(cells), dict.fromkeys(table.columns) | cells, True
 
 

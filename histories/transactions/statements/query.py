@@ -108,21 +108,21 @@ class Where:
 class Query:
     """The shape of a statement that reads or changes the rows of one table."""
 
-    verb: str
+    verb: str  # `select`, `insert`, `update` or `delete`.
     table: str
     where: Where = field(default_factory=Where)
-    assigned: Mapping[str, Term] = field(default_factory=dict)
+    assigned: Mapping[str, Term] = field(default_factory=dict)  # The `set` clause of an update.
     insert_columns: tuple[str, ...] = ()
     """The columns that an insert lists."""
-    inserted: tuple[tuple[Term, ...], ...] = ()
+    inserted: tuple[tuple[Term, ...], ...] = ()  # The rows after `values`.
     result_columns: tuple[str, ...] = ()
     """The columns of the result, or `STAR` alone. The name of a constant, as in `select 1`, is empty."""
     labels: tuple[str, ...] = ()
     """The names that the result gives to these columns."""
-    is_count: bool = False
-    order: str = ""
+    is_count: bool = False  # Whether it selects `count(*)`.
+    order: str = ""  # The first column of `order by`.
     descends: bool = False
-    limit: int | None = None
+    limit: int | None = None  # Like `offset`, the index of a constant and not its value.
     offset: int | None = None
     negated: tuple[int, ...] = ()
     """The indices of the constants with a unary minus."""

@@ -5,6 +5,10 @@
 
 If each cell is a register, a checker predicate can test only one cell. Key conditions are therefore evaluated here, and
 every other row that could match gets an empty scan of the one cell that must have excluded it.
+
+A *register* is a key of the checker: a whole row if the table `is_plain`, and otherwise one cell. A scan step is
+`(SCAN, (low, high, predicate), rows)`, with None for no bound. A *test* is the condition on one column. The *opaque*
+part of a condition is in parentheses, which the checker cannot parse.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -49,8 +53,10 @@ class Reads:
 
         names = dict.fromkeys((*execution.query.where.tests, *more))
         tests = {name: all_of(execution.test(name), more.get(name, "")) for name in names if name not in table.key}
+        # The values of unobserved columns are not tracked, so their tests become opaque.
         ignored = [f"({tests.pop(name)})" for name in [*tests] if name not in table.observed]
         opaque = all_of(execution.opaque(), opaque, *ignored)
+        # One scan suffices if each row shows its value, or if the table has only a key (its register column is "").
         if table.is_plain and all(not table.register_columns[0] or row.keys() & table.observed for _, row in found):
             rows = tuple((key[0], row.get(table.register_columns[0], PRESENT)) for key, row in found)
             return [(SCAN, (None, None, all_of(execution.test(table.key[0], "key"), *tests.values(), opaque)), rows)]
@@ -111,9 +117,11 @@ class Reads:
         for key in self.possible.keys_for(execution):
             self.covered += 1
             results = {} if key in known else {n: self.possible.results(key, n, test) for n, test in tests.items()}
+            # No value ever written to some cell passes its test, so the row cannot match.
             if key in known or {False} in results.values():
                 continue
             doubtful = [name for name in tests if results[name] != {True}]
+            # Steps cannot express that one of several cells failed its test.
             if len(doubtful) > 1 or None in map(holds, of_key, key):
                 yield _uncheckable_scan(
                     all_of(*(f"({execution.test(name, name)})" for name in execution.query.where.tests))
@@ -121,6 +129,7 @@ class Reads:
                 return
             column = doubtful[0] if doubtful else self._column(execution)
             register: Any = table.register(key, column)
+            # The upper bound sorts directly after the register, so the range holds only this cell.
             yield SCAN, (register, (*register, 0), tests[column] if doubtful else ""), ()
         if self.covered > MAX_COVERED_ROWS:
             raise HistoryError(

@@ -1,4 +1,7 @@
-"""Runs the stages that turn a statement log into a history."""
+"""Runs the stages that turn a statement log into a history.
+
+The package's docstring lists the stages. The `builder` collects the field mapping and its ambiguities (`questions`).
+"""
 
 import re
 from functools import partial
@@ -38,8 +41,9 @@ def read(name: str, data: bytes, options: Options) -> History | None:
     """Read a statement log, or return None if the file is not one. Raises HistoryError."""
     first = first_records(data)
     builder = fields.preliminary_mapping(first, options)
-    f = first_field(builder, "f")
+    f = first_field(builder, "f")  # The field with the statement's name or SQL.
     kinds = {fields.kind_of(record.get(f), options) for record in first.records}
+    # Otherwise, a field such as `txn` may only number the operations of an ordinary history.
     is_sure = (
         not kinds.isdisjoint((BEGIN, *ENDS)) or fields.is_only_sql(first, builder) or builder.is_user_specified("txn")
     )
@@ -88,8 +92,10 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
 
     mapping = builder.build()
     labels = replace(labels, clients=tuple(clients))
+    # With `coarse`, equal times count as concurrent. A reason in `unjudged` rules out a valid verdict.
     empty = History(warnings=(*warnings, *map(str, mapping.questions)), coarse=True, labels=labels)
     history = empty.with_operations(operations).with_source(reading=mapping, unjudged=unchecked_reason)
+    # The checker rereads the log to try the other choices.
     return history.with_reader(partial(_history, log, options)) if mapping.questions else history
 
 
@@ -125,6 +131,7 @@ def _mapping_builder(log: Log, options: Options) -> MappingBuilder:
     builder = fields.infer_mapping(log, options)
     for ambiguity in ambiguities.ALL:
         ambiguity.user_choice(builder)
+    # Record each `--f NAME=KIND` that applies. With `none`, NAME may be only a statement's first words.
     if renamed := {name: kind for (flag, name), kind in options.items() if flag == "f"}:
         names = {name for name in log.values(first_field(builder, "f")) if isinstance(name, str)}
         starts = {name for name, kind in renamed.items() if kind == "none"}

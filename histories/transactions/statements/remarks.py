@@ -35,7 +35,7 @@ class Remarks:
             forms[kind][self._form(record)] += 1
         everywhere = sum(forms.values(), Counter())
         on_commits = forms[COMMIT]
-        if len(everywhere) == 1:
+        if len(everywhere) == 1:  # A text on every statement distinguishes nothing. The form "" means no text.
             self.success_forms |= everywhere.keys()
         elif self.success_forms - {""} or "" not in everywhere:
             # The recorder has texts for successes, perhaps one per kind.
@@ -44,6 +44,7 @@ class Remarks:
             )
             self.success_forms.update(form for form in majority_forms if not reports_failure(form))
 
+        # The field's name suggests a message (`remark`), or nothing at all.
         is_message = candidate_meanings(field).keys() <= {"remark"} or "remark" in candidate_meanings(field)
         is_message = is_message and stem(field) not in IGNORABLE_FIELDS | CONTEXT_FIELDS
         has_few_forms = len(self.success_forms) <= MAX_CATEGORIES or 1 < len(on_commits) <= MAX_CATEGORIES
@@ -55,7 +56,7 @@ class Remarks:
         text = record.get(self.field)
         if not isinstance(text, str) or is_blank(text):
             return None
-        if self._form(record) in self.success_forms and not rollback_scope(text):
+        if self._form(record) in self.success_forms and not rollback_scope(text):  # A known engine error always counts.
             return None
         return text if reports_failure(text) or (self.may_hold_statuses and known_meaning(text) != "ok") else None
 

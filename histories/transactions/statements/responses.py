@@ -2,6 +2,10 @@
 
 Drivers put these in any field: `UPDATE 1` may be a status or a result, and an error may replace the rows. An unknown
 status is reported as an ambiguity, and is never assumed to mean success.
+
+A *token* is a status, an error or a message. It means `ok`, `fail`, `info` (unknown outcome), `absent` (no row), `null`
+(nothing) or `value` (data). The `_*_meanings` methods list the possibilities: the first is applied, and the others
+become an ambiguity. `rollback_scope` is None unless a text is a known engine error.
 """
 
 import re
@@ -139,7 +143,7 @@ class ResponseReader:
 
     def _conclude(self, statement: Statement, result: StatementResult, tokens: Sequence[tuple[str, Any]]) -> None:
         """Derive the outcome and the row count from the tokens. A timeout or lost connection overrides a rejection."""
-        failures: dict[str, str] = {}
+        failures: dict[str, str] = {}  # Text -> `fail`, `info`, or `open` for a timeout or a lost connection.
         for source, value in tokens:
             is_remark = source in ("error", "note") and self._has_result(statement.kind, result, tokens)
             meaning = self._meaning("remark" if is_remark else source, statement.kind, value_of(value))
@@ -150,7 +154,7 @@ class ResponseReader:
                 result.count = 0
             elif isinstance(value, str) and (count := count_in(value)) is not None:
                 result.count = count
-                statement.has_tag = value.isupper()
+                statement.has_tag = value.isupper()  # PostgreSQL's `UPDATE 1`, unlike `1 row affected`.
         if failures:
             outcome: Outcome = "fail" if "fail" in failures.values() and "open" not in failures.values() else "info"
             statement.outcome = outcome
@@ -167,13 +171,13 @@ class ResponseReader:
         It is `error`, `outcome`, `result`, `read` (instead of a read's value), `note` (in a general-purpose text
         field), or `remark` (an error or note on a statement that also has a result).
         """
-        key = source, kind, type(value), value
+        key = source, kind, type(value), value  # The type keeps 1 and True apart.
         if key not in self.meanings:
             self.meanings[key] = self._decide_meaning(source, kind, value)
         return self.meanings[key]
 
     def _decide_meaning(self, source: str, kind: str, value: Any) -> str:
-        f = kind
+        f = kind  # The operation name in `--answers OPERATION:TOKEN=MEANING`.
         if kind in STEPS:
             f = "read" if kind in (READ, SCAN) else "write"
         token = option_token(value)
@@ -193,7 +197,7 @@ class ResponseReader:
         if len(meanings) == 1:
             return meanings[0]
         if meanings[0] == "info" and {*meanings} <= {"info", "fail", "absent"}:
-            return self.ambiguous_errors.decide(f, token, meanings)
+            return self.ambiguous_errors.decide(f, token, meanings)  # All such errors share one question.
         if token not in self.ambiguous_tokens and len(self.ambiguous_tokens) >= MAX_SEPARATE_TOKENS:
             return self.builder.user_meaning(f, ALL) or self.builder.choose_meaning(ALL, meanings, f)
         self.ambiguous_tokens.add(token)
@@ -204,7 +208,7 @@ class ResponseReader:
         if value in self.written or (isinstance(value, str) and re.fullmatch(r"-?[\d.]+", value)):
             return ("value",)
         if not isinstance(value, str):
-            return ("value",) if value is True else ("value", "null")
+            return ("value",) if value is True else ("value", "null")  # False and -1 may mean "not found".
         known = _known(value, kind)
         if known == "info" and (re.search(MAYBE_NO_ROWS, value) or definite_meanings(value, "read")):
             return ("info", "null")
@@ -258,7 +262,7 @@ class ResponseReader:
     def _is_success(self, source: str, code: int) -> bool:
         """Return whether a code means success: 0 as in C, the count that all commits return, or a commit version."""
         if code == 0:
-            return 1 not in self.codes
+            return 1 not in self.codes  # If other commits return 1, then 0 may mean false.
         is_count = self.codes == {code} and abs(code) == 1
         is_version = code > 0 and len(self.codes) > MAX_SEPARATE_TOKENS
         return source == "result" and (is_count or is_version)

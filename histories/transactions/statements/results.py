@@ -1,4 +1,8 @@
-"""Reads the result of an SQL statement. A driver returns a list of rows, one row, or one value."""
+"""Reads the result of an SQL statement. A driver returns a list of rows, one row, or one value.
+
+`response.result` is the recorded result, and `execution.rows` its rows as maps from column names to values. There, `[]`
+means that no row matched, and None that the log does not show the rows.
+"""
 
 import re
 from collections import defaultdict
@@ -114,12 +118,13 @@ def require_same_spelling(executions: Sequence[Execution], location: ErrorLocati
     unwritten = {
         cell: execution
         for cell, execution in returned.items()
-        if cell not in written and (cell[0], None) not in written
+        if cell not in written and (cell[0], None) not in written  # None is an unknown value, which may be any.
     }
 
     loose_forms = {(n, form) for n, v in written for form in stored_forms(v)} if unwritten else set()
     printed = {name for name, value in written if is_printed_object(value)} if unwritten else set()
     for (name, value), execution in unwritten.items():
+        # `OTHER` is a type such as JSON, which engines reformat freely.
         kind = table.types.get(name) or (OTHER if is_structured(value) else None)
         may_be_written = (kind == OTHER and value != NULL) or (name, loose_form(value)) in loose_forms
         if name in printed or (may_be_written and table.begins_empty):
@@ -160,7 +165,7 @@ def _rows(execution: Execution) -> list[Row]:
     names, labels = (columns, columns) if is_whole else (query.result_columns, query.labels)
     if result is None:
         return []
-    if type(result) is list and "" not in names:
+    if type(result) is list and "" not in names:  # The fast path. "" names a constant, as in `select 1`.
         rows = [dict(zip(names, item, strict=True)) for item in result if _is_plain(item, len(names))]
         if len(rows) == len(result):
             return rows
@@ -168,10 +173,11 @@ def _rows(execution: Execution) -> list[Row]:
     # Normalize a map, a single value or a flat list to a list of rows.
     if isinstance(result, dict):
         is_row = len(names) == 1 == len(result) or any(str(name).lower() in (*labels, *columns) for name in result)
+        # A map is one row, or maps the keys of a two-column table to their values.
         result = [result] if is_row or len(columns) != 2 else [*result.items()]
     elif not isinstance(result, list | tuple):
         may_be_other = type(result) is str or result in (0, 1)  # a printed row, or a count
-        result = [[]] if len(names) > 1 and may_be_other else [[result]]
+        result = [[]] if len(names) > 1 and may_be_other else [[result]]  # `_row` rejects the empty row.
     elif result and not isinstance(result[0], list | tuple | dict):
         result = [result] if len(names) > 1 else [[item] for item in result]
     return [_row(item, names, labels, execution) for item in result]
@@ -182,6 +188,7 @@ def _is_plain(row: Any, width: int) -> bool:
 
 
 def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Execution) -> Row:
+    """Name the cells of one row. In `select v as x`, the name is `v` and the label is `x`."""
     columns = execution.table.columns
     if isinstance(cells, dict):
         by_label = {str(label).lower(): cell for label, cell in cells.items()}
@@ -218,6 +225,7 @@ def _require_all_rows(execution: Execution, rows: int) -> None:
     constants = execution.constants
     keys = execution.listed_keys()
     limit = None if query.limit is None else as_number(constants[query.limit])
+    # In SQLite, a negative limit means none.
     is_below = not isinstance(limit, int) or limit < 0 or rows < limit or (keys is not None and len(keys) <= limit)
     if not is_below or (query.offset is not None and as_number(constants[query.offset]) != 0):
         raise HistoryError("unsupported SQL (its limit may hide rows): record the range that it covered")

@@ -1,4 +1,8 @@
-"""Finds the columns and the key of a table: in its `create table`, or else in the statements that use it."""
+"""Finds the columns and the key of a table: in its `create table`, or else in the statements that use it.
+
+For example, after `insert into t values (1, 10, 'a')`, the condition `where id = 1 and v = 10` shows that the columns
+are `id`, `v` and an unnamed `3`. `where.listed` has the columns that are tested with `=` or `in`.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -67,6 +71,7 @@ class _Usage:
         self.names = [*dict.fromkeys((*names, *(str(name).lower() for name in labels)))]
         self.unnamed_rows = [row for row in starred if not isinstance(row, dict)]
         """The rows of `select *` whose cells have no names."""
+        # The numbers of values in inserts without a column list.
         self.insert_widths = {len(row) for query in queries if not query.insert_columns for row in query.inserted}
 
     def columns(self) -> tuple[str, ...]:
@@ -75,21 +80,23 @@ class _Usage:
         A column that cannot be matched to a name gets its number.
         """
         key = self._key()
-        if key and not self.insert_widths and not self.unnamed_rows:
+        if key and not self.insert_widths and not self.unnamed_rows:  # Nothing depends on positions.
             others = [name for name in self.names if name != key]
             if not others and any(query.result_columns == (STAR,) for query in self.queries):
-                return key, "2"
+                return key, "2"  # Assume one unnamed value column.
             return key, *others
 
         min_width = max(len(self.names), *map(len, self.unnamed_rows[:1]), 1 if self.unnamed_rows else 2)
         width = max(self.insert_widths, default=0) or min_width
         is_usual = width <= 2 and not any(key in query.insert_columns[1:] for query in self.queries)
         if key and not is_usual and 0 not in self._likely_positions(key, [*range(width)]):
+            # The key is not first. Without names, `table_of` rejects the log.
             return tuple(map(str, range(1, width + 1)))
 
         # Locate each column by its values. One remaining name gets the one remaining position.
         columns = {0: key} if key else {}
         for name in self.names:
+            # A known key has taken position 0.
             positions = [] if name == key else self._likely_positions(name, [*range(bool(key), width)])
             if len(positions) == 1:
                 columns.setdefault(positions[0], name)
@@ -125,6 +132,7 @@ class _Usage:
         """Narrow a column's possible positions to the ones that share the most values with it."""
         is_assigned = any(name in query.assigned for query in self.queries)
         is_lookup_column = any(name in query.where.listed for query in self.queries)
+        # Of two columns, the second is the one that is named like a value, or that is only assigned.
         if positions == [0, 1] and (name in VALUES or (is_assigned and not is_lookup_column)):
             return [1]
         if len(positions) <= 1:
@@ -134,6 +142,7 @@ class _Usage:
             values[column].add(as_number(value) if isinstance(value, str | int | float) else None)
         shared = {position: len(values[name] & values[position]) for position in positions}
         best = [position for position in positions if shared[position] == max(shared.values())]
+        # Break a tie by the order of an insert that lists all columns.
         in_lists = (
             q.insert_columns.index(name)
             for q in self.queries

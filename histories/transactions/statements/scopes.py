@@ -32,11 +32,12 @@ def require_one_scope(
     if not any(_SCHEMA_SELECTION.match(text) or _TEMPORARY.match(text) for text in texts.values()):
         return
 
+    # The table of each statement, unless its name includes the schema.
     tables = {id(execution.statement): name for name, own in by_table.items() if "." not in name for execution in own}
-    schemas: dict[Value, str] = {}
-    temporary: set[tuple[Value, str]] = set()
+    schemas: dict[Value, str] = {}  # Each session's current schema.
+    temporary: set[tuple[Value, str]] = set()  # (session, table)
     created: Counter[str] = Counter()
-    scopes: dict[str, set[object]] = defaultdict(set)
+    scopes: dict[str, set[object]] = defaultdict(set)  # Where each name was resolved; None is the default schema.
     for statement in statements:
         text = texts.get(id(statement), "")
         if choice := _SCHEMA_SELECTION.match(text):

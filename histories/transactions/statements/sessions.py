@@ -1,4 +1,9 @@
-"""Groups statements into transactions: by `begin`, `commit` and `rollback` in each session, or by an id."""
+"""Groups statements into transactions: by `begin`, `commit` and `rollback` in each session, or by an id.
+
+`STEPS` are the kinds of statements that access rows, and `ENDS` are commit and rollback. An error rolls back its
+`statement` or its `transaction`, or makes all statements fail `until the end`, as in PostgreSQL. An unknown error has
+the scope None. Where engines differ, `ask` returns the user's choice, or records an ambiguity and returns a default.
+"""
 
 import re
 from collections import Counter
@@ -59,12 +64,13 @@ class _Sessions:
         self.has_begins = BEGIN in kinds
         self.has_commits = COMMIT in kinds
         self.has_ids = any(statement.txn is not None for statement in statements)
+        # Ids are global if none begins twice or ends twice.
         ends = Counter(
             (statement.txn, statement.kind == BEGIN) for statement in statements if statement.kind in (BEGIN, *ENDS)
         )
         # Otherwise, each session may number its transactions independently.
         self.are_ids_global = self.has_commits and max(ends.values()) == 1
-        self.retried = non_final_commits(statements, builder)
+        self.retried = non_final_commits(statements, builder)  # Failed commits that leave their transaction open.
         self.sessions_with_ends = {statement.session for statement in statements if statement.kind in ENDS}
         """The sessions that have a commit or a rollback."""
 
@@ -130,7 +136,7 @@ class _Sessions:
         if owner in running or not self.has_ids:
             return owner
         if statement.txn is not None and statement.kind != BEGIN and (session, None) in running:
-            running[owner] = running.pop((session, None))
+            running[owner] = running.pop((session, None))  # The `begin` had no id.
         elif statement.txn is None and statement.kind in ENDS:
             return next((key for key in reversed(running) if running[key][-1].session == session), owner)
         return owner
@@ -158,11 +164,13 @@ class _Sessions:
         if group[-1].kind not in ENDS:
             if self.has_begins and not any(statement.kind == COMMIT for statement in group):
                 return True
+            # A session that writes but never ends a transaction may be loading the initial rows.
             is_setup = group[0].session not in self.sessions_with_ends and any(map(_writes, group))
             return not self.has_commits or (is_setup and AUTOCOMMIT_SESSIONS.ask(self.builder))
         if not self.has_begins:
             return False
         done = [statement for statement in group if statement.kind in STEPS and statement.outcome != "fail"]
+        # Both choices give the same result, so there is nothing to ask.
         is_same = not done or (len(done) == 1 and (group[-1].kind, group[-1].outcome) == (COMMIT, "ok"))
         return is_same or AUTOCOMMIT.ask(self.builder)
 
@@ -171,7 +179,7 @@ class _Sessions:
 
         If an error aborted it, the later statements are grouped separately.
         """
-        error_scopes: list[str | None] = []
+        error_scopes: list[str | None] = []  # Of the errors since the last statement that did not fail.
         for index, statement in enumerate(group):
             may_have_failed = statement.outcome == "info" and statement.error
             if statement.outcome == "fail" or (may_have_failed and not _writes(statement)):
@@ -196,7 +204,7 @@ class _Sessions:
     def _outcome(self, group: Sequence[Statement]) -> Outcome:
         last = group[-1]
         awaits_commit = last.session in self.loose and self.autocommit.get(last.session) is False
-        needs_end = self.has_begins or self.has_commits or awaits_commit
+        needs_end = self.has_begins or self.has_commits or awaits_commit  # Otherwise, commits are implied.
         if last.kind == ROLLBACK or (last.outcome == "fail" and (last.kind == COMMIT or not needs_end)):
             return "fail"
         if last.kind != COMMIT and any(statement.kind == COMMIT for statement in group):
@@ -205,6 +213,7 @@ class _Sessions:
         unsure = [statement for statement in group if statement.outcome == "info" and statement.kind != BEGIN]
         unsure_writes = [statement for statement in unsure if _writes(statement)]
         commits_unsure_write = unsure_writes and last.kind == COMMIT
+        # A transaction has one outcome, which cannot express that only some of its writes are certain.
         if commits_unsure_write and sum(statement.outcome != "fail" and _writes(statement) for statement in group) > 1:
             advice = "roll back after such an error, or specify its meaning with --answers"
             why = f"cannot determine whether this write is part of the commit that follows: {advice}"

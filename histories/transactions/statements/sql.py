@@ -39,6 +39,7 @@ _REDEFINITION: Final = (
     r"|on (?:delete|update) (?:cascade|set)|(?:drop|truncate|exchange) partition"
 )
 """The forms of `alter table` that change rows, or what later statements do to them."""
+# For statements that `_QUERY` does not match. A `RESET` empties tables, and a `SETTING` changes no row.
 _KINDS: Final = {
     r"(?:begin|start transaction)\b[^;]*(?:; ?set transaction\b[^;]*)?": BEGIN,
     r"(?:commit|end)(?: work| transaction)?": COMMIT,
@@ -75,7 +76,7 @@ def split(text: str) -> tuple[str, list[str]]:
 
 def constants_of(tokens: list[str], parameters: Any) -> list[Value]:
     """Evaluate the constant tokens, substituting parameters for placeholders. Raises HistoryError."""
-    if "".join(tokens).isdecimal():
+    if "".join(tokens).isdecimal():  # Two fast paths: only integers, and only positional placeholders.
         return [*map(int, tokens)]
     are_listed = type(parameters) is list and len(parameters) == len(tokens) and {"?", "%s"}.issuperset(tokens)
     if are_listed and {int, str}.issuperset(map(type, parameters)):
@@ -95,7 +96,7 @@ def _kind_of_shape(shape: str) -> str | None:
 
 def _constants(tokens: list[str], parameters: Any) -> Iterator[Value]:
     positions = count()
-    is_format = any(token[0] == "%" for token in tokens)
+    is_format = any(token[0] == "%" for token in tokens)  # Such drivers spell a literal `%` as `%%`.
     for token in tokens:
         if token[0].isdecimal() and "." in token and Decimal(token) != Decimal(repr(float(token))):
             yield f"Decimal('{token}')"  # it keeps its digits until the type of its column is settled
@@ -108,7 +109,7 @@ def _constants(tokens: list[str], parameters: Any) -> Iterator[Value]:
 
 def _parameter(parameters: Any, token: str, name: str) -> Value:
     """Look up a parameter by name, or by its position from 1."""
-    if isinstance(parameters, dict):
+    if isinstance(parameters, dict):  # `()` marks a missing parameter, because None is SQL's null.
         value = parameters.get(name, parameters.get(token, ()))
     elif parameters is None:
         value = ()

@@ -1,4 +1,8 @@
-"""Converts sqlglot's syntax trees to `Query` and `Definition` objects. Any clause not listed here is rejected."""
+"""Converts sqlglot's syntax trees to `Query` and `Definition` objects. Any clause not listed here is rejected.
+
+A *shape* has `?` for each constant, as in `select * from t where v > ?`. These become `:p0`, `:p1`, ..., so that a
+query can refer to constants by index. In sqlglot, `node.this` is the main operand, and `unnest()` strips parentheses.
+"""
 
 import logging
 import re
@@ -71,7 +75,7 @@ def query_of(shape: str) -> Query | None:
     tree = _tree(re.sub(r"(?i)^\s*do\b", "select", text), _DIALECTS)
     if tree is None or type(tree) not in _CLAUSES:
         raise _unsupported("it is not a single select, insert, update or delete")
-    for call in tree.find_all(exp.Anonymous):
+    for call in tree.find_all(exp.Anonymous):  # The functions that sqlglot does not know.
         if not re.fullmatch(_HARMLESS, call.name.lower()) and not call.find_ancestor(exp.Where, exp.Values, exp.Update):
             advice = "if it does not, leave the statement out with --f STATEMENT=none"
             raise HistoryError(f"the function {call.name} may read or change rows: {advice}")
@@ -85,6 +89,7 @@ def definition_of(text: str) -> Definition | None:
     text = without_comments(text)
     if not re.match(r"(?i)\s*create\s[\w\s]*?\btable\b[^(]*\(", text):
         return None
+    # Find the parenthesis that closes the column list, ignoring those in strings.
     depths = accumulate((char == "(") - (char == ")") for char in re.sub(LITERAL, lambda m: " " * len(m[0]), text))
     end = next((offset for offset, depth in enumerate(depths) if not depth and text[offset] == ")"), len(text))
     has_index = re.search(r"(?i),\s*(?:key|index)\b[\s\w`]*\(\s*[a-z`]", text)  # else `key` is the name of a column
@@ -181,6 +186,7 @@ def _result(items: Sequence[Any]) -> dict[str, Any]:
         if isinstance(counted, exp.Star) or _constant_index(counted) is not None:
             return {"is_count": True}
     columns = [*map(_result_column, nodes)]
+    # A star has arguments in forms such as `* except (v)`.
     if None in columns or (STAR in columns and len(columns) > 1) or any(any(n.args.values()) for n in _stars(nodes)):
         raise _unsupported("it selects something other than columns")
     return {"result_columns": tuple(columns), "labels": tuple(item.alias_or_name.lower() for item in items)}
@@ -220,6 +226,7 @@ def _assigned(assignments: Sequence[Any]) -> dict[str, Term]:
 
 
 def _term(node: Any, *, in_row: bool) -> Term:
+    """Convert a written expression. With `in_row`, as in an update, it may refer to the row's old values."""
     node = node.unnest()
     if (index := _constant_index(node)) is not None:
         return index
@@ -237,6 +244,7 @@ def _term(node: Any, *, in_row: bool) -> Term:
 
 
 def _where(clause: Any) -> Where:
+    """Split a condition into column tests (`v > 5`), constant parts (`1 = 1`) and an opaque rest (`a < b`)."""
     by_column: dict[str, list[_Test]] = defaultdict(list)
     opaque = []
     constant = []
@@ -248,6 +256,7 @@ def _where(clause: Any) -> Where:
                 by_column[column] += tests
             else:
                 opaque.append(f"({_text(part)})")
+    # (column, sign, indices) of the tests without `%`. They give `Where.listed` and `Where.compared`.
     plain = [(name, *test[1:]) for name, own in by_column.items() for test in own if _column(test[0])]
     return Where(
         {name: " and ".join(map(_template, own)) for name, own in by_column.items()},
@@ -286,6 +295,7 @@ def _tests(node: Any) -> list[_Test]:
     """Rewrite a condition as a conjunction of comparisons of one column with constants, or return [] if impossible."""
     if isinstance(node, exp.Not) or node.args.get("negate"):
         match _tests(node.this.unnest()) if isinstance(node, exp.Not) else _plain_tests(node):
+            # `not v <=> 1` matches null, but `v <> 1` does not.
             case [(subject, "=", indices)] if not node.find(exp.NullSafeEQ):
                 return [(subject, "<>", [index]) for index in indices]
         return []
@@ -330,6 +340,7 @@ def _plain_tests(node: Any) -> list[_Test]:
 
 
 def _template(test: _Test) -> str:
+    """Return a format string such as `{column} > {0}`, in which numbers are the indices of constants."""
     subject, sign, indices = test
     constants = [literal_of(NULL) if index == NULL_INDEX else f"{{{index}}}" for index in indices]
     name = f"{{column}} % {{{_constant_index(subject.right)}}}" if isinstance(subject, exp.Mod) else "{column}"

@@ -1,4 +1,9 @@
-"""Converts SQL statements and their responses to transaction steps."""
+"""Converts SQL statements and their responses to transaction steps.
+
+An `Execution` is a statement with its parsed query and its constants. A step reads or writes a *register*: a whole row
+if the table `is_plain`, and otherwise one cell. Only *observed* columns, whose values affect some response, are
+checked. Assigning to `location.statement` sets the line that a HistoryError will name.
+"""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -80,6 +85,7 @@ def _parse_executions(statements: list[Statement], builder: MappingBuilder, loca
             batches.append(None)
 
     changes = (execution for batch in batches if batch for execution in batch if execution.query.verb != SELECT)
+    # A written constant is never taken for a status. The last constant is only the appended NULL.
     responses = ResponseReader(
         builder, statements, {constant for change in changes for constant in change.constants[:-1]}
     )
@@ -120,7 +126,7 @@ def _constants(query: Query, tokens: list[str], parameters: Any) -> list[Value]:
         constants[index] = -number
     if NULL in constants and any(constants[index] == NULL for index in query.where.compared):
         raise HistoryError("this condition compares a column with null: write `is null`")
-    constants.append(NULL)
+    constants.append(NULL)  # Queries refer to a literal null by the index -1.
     return constants
 
 
@@ -132,12 +138,13 @@ def _split_batch(batch: Sequence[Execution], response: StatementResult) -> None:
     if not first.query.result_columns and results.count_in(result) is not None:
         result = None  # DuckDB's row has the count of the last execution only
     has_row_each = isinstance(result, list | tuple) and len(result) == len(batch)
-    share = len(first.query.inserted) or 1
+    share = len(first.query.inserted) or 1  # The rows per execution.
     is_even = count in (None, 0, share * len(batch)) or (first.query.verb == INSERT and count == share)
     if first.statement.outcome == "ok" and not (is_even and (has_row_each or not result)):
         raise HistoryError(UNEVEN_BATCH)
     for index, execution in enumerate(batch):
         execution.statement = replace(execution.statement, is_in_batch=True)
+        # A total of None or 0 applies to each execution.
         execution.response = StatementResult(count and share, [result[index]] if has_row_each else None)
 
 
@@ -182,7 +189,7 @@ def _makes_keys(execution: Execution) -> bool:
 def _first_with_preexisting_row(executions: Sequence[Execution], location: ErrorLocation) -> Execution | None:
     """The first execution that has found a row which the log does not insert."""
     table = executions[0].table
-    inserted = set[Key | None]((None,))
+    inserted = set[Key | None]((None,))  # A row whose key is unknown (None) proves nothing.
     for execution in executions:
         if _makes_keys(execution):
             location.statement = execution.statement
@@ -211,6 +218,7 @@ def _choose_columns(
     # An update that counted no rows may have found its new values there already.
     unchanged = {execution.query for execution in executions if execution.response.count == 0}
     observed |= {name for query in unchanged for name, term in query.assigned.items() if type(term) is int}
+    # (query, target, source) for each assignment such as `a = b + 1`.
     formulas = [
         (query, name, term.column)
         for query in queries
@@ -251,6 +259,7 @@ def _returns(query: Query, column: str) -> bool:
 
 
 def _add_steps(table: Table, executions: Sequence[Execution], builder: MappingBuilder, location: ErrorLocation) -> None:
+    # `has_primary_key` is None unless the log creates the table. If it also fills it, an extra row is a violation.
     is_set_up = table.begins_empty or (table.has_primary_key is not None and _has_inserts(executions))
     if not table.is_plain and not is_set_up and (older := _first_with_preexisting_row(executions, location)):
         location.statement = older.statement

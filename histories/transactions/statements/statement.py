@@ -34,7 +34,7 @@ class Statement(Struct, gc=False):
     """The SQL, or the name of the operation."""
     kind: str
     session: Value
-    txn: Value
+    txn: Value  # The transaction's id, if recorded.
     call: int | None
     return_: int | None
     request: Record
@@ -42,7 +42,7 @@ class Statement(Struct, gc=False):
     """The response record, which may be the request record itself, or None if no response arrived."""
     outcome: Outcome = "ok"
     error: str | None = None
-    steps: tuple[Any, ...] = ()
+    steps: tuple[Any, ...] = ()  # (kind, key, value) for each read and write.
     has_tag: bool = False
     """Whether its row count comes from a PostgreSQL command tag, such as `UPDATE 0`."""
     is_uncounted: bool = False

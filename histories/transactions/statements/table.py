@@ -2,6 +2,8 @@
 
 If a log has one table, and looks at one column beside the key, each row is a register under its key, such as `1`.
 Otherwise each cell is a register, such as `["accounts.balance", 1]`. An insert or a delete writes all cells of its row.
+
+A *register* is a key as the checker sees it: one value that transactions read and write.
 """
 
 from collections.abc import Mapping
@@ -30,7 +32,7 @@ class Table(Struct):
     """Whether the key is declared; None if the log does not create the table."""
     defaults: Mapping[str, Value] = {}
     types: Mapping[str, str] = {}
-    has_second_key: bool = False
+    has_second_key: bool = False  # Whether there is another unique constraint.
     begins_empty: bool = False
     """Whether all rows come from the inserts in the log."""
     observed: tuple[str, ...] = ()
@@ -41,6 +43,7 @@ class Table(Struct):
     @property
     def register_columns(self) -> tuple[str, ...]:
         """The columns that have registers. There is at least one, to track which rows exist."""
+        # A table with only key columns gets the pseudo-column "".
         return self.observed or (next((name for name in self.columns if name not in self.key), ""),)
 
     def register(self, key: Key, column: str) -> Value:

@@ -1,4 +1,8 @@
-"""The statements that prepare the tables of a test, or clean up after it."""
+"""The statements that prepare the tables of a test, or clean up after it.
+
+An `Execution` is a parsed statement that accesses rows. A statement of the kind `RESET` drops or truncates tables, and
+one of the kind `SETTING` is left out of the history.
+"""
 
 import re
 from collections import defaultdict
@@ -39,7 +43,7 @@ def without_setup(
         if statement.kind != RESET:
             continue
         location.statement = statement
-        names = emptied_by(statement.text)
+        names = emptied_by(statement.text)  # None means all tables.
         if any(first < position < last for name, (first, last) in spans.items() if names is None or name in names):
             raise HistoryError("this statement removes all rows: use a separate file for each test")
     return [execution for execution in executions if execution.statement.kind != SETTING]
@@ -61,6 +65,7 @@ def definitions_in(
                 raise HistoryError("with `on conflict`, an insert may do something else: declare the table without it")
             if (parsed := definition_of(statement.text)) is None:
                 continue
+            # `table` is in lowercase, and `spelling` is as written.
             if (other := definitions.get(parsed.table, parsed).spelling) != parsed.spelling:
                 raise HistoryError(f"{other} and {parsed.spelling} may be one table or two: use a unique name for each")
             if parsed.table not in used:
@@ -96,5 +101,6 @@ def _precedes_test(uses: Sequence[Execution], statements: Sequence[Statement]) -
     session = statements[0].session
     kinds = (statement.kind for statement in statements if statement.session == session)
     end = next((kind for kind in kinds if kind in (BEGIN, *ENDS)), None)
+    # Selects that found nothing are skipped.
     following = next((use for use in uses[1:] if use.query.verb != SELECT or use.response.result), None)
     return end != ROLLBACK and following is not None and (following.query.verb == INSERT or _clears(following))

@@ -2,6 +2,9 @@
 
 Isolation levels constrain only committed transactions, but a bug report's script often stops at the anomalous read, or
 rolls back after it.
+
+For example, `r x 1, w y 2, r y 2` becomes `r x 1`: the read of y would be unexplained without the write. A scan's step
+has `(low, high)` or `(low, high, predicate)` as its key, and `(key, value)` rows as its value.
 """
 
 from collections.abc import Sequence
@@ -26,7 +29,7 @@ def reads_of(steps: Sequence[Any]) -> tuple[Any, ...]:
     reads: list[Any] = []
     try:
         for f, key, value in steps:
-            if f not in QUERIES:
+            if f not in QUERIES:  # A write, an append or a delete.
                 own.note(f, key, value)
             elif f == SCAN:
                 reads += own.scan_without(key, value)

@@ -54,6 +54,7 @@ class _Rows:
         self.keys_seen = {key for key, _ in self.seen}
 
     def _note(self, statement: Statement, transaction: Transaction) -> None:
+        # An insert reads its key as absent before it writes.
         is_insert = statement.kind == WRITE and any(step[0] == READ and step[2] is None for step in statement.steps)
         for f, key, value in statement.steps:
             if f == WRITE:
@@ -65,21 +66,23 @@ class _Rows:
                 self.deletes[key].append(statement)
             elif f == SCAN:
                 self.seen.update(value)
-            elif f == READ and value is not None and value is not OLD:
+            elif f == READ and value is not None and value is not OLD:  # OLD is the unresolved read in `v = v + 1`.
                 self.seen.add((key, value))
 
     def was_found(self, statement: Statement, transaction: Transaction) -> bool | None:
         """Whether a change of one key found its row; None if the log does not show it."""
         f, key, value = next(step for step in statement.steps if step[0] != READ)
+        # Its value was read, and no other statement wrote it.
         if f == WRITE and (key, value) in self.seen and self.writes[key, value] == 1:
             return True
         if known := [*_presence(key, transaction, statement)]:
             return known[-1]
         others = (delete for delete in self.deletes[key] if delete is not statement)
-        if any(_begin(delete) <= _end(statement) for delete in others):
+        if any(_begin(delete) <= _end(statement) for delete in others):  # The row may have been deleted first.
             return None
         if key not in self.inserted:  # If the row was read but never inserted, it existed from the start.
             return True if key in self.keys_seen else None
+        # An insert that committed after the transaction began may be missing from its snapshot.
         return True if self.inserted[key] < _begin(transaction.statements[0]) else None
 
 
