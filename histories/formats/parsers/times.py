@@ -83,7 +83,7 @@ def unit_of(times: Collection[Any], count: int | None = None) -> str:
     this also requires that they would be implausibly dense as nanoseconds. Raises `HistoryError` for mixed units, and
     for times of day that cross midnight.
     """
-    hours = [int(hour[1]) for time in times if isinstance(time, str) and (hour := re.match(r"(\d\d?):", time))]
+    hours = [_hour_of(time) for time in times if isinstance(time, str) and re.match(r"\d\d?:", time)]
     if any(earlier - later > 12 for earlier, later in pairwise(hours)):
         raise HistoryError("the timestamps cross midnight but have no date: add one")
     numbers = [time for time in map(_number, times) if isinstance(time, int | float) and abs(time) < 2**64] or [0]
@@ -91,6 +91,15 @@ def unit_of(times: Collection[Any], count: int | None = None) -> str:
     is_whole = max(numbers) >= 10**11 and not any(time % 1 for time in numbers)
     has_fractions = float in map(type, numbers) and not is_whole
     return unit_between(min(numbers), max(numbers), count or len(numbers), fractions=has_fractions)
+
+
+def _hour_of(time_of_day: str) -> int:
+    """Return the hour on a 24-hour clock: 0 for `12:30 AM`."""
+    hour = int(time_of_day.partition(":")[0])
+    am_pm = re.match(r"[\d:.,\s]+([AP]M)", time_of_day.upper())
+    if not am_pm:
+        return hour
+    return hour % 12 + (12 if am_pm[1] == "PM" else 0)
 
 
 def unit_between(least: float, largest: float, count: int, *, fractions: bool = False) -> str:

@@ -184,8 +184,10 @@ def test_the_verdict_is_right(name: str, tmp_path: Path) -> None:
         ("0,add,1,0,1\n0,add,2,2,3\n1,read,{},4,5", {'"{1, 2}"': 0, '"{2}"': 1}),
         ("0,write,1,0,1\n..,..,..,..,..\n0,read,{},4,5", {"1": 254}),
         ("0,write,1,23:59:58,23:59:59\n0,read,{},00:00:01,00:00:02", {"1": 254, "": 254}),
+        ("0,write,1,11:59:58 PM,11:59:59 PM\n1,read,{},12:00:01 AM,12:00:02 AM", {"1": 254, "": 254}),
+        ("0,write,1,11:59:58 AM,11:59:59 AM\n1,read,{},12:00:01 PM,1:00:02 PM", {"1": 0, "": 1}),
     ],
-    ids=["sets of Python", "not whole", "past midnight"],
+    ids=["sets of Python", "not whole", "past midnight", "past 12 AM", "past 12 PM"],
 )
 def test_tables(rows: str, codes: dict[str, int], tmp_path: Path) -> None:
     for found, code in codes.items():
