@@ -14,6 +14,7 @@ from splitbrain.errors import HistoryError
 from ..columns import DELETE
 from .execution import Execution
 from .query import INSERT, SELECT, Definition
+from .results import count_in
 from .sql_parser import definition_of, emptied_by
 from .statement import BEGIN, ENDS, RESET, ROLLBACK, SETTING, ErrorLocation, Statement
 
@@ -32,7 +33,9 @@ def without_setup(
         while uses and _clears(uses[0]) and _precedes_test(uses, statements[position_of[id(uses[0].statement)] :]):
             uses.pop(0).statement.kind = SETTING
         if uses and _clears(uses[-1]) and uses[-1].response.count is None and not uses[-1].response.result:
-            uses.pop().statement.kind = SETTING
+            cleanup = uses.pop().statement
+            cleanup.kind = SETTING
+            _require_unobserved(cleanup, uses, location)
 
     spans = {
         name: (position_of[id(uses[0].statement)], position_of[id(uses[-1].statement)])
@@ -46,6 +49,9 @@ def without_setup(
         names = emptied_by(statement.text)  # None means all tables.
         if any(first < position < last for name, (first, last) in spans.items() if names is None or name in names):
             raise HistoryError("this statement removes all rows: use a separate file for each test")
+        for name, (_, last) in spans.items():
+            if last < position and (names is None or name in names):
+                _require_unobserved(statement, by_table[name], location)
     return [execution for execution in executions if execution.statement.kind != SETTING]
 
 
@@ -73,6 +79,21 @@ def definitions_in(
 
     _require_no_cascades(definitions, by_table, location)
     return definitions
+
+
+def _require_unobserved(cleanup: Statement, uses: Sequence[Execution], location: ErrorLocation) -> None:
+    """Raise HistoryError if the cleanup, which the history omits, may be why a concurrent statement found no rows."""
+    for use in uses:
+        statement, response = use.statement, use.response
+        overlaps = cleanup.call is not None and statement.return_ is not None and cleanup.call <= statement.return_
+        if not overlaps or statement.session == cleanup.session or statement.outcome != "ok":
+            continue
+        has_empty_result = use.query.result_columns and response.result in (None, [], (), {})
+        is_count = use.query.is_count or not use.query.result_columns
+        if has_empty_result or response.count == 0 or (is_count and count_in(response.result) == 0):
+            location.statement = cleanup
+            advice = "clean up only after all sessions have finished"
+            raise HistoryError(f"this statement removes all rows while line {statement.line} is running: {advice}")
 
 
 def _require_no_cascades(

@@ -465,3 +465,23 @@ def test_a_row_that_vanishes_for_a_while_is_an_older_state_for_read_committed(of
     )
     assert of_sql(text, level="read-committed") == "valid"
     assert of_sql(text, level="monotonic-atomic-view") == "invalid"
+
+
+@pytest.mark.parametrize("cleanup", ["delete from t", "truncate t"])
+@pytest.mark.parametrize(("columns", "empty", "full"), [("*", [], [[1, 10]]), ("count(*)", [[0]], [[1]])])
+def test_concurrent_cleanup_is_not_a_stale_read(
+    cleanup: str, columns: str, empty: Any, full: Any, tmp_path: Path
+) -> None:
+    def grade(rows: Any, end: int) -> str:
+        records = [
+            {"session": 1, "sql": "insert into t values (1, 10)", "start": 1, "end": 2},
+            {"session": 1, "sql": f"select {columns} from t", "rows": rows, "start": 10, "end": end},
+            {"session": 2, "sql": cleanup, "start": 20, "end": 30},
+        ]
+        (tmp_path / "log").write_text("\n".join(map(json.dumps, records)))
+        return check(load(tmp_path / "log")).grade
+
+    assert grade(full, end=40) == "valid"
+    assert grade(empty, end=15) == "invalid"
+    with pytest.raises(HistoryError, match="while line 2 is running"):
+        grade(empty, end=40)
