@@ -61,7 +61,7 @@ class ZooKeeper(Adapter):
         ]
 
     def ready(self, site: Site) -> bool:
-        return self.role(site) in ("leader", "follower")
+        return self.role(site) in ("leader", "follower", "standalone")  # A single server runs standalone.
 
     def role(self, site: Site) -> str:
         """Return the server's `Mode`, or "" while it is not serving."""

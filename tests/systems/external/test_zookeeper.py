@@ -118,3 +118,9 @@ def test_servers_hold_the_same(third: tuple[object, ...], difference: bool, monk
     same = ("", ["x"], [], node(b"7", 4))
     monkeypatch.setattr(server, "Session", lambda site: Scripted(*(third if site.name == "n3" else same)))
     assert ZooKeeper().differences(Canned().site({}).servers()).startswith("n3 has") is difference
+
+
+@pytest.mark.parametrize(("fields", "is_ready"), [({"Mode": "standalone"}, True), ({}, False)])
+def test_a_single_server_is_ready_once_it_serves(fields, is_ready, monkeypatch):
+    monkeypatch.setattr(server, "statistics", lambda site: fields)
+    assert ZooKeeper().ready(SimpleNamespace()) is is_ready
