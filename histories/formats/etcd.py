@@ -36,6 +36,9 @@ UNCHECKED_WARNING: Final = "etcd requests: versions, failed conditions and histo
 MIN_HASHED_BYTES: Final = 20
 """Values of at least this many bytes are recorded only as a hash, except in the writes of a transaction."""
 
+_UNBOUNDED: Final = "\0"
+"""The `End` of a range that covers all keys from its `Start`. An empty `End` selects only the key `Start`."""
+
 _PUT, _DELETE = "put-operation", "delete-operation"
 
 
@@ -91,6 +94,8 @@ class _Request:
             entry for found in (self.range_response, *results) for entry in (found or {}).get("KVs") or ()
         ]
         """The keys that the request read, with their values and the revisions that wrote them."""
+        self.newest_revision = max([self.revision, *map(_mod_revision, self.entries_read)])
+        """The highest revision anywhere in the response. A faulty store may return an entry newer than `revision`."""
         self.definite_writes = [
             (op["Put"]["Key"], _value(op["Put"])) if op["Type"] == _PUT else (op["Delete"]["Key"], None)
             for op, result in (self.executed if self.outcome == "ok" else ())
@@ -117,16 +122,7 @@ class Transactions:
         """(key, revision) -> the value written."""
 
         # Each revision needs a known writer, or a request that may have created it.
-        latest = max(
-            [
-                1,
-                *(
-                    revision
-                    for request in requests
-                    for revision in (request.revision, *map(_mod_revision, request.entries_read))
-                ),
-            ]
-        )
+        latest = max([1, *(request.newest_revision for request in requests)])
         unknown = sum(
             bool(request.input["LeaseRevoke"])
             or (request.outcome != "ok" and _has_writes(request.on_success + request.on_failure))
@@ -195,8 +191,10 @@ class Transactions:
         names = {entry["Key"] for entry in entries}
         begin = range_request["Start"]
         end = range_request.get("End")
-        last = max(names) if range_request.get("Limit") and len(entries) >= range_request["Limit"] else end
-        covered = {key for key in self.keys if begin <= key < last} if end else {begin}
+        covered = {key for key in self.keys if begin <= key and (end == _UNBOUNDED or key < end)} if end else {begin}
+        if range_request.get("Limit") and len(entries) >= range_request["Limit"] and end:
+            last = max(names)  # A truncated response says nothing about later keys.
+            covered = {key for key in covered if key < last}
         yield from (["r", key, None] for key in sorted(covered - names))
 
     def _last_known_revision(self, revision: int) -> int | None:
@@ -223,7 +221,7 @@ def _confirm_observed_puts(requests: list[_Request]) -> None:
     revision_read = {_key_and_value(entry): _mod_revision(entry) for entry in entries}
 
     # `earliest_return[i]` is the earliest time in `responses[i:]`.
-    responses = sorted((request.revision, request.returned) for request in requests if request.revision)
+    responses = sorted((request.newest_revision, request.returned) for request in requests if request.newest_revision)
     earliest_return = [*accumulate((time for _, time in reversed(responses)), min)][::-1]
 
     for request in requests:
@@ -231,7 +229,10 @@ def _confirm_observed_puts(requests: list[_Request]) -> None:
         if request.outcome == "info" and observed:
             revision = revision_read[observed[0]]
             returned = earliest_return[bisect_left(responses, (revision,))]
-            request.set_response({"Persisted": True, "PersistedRevision": revision}, returned)
+            response: Record = {"Persisted": True, "PersistedRevision": revision}
+            if observed[0] in (_key_and_value(op["Put"]) for op in request.on_failure if op["Type"] == _PUT):
+                response["Txn"] = {"Failure": True}
+            request.set_response(response, returned)
 
 
 def _key_and_value(holder: Record) -> tuple[str, str]:

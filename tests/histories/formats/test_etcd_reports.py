@@ -213,3 +213,43 @@ def test_watches_are_not_passed_over_in_silence(tmp_path: Path, capsys: pytest.C
         assert run(["check", str(path)]) == 2
         assert "client-2/watch.json" in capsys.readouterr().out
         assert run(["check", str(path), "--fields", "none=watch.json"]) == 0
+
+
+@pytest.mark.parametrize(("expected_revision", "applied"), [(2, "then"), (0, "else")])
+def test_a_read_reveals_the_branch_of_a_timed_out_transaction(
+    expected_revision: int, applied: str, tmp_path: Path
+) -> None:
+    store = Store()
+    store.record(0, 0, 1, 2, store.txn([put("a", "1")]))
+    txn = {
+        "Conditions": [condition("a", expected_revision)],
+        "OperationsOnSuccess": [put("a", "then")],
+        "OperationsOnFailure": [put("a", "else")],
+    }
+    store.txn([put("a", applied)])
+    store.record(0, 0, 3, 4, (request("txn", Txn=txn), LOST))
+    store.record(1, 1, 5, 6, store.range("a"))
+    assert run(["check", str(store.save(tmp_path / "report"))]) == 0
+
+
+@pytest.mark.parametrize(
+    ("returned", "limit", "code"), [("bc", 0, 0), ("b", 0, 1), ("", 0, 1), ("b", 1, 0), ("c", 1, 1)]
+)
+def test_a_range_without_an_upper_bound(returned: str, limit: int, code: int, tmp_path: Path) -> None:
+    store = Store()
+    store.record(0, 0, 1, 2, store.txn([put(key, "1") for key in "abc"]))
+    query, response = store.range("b", "z")
+    query["Range"] |= {"End": "\0", "Limit": limit}
+    response["Range"]["KVs"] = [entry for entry in response["Range"]["KVs"] if entry["Key"] in returned]
+    store.record(1, 1, 3, 4, (query, response))
+    assert run(["check", str(store.save(tmp_path / "report"))]) == code
+
+
+def test_an_entry_that_is_newer_than_its_response(tmp_path: Path) -> None:
+    store = Store()
+    store.record(0, 0, 1, 2, store.txn([put("a", "1")]))
+    timed_out, _ = store.txn([put("a", "2")])
+    store.record(0, 0, 3, 4, (timed_out, LOST))
+    query, response = store.range("a")
+    store.record(1, 1, 5, 6, (query, response | {"Revision": 2}))
+    assert run(["check", str(store.save(tmp_path / "report"))]) == 1
