@@ -113,7 +113,7 @@ def invocations_of(events: Sequence[Event]) -> Iterator[Event]:
     values: list[tuple[str, Any]] = [(operation(str(event.get("f"))), event.get("value")) for event in events]
     are_keyed = all(_is_pair(value) and (f != "cas" or _is_pair(value[1])) for f, value in values)
     for event, (f, value) in zip(events, values, strict=True):
-        if f == "txn":
+        if f == "txn" and are_steps(value):
             value = [(*step[:2], None) if step[0] == "r" else step for step in value]
         elif f in READ_OPS:
             value = (value[0], None) if are_keyed and "key" not in event else None

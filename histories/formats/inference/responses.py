@@ -67,6 +67,7 @@ def infer_responses(builder: MappingBuilder, history: History) -> None:
         return
     rename_by_context(index)
     _require_inputs(index)
+    _require_pairs(index)
     _ask_about_options(index)
     for step in (*WHOLE_OPERATION_RULES, rename_by_responses, _decide_tokens, *INPUT_RULES):
         for f in index.responses:
@@ -100,6 +101,13 @@ def _require_inputs(index: ResponseIndex) -> None:
         why = "every write writes null: specify the value field, as in --fields input=NAME"
         unused = ", ".join(builder.fields_for("none"))
         raise HistoryError(f"{why} (unmapped fields: {unused})" if unused else why)
+
+
+def _require_pairs(index: ResponseIndex) -> None:
+    """Reject a malformed compare-and-set. A known format's reader checks neither renamed ones nor compare-exchange."""
+    for f in index.names_of(COMPARING):
+        if malformed := [repr(value) for value in index.inputs(f) if type(value) is not tuple or len(value) != 2]:
+            raise HistoryError(f"the input of {f} is {min(malformed)}: it must be the list [expected, new]")
 
 
 def _ask_about_options(index: ResponseIndex) -> None:
