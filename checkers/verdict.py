@@ -198,4 +198,5 @@ class Verdict:
         object.__setattr__(attached, "_history", history)
         return attached
 
+    # `of` sets it per instance. `ClassVar` keeps it out of the dataclass fields.
     _history: ClassVar[History | None] = None

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from zipfile import ZipFile
 
 _ZIP_MAGIC: Final = (b"PK\x03\x04", b"PK\x05\x06")
-_COMPRESSION_MAGIC: Final = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ\0")
+_COMPRESSION_MAGIC: Final = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ\0")  # gzip, bzip2, xz
 _USTAR: Final = slice(257, 262)
 """The position of the magic bytes in a tar header."""
 
@@ -35,7 +35,7 @@ def require_ratio(size: int, packed: int) -> None:
 def is_workbook(data: bytes) -> bool:
     """Return whether the data is an Excel, LibreOffice or Numbers workbook. Most are zip archives."""
     is_zip = data.startswith(_ZIP_MAGIC) and re.search(_SHEETS, data) is not None
-    return is_zip or data.startswith(b"\xd0\xcf\x11\xe0")
+    return is_zip or data.startswith(b"\xd0\xcf\x11\xe0")  # the container format of .xls files
 
 
 def members(path: str) -> Sequence[str] | None:

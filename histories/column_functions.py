@@ -1,4 +1,8 @@
-"""Bulk operations on columns with up to millions of rows. Each uses native code if available, and otherwise Python."""
+"""Bulk operations on columns with up to millions of rows. Each uses native code if available, and otherwise Python.
+
+Column types are `array` type codes: `i` has 32 bits, `q` has 64, and `B` is an unsigned byte. `call` and `return_` are
+positions in the event order, and `invoked` and `completed` are the times of those events.
+"""
 
 from array import array
 from collections import Counter

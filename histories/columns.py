@@ -134,7 +134,7 @@ def intern_values(cells: Sequence[Value], values: list[Value], numbers: dict[Any
         keys = [
             v
             if type(v) in _SIMPLE_TYPES or (type(v) is tuple and _SIMPLE_TYPES.issuperset(map(type, v)))
-            else (id, id(v))
+            else (id, id(v))  # The function `id` is a marker that no recorded tuple contains.
             for v in cells
         ]
     new = {key: cell for key, cell in dict(zip(keys, cells, strict=True)).items() if key not in numbers}

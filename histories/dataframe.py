@@ -79,6 +79,7 @@ def from_pandas(frame: "pd.DataFrame", fields: "RawOption" = "", answers: "RawOp
     plain = frame.convert_dtypes()
     for name in plain.select_dtypes("timedelta"):
         plain[name] = plain[name].dt.total_seconds()
+    # As JSON Lines, the frame goes through the same inference as a file.
     data = plain.to_json(orient="records", lines=True, date_format="iso", date_unit="ns", double_precision=15).encode()
     if not fields and not (data.strip() and has_operations("", data)):
         column_names = ", ".join(map(str, frame.columns))
@@ -87,7 +88,7 @@ def from_pandas(frame: "pd.DataFrame", fields: "RawOption" = "", answers: "RawOp
             "specify them, as in History.from_pandas(frame, 'f=COLUMN,type=COLUMN')"
         )
     history = read("the data frame", data, None, parse(fields, answers))
-    if history.reading:
+    if history.reading:  # the inferred field mapping
         for meaning in ("key", "value", "input", "output"):
             for field in history.reading.fields.get(meaning, ()):
                 _require_exact_integers(frame, field)

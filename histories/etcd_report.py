@@ -40,13 +40,14 @@ def in_folder(report: str, file_name: str = REQUESTS_FILE) -> Sequence[str]:
 
 def with_watches(mapping: FieldMapping, files: Sequence[str], options: Options) -> FieldMapping:
     """Add an ambiguity about the watch files, which are not checked, unless the user chose to ignore them."""
-    ignore_option = field_option("none", WATCHES_FILE)
+    ignore_option = field_option("none", WATCHES_FILE)  # `--fields none=watch.json`
     if not files:
         return mapping
     mapping = replace(mapping, fields={**mapping.fields, "none": (WATCHES_FILE,)})
     if ignore_option.keys() <= options.keys():
         return mapping
     more = f" and {len(files) - 1} more" if len(files) > 1 else ""
+    # Watches could only add violations: an invalid verdict stands, but a valid one becomes unknown.
     unsupported = UnsupportedChoice(
         "counted", "watches cannot be checked here: validate them with etcd's own tests", only_adds=True
     )

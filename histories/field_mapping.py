@@ -2,6 +2,9 @@
 
 A field's *meaning* is its role, such as `key` or `client`. A *token* is a recorded status or response, spelled as in
 `--answers`, and has a meaning from `MEANINGS`. An operation's *kind* is the name that models use for it.
+
+For example, `{"cmd": "SET", "reg": "x", "status": "lost"}` may be read with `--fields f=cmd,key=reg,outcome=status`,
+`--answers lost=info` and `--f SET=write`. `formats/inference/` builds mappings, and `formats/mapping/` applies them.
 """
 
 import re
@@ -88,19 +91,19 @@ class Ambiguity(Struct, frozen=True):
 class FieldMapping(Struct, frozen=True):
     """The meanings of one file's fields and tokens. `str()` returns the options that reproduce this mapping."""
 
-    format: str = "records"
+    format: str = "records"  # a known format, or `records` if the fields were inferred
     fields: Mapping[str, tuple[str, ...]] = {}
     """The field names for each meaning. Ignored fields are listed under `none`."""
     units: Mapping[str, str] = {}
     """The unit of `time`, `call`, `return` and `duration`."""
     invocations: tuple[str, ...] = ()
     """The event types that mark an invocation."""
-    outcomes: TokenMeanings = {}
-    answers: TokenMeanings = {}
+    outcomes: TokenMeanings = {}  # for tokens in status and error fields
+    answers: TokenMeanings = {}  # for tokens in responses
     names: Mapping[str, str] = {}
     """The kind of each recorded operation name."""
     questions: tuple[Ambiguity, ...] = ()
-    records: int = 0
+    records: int = 0  # the number of records in the file
     doubted: tuple[str, ...] = ()
     """Operations with ambiguous names. Their options are shown even if they are not renamed."""
     spellings: Mapping[str, str] = {}

@@ -34,12 +34,13 @@ def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
         if os.fspath(path) == STDIN:
             return _text(_read_decompressed(sys.stdin.buffer, size))
         with open(path, "rb") as file:
+            # A device such as /dev/zero may never end.
             if stat.S_ISCHR(os.fstat(file.fileno()).st_mode) and not _is_standard_input(file):
                 raise HistoryError("a device, not a file")
             return _text(_read_decompressed(file, size))
     except HistoryError as error:
         raise HistoryError(error.reason, str(path)) from None
-    except NotADirectoryError:
+    except NotADirectoryError:  # The path leads through a file, as in `store.zip/history.edn`.
         with archives.open_member(path) as member:
             if member is not None:
                 return _read_member(member, os.fspath(path), size)

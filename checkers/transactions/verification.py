@@ -1,4 +1,12 @@
-"""Confirms anomalies from the recorded steps alone, without the columns and graphs that found them."""
+"""Confirms anomalies from the recorded steps alone, without the columns and graphs that found them.
+
+An anomaly is a *problem* with one step, a cycle of `Reason` edges, or a *tangle*: transactions that violate the level
+under every write order. On a `wr` edge, `after` read the `value` that `before` wrote. On `ww`, `after` wrote `later`
+after that `value`. On `rw`, `before` read the key and missed `later`.
+
+`t` is a transaction number. A step is `(f, key, value)`, optionally followed by the database's version of the value. A
+read is *open* (`AmbiguousRead`) if several writes would explain it. Their writers are its *rivals*.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -30,11 +38,12 @@ def is_confirmed(
         return _Tangle(transactions, anomaly).has_no_order(spent)
     reasons = anomaly.reasons
     steps = _RecordedSteps(transactions)
-    ends = [each.after for each in reasons[-1:] + reasons[:-1]]
-    seen = dict(anomaly.seen)
+    ends = [each.after for each in reasons[-1:] + reasons[:-1]]  # Each edge must start where the previous one ends.
+    seen = dict(anomaly.seen)  # indeterminate transaction -> a reader of its writes
     return (
         len(reasons) > 1
         and ends == [reason.before for reason in reasons]
+        # Besides the cycle itself, `shapes` has the cycles that justify its inferred write orders.
         and all(_forbids(level, kinds) for kinds in shapes(reasons))
         and all(steps.happened(each.before, seen) for each in flattened(reasons))
         and all(map(steps.proves, reasons))
@@ -43,12 +52,15 @@ def is_confirmed(
 
 
 def _forbids(level: str, kinds: Sequence[str]) -> bool:
+    """Whether the level forbids a cycle with these kinds of edges."""
     if (PROCESS in kinds and not respects_sessions(level)) or (REALTIME in kinds and not respects_time(level)):
         return False
     if RW not in kinds or level.endswith("serializable"):
         return True
     if level in (*VISIBILITY, MONOTONIC):
+        # A reader missed a write of a transaction that it saw: directly or, under `causal`, through others.
         return kinds.count(RW) == 1 and WW not in kinds and (level == "causal" or len(kinds) == 2)
+    # Snapshot isolation allows only cycles with two consecutive `rw` edges, such as write skew.
     return level.endswith("snapshot-isolation") and not has_adjacent_misses(kinds)
 
 
@@ -143,6 +155,7 @@ class _RecordedSteps:
             return any(later not in result for result in self.results(before, key))
         if reason.kind == RW:
             return self._has_missed(reason)
+        # Only `ww` remains. `via` is a path that implies the order, and `witness` a reader that saw it, or -1.
         if reason.via and reason.witness < 0:
             return value in self.written(before, key) and self._is_proven_path(reason.via, before, after)
         if reason.via:
@@ -180,6 +193,7 @@ class _RecordedSteps:
                     index for index, result in reads_of(seen.after, seen.key) if canonical(seen.value) in result
                 )
                 later = [result for index, result in reads_of(seen.after, each.key) if index > first]
+                # A later read must lack `later` for a plain `rw` edge, and return it for an inferred order (`via`).
                 if not any((canonical(each.later) in result) == bool(each.via) for result in later):
                     return False
         return True
@@ -231,9 +245,9 @@ class _RecordedSteps:
         """Return whether a read contradicts the transaction's earlier steps, or returns one of its later writes."""
         if any(each.is_internal for each in self.open_reads(t, key)):
             return True
-        later = Counter(self.written(t, key))
-        known: list[object] | None = None
-        own: list[object] = []
+        later = Counter(self.written(t, key))  # its writes that are still to come
+        known: list[object] | None = None  # the elements that must precede `own`, once a step has determined them
+        own: list[object] = []  # its writes so far, with which each read must end
         reads = iter(self.results(t, key))
         for f, _, value, *_ in self.on_key(t, key):
             if f not in READS:
@@ -254,6 +268,7 @@ class _RecordedSteps:
 
 
 def _in_order(elements: Sequence[object], value: object, later: object) -> bool:
+    """Whether a list shows `value` before `later`. Lists only grow, so an absent `later` comes afterwards."""
     return value in elements and (later not in elements or elements.index(value) < elements.index(later))
 
 
@@ -264,10 +279,11 @@ class _Tangle:
         self.steps = _RecordedSteps(transactions)
         self.anomaly = anomaly
         self.start = {t: node for node, t in enumerate(anomaly.tangle)}
+        # Under snapshot isolation, a transaction's start and commit are two graph nodes. Otherwise, they are one.
         offset = len(self.start) if anomaly.level.endswith("snapshot-isolation") else 0
         self.commit = {t: node + offset for t, node in self.start.items()}
         self.certain = [(node, node + offset) for node in range(offset)]
-        self.choices: list[Choice] = []
+        self.choices: list[Choice] = []  # Each has alternative sets of edges, of which one must hold.
 
     def has_no_order(self, spent: Callable[[], bool]) -> bool:
         """Whether the constraints contradict each other."""
@@ -290,6 +306,7 @@ class _Tangle:
         orders = [result for t in self.anomaly.others for result in steps.results(t, key)] if is_list else []
 
         def ordered(a: int, b: int) -> Edges:
+            """The edges if `a` wrote before `b`. On a register, the readers of `a` then start before `b` commits."""
             readers = (t for t, result in reads if not is_list and result == [writes[a]] and t != b)
             return [(commit[a], start[b]), *((start[t], commit[b]) for t in readers)]
 
@@ -321,7 +338,7 @@ class _Tangle:
         rivals = sorted(read.writers.keys() - {INITIAL, t})
         if respects_time(self.anomaly.level):
             rivals = [r for r in rivals if not (precedes(t, r) or (writer != INITIAL and precedes(r, writer)))]
-        if not start.keys() >= {*rivals}:
+        if not start.keys() >= {*rivals}:  # A writer outside the tangle may explain the read.
             return
         if writer == INITIAL:
             self.choices.append(tuple([(commit[r], start[t])] for r in rivals))

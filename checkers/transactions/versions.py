@@ -17,7 +17,7 @@ def rank(version: Value) -> tuple[int | Fraction, ...]:
     if type(version) is int:
         return (version,)
     with suppress(ValueError):
-        if "/" not in str(version):
+        if "/" not in str(version):  # `Fraction` would read `5/6` as a ratio.
             return (Fraction(str(version)),)
     with suppress(ValueError):
         time = datetime.fromisoformat(str(version))

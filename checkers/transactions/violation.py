@@ -1,4 +1,7 @@
-"""The proof that a history violates an isolation level."""
+"""The proof that a history violates an isolation level.
+
+It refers to transactions by number. `anomalies.py:anomaly_of` turns it into a named anomaly with keys and values.
+"""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
@@ -18,6 +21,7 @@ class Violation(Struct, frozen=True):
     With `by_visibility`, each transaction sees the one before it, and the last one misses a write of the first.
     """
 
+    # (problem, transaction, step); for DUPLICATE, a key instead of a step
     problem: tuple[Problem, int, int] | None = None
     cycle: tuple[int, ...] = ()
     missed: tuple[bool, ...] = ()

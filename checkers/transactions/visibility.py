@@ -3,6 +3,12 @@
 A transaction sees the writers of all elements that it read. Under causal consistency it also sees everything that they
 saw, and the earlier transactions of its process. Only writers that precede the reader in a topological order can be
 seen, and an order close to real time leaves few of them to check.
+
+For example, T1 appends to x and y. If T2 reads T1's element in x but an empty y, the violation is the path (T1, T2).
+
+Transaction `t` has the steps `first[t]:last[t]`. A step's `place` is the list length that it read (-1 if unusable), or
+the position from 1 of the element that it appended (0 if never read). `writers[versions[k] + i]` appended element i of
+key `k`, and is negative if unknown. The native equivalent is `_native/visibility.hpp`.
 """
 
 from collections.abc import Sequence
@@ -33,18 +39,18 @@ class Visibility:
         `previous` has each transaction's predecessor in its process, or -1. It is empty if the level ignores sessions.
         """
         self.transactions = transactions
-        self.happened = found.happened
+        self.happened = found.happened  # whether each transaction is known to have committed
         self.previous = previous
         self.closed = closed
         self.rank = [-1] * len(transactions)
         for rank, t in enumerate(order):
             self.rank[t] = rank
-        self.unread: dict[int, list[int]] = {}
+        self.unread: dict[int, list[int]] = {}  # key -> the writers of elements that no read returned
         for t, (first, last) in enumerate(zip(transactions.first, transactions.last, strict=True)):
             for step in range(first, last):
                 if transactions.kind[step] == WRITE and not transactions.place[step] and found.happened[t]:
                     self.unread.setdefault(transactions.key[step], []).append(t)
-        self.steps = 0
+        self.steps = 0  # versions visited, for `MAX_STEPS`
 
     def missed(self) -> tuple[int, ...]:
         """Return a path in which each transaction sees the previous one, but the last misses a write of the first.
@@ -78,7 +84,7 @@ class Visibility:
     def _path(self, t: int, suspects: set[int]) -> tuple[int, ...]:
         """Return the visibility path from a suspect to `t`, or () if `t` sees no suspect."""
         min_rank = min(self.rank[suspect] for suspect in suspects)
-        following = {t: t}
+        following = {t: t}  # Breadth-first search from `t`: transaction -> the one that sees it.
         layer = [t]
         while layer:
             reached = []
@@ -103,7 +109,7 @@ class Visibility:
         before = self.previous[t] if self.previous else -1
         while before >= 0 and rank[before] >= min_rank:
             visible.append(before)
-            before = -1 if self.closed else self.previous[before]
+            before = -1 if self.closed else self.previous[before]  # If closed, the search reaches the rest.
         acknowledged_steps = range(transactions.first[t], transactions.last[t]) if transactions.outcome[t] == OK else ()
         for step in acknowledged_steps:
             k, read_version = transactions.key[step], transactions.place[step]

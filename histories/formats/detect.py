@@ -1,4 +1,8 @@
-"""Detects a file's format, and dispatches to its reader. Readers are imported lazily."""
+"""Detects a file's format, and dispatches to its reader. Readers are imported lazily.
+
+`paired` has one JSON line per operation. `events` and `elle` have one JSON object per invocation or completion, and
+`jepsen` has these events in EDN. Such known formats have a fixed field mapping. For `records`, it must be inferred.
+"""
 
 import re
 from contextlib import suppress
@@ -36,6 +40,7 @@ def plain_history(data: bytes, format: str, options: Options) -> History | None:
     """Read a known format natively. Return None if that is not possible, or if the options change its field mapping."""
     from .known_formats import read_natively
 
+    # Options are keyed by (flag, name). `OWN_MODEL` is present if the file is read for a custom model.
     has_fixed_mapping = OWN_MODEL not in options and all(flag != "fields" for flag, _ in options)
     return read_natively(data, format) if has_fixed_mapping else None
 
@@ -87,6 +92,7 @@ def detect(path: str, data: bytes) -> str:
     if "process" in first and "type" in first:
         return "events" if "t" in first else "elle"
     if is_edn(data):
+        # Results may quote invocations too, but only a history starts a new map on the following line.
         if ":valid?" in text and not re.search(r":type[\s,]+:invoke.*\n\s*[#{]", text):
             raise HistoryError(
                 "this is a Jepsen results file, not a history: check its history.edn instead", path, line_number
@@ -108,7 +114,7 @@ def detect(path: str, data: bytes) -> str:
             raise source.truncation_error
     if "\0" in (text.strip("\0")[:100] if len(fields) > 2 else text):  # an archive may have records inside
         reason = "not a text file: save the history as JSON Lines or CSV"
-    elif text[0] not in "{[" and any(map(str.isdecimal, fields)):
+    elif text[0] not in "{[" and any(map(str.isdecimal, fields)):  # The first row has data, not names.
         reason = "the table has no header: add one, as in client,op,key,value,start,end"
     elif len(fields) > 2 or any(isinstance(value, dict) for value in first.values()):
         return "records"

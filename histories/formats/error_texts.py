@@ -23,12 +23,13 @@ _NOT_SERVED: Final = (
     r"leader|quorum|primary|cluster ?down|overload|throttl|slow down|too many|rate limit|\bbusy|\bloading|try ?again"
     r"|denied|forbidden|unauthori|deadlock|serializ|conflict|\bis locked"
 )
+# An HTTP error status, as in `HTTP Error 404` or `status=503`, but not a quantity such as `500 ms`.
 _STATUS: Final = (
     r"(?i)(?:^|\b(?:http\S*|status|code|\w*(?:error|exception)|occurred)\W{1,4})([45]\d\d)(?![\w.])"
     r"(?! ?(?:ms|bytes|s)\b)"
 )
 _ADDRESS: Final = r"\w+://\S+|(?<!\w)/\S+"
-_QUOTED: Final = r"""(?<=[( ])(['"])[\w.:-]*\1(?!:)"""
+_QUOTED: Final = r"""(?<=[( ])(['"])[\w.:-]*\1(?!:)"""  # a quoted name, as in `KeyError('timeout')`
 _MAX_TEXT_CHARS: Final = 1000
 
 

@@ -79,7 +79,7 @@ class _Request:
         is_lost = output.get("Error") not in (None, "")  # Go serializes some errors as an empty object.
         if output.get("Persisted") or output.get("PartialResponse"):  # It was applied, but the branch may be unknown.
             is_lost |= bool(self.conditions) and not output.get("PersistedRevision")
-        if output.get("ClientError"):
+        if output.get("ClientError"):  # a definite rejection, unlike `Error`
             self.outcome = "fail"
         else:
             self.outcome = "info" if is_lost else "ok"
@@ -114,6 +114,7 @@ class Transactions:
         _confirm_observed_puts(requests)
         is_revoked = any(request.input["LeaseRevoke"] for request in requests)
         self.keys = {put["Key"] for request in requests for put in request.puts}
+        # The keys to omit. Any revocation is assumed to affect every leased key.
         self.leased = {put["Key"] for request in requests for put in request.puts if is_revoked and put.get("LeaseID")}
 
         known = [request for request in requests if request.definite_writes and request.revision]
@@ -128,7 +129,7 @@ class Transactions:
             or (request.outcome != "ok" and _has_writes(request.on_success + request.on_failure))
             for request in {*requests} - {*known}
         )
-        missing = latest - 1 - len(self.revisions) - unknown
+        missing = latest - 1 - len(self.revisions) - unknown  # Revision 1 is the empty store.
         if missing > 0:
             advice = "check the directory that contains all clients (client-0, client-1, …)"
             why = f"{missing} of the revisions 2 to {latest} were made by other clients: {advice}"
@@ -137,7 +138,7 @@ class Transactions:
     def __iter__(self) -> Iterator[Record]:
         self.records.warnings.append(UNCHECKED_WARNING)
         for request in self.requests:
-            self.records.number = request.line
+            self.records.number = request.line  # `Table` and errors take the line number from here.
             if request.outcome == "info" and _has_writes(request.on_failure):
                 raise self.records.error_here(
                     "cannot determine which writes of this transaction were applied: remove it"
@@ -159,12 +160,14 @@ class Transactions:
     def _steps(self, request: _Request) -> Iterator[Step]:
         """Yield the request's reads and writes, including possible ones if its outcome is unknown."""
         if revision := request.revision:
+            # A write reports the revision that it created, so it saw the one before.
             yield ["r", REVISION, self._last_known_revision(revision - bool(request.definite_writes))]
+        # A range with a `Revision` reads a past state, and is not checked.
         if (range_request := request.input["Range"]) and not range_request.get("Revision") and request.range_response:
             yield from self._read(range_request, request.range_response)
         for condition in request.met_conditions:
             if not condition.get("ExpectedVersion"):
-                expected = condition.get("ExpectedRevision")
+                expected = condition.get("ExpectedRevision")  # 0 means that the key is absent.
                 yield from (
                     self._read_of_revision(condition["Key"], expected) if expected else [["r", condition["Key"], None]]
                 )

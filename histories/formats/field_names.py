@@ -1,4 +1,8 @@
-"""Known names of fields. A name only suggests a meaning: the values in the field must fit it too."""
+"""Known names of fields. A name only suggests a meaning: the values in the field must fit it too.
+
+A *meaning* is a field's role, as in `--fields MEANING=NAME`. Names are compared in *normal form*: lowercase, without
+punctuation or a time unit, so `Start_Time_ms` is `starttime`. No name suggests a meaning whose list is empty.
+"""
 
 import re
 from collections.abc import Iterable, Mapping
@@ -188,6 +192,7 @@ def candidate_meanings(field: str) -> Mapping[str, int]:
     """The meanings that the name suggests, each with a rank. The lowest rank is the likeliest."""
     *outer, name = (normalize_name(part)[0] for part in field.split("."))
     name = re.sub("^(?:is|was|has)(?=ok$|succe|found|present|swapped|applied|error|time)", "", name)
+    # Each level of nesting makes a meaning less likely: `key` ranks before `meta.key`.
     meanings = {meaning: ranks[name] + 100 * len(outer) for meaning, ranks in RANKS.items() if name in ranks}
 
     # If the whole name is unknown, try its parts.
@@ -207,6 +212,7 @@ def candidate_meanings(field: str) -> Mapping[str, int]:
         ends = [m for m in ("source", "target", "amount") if rest and rest[-1] in RANKS[m]]  # `withdraw_from`
         meanings |= dict.fromkeys(ends, PARTIAL_MATCH_RANK)
 
+    # The innermost enclosing field with a known role applies.
     inside = next(
         (
             _NESTED_MEANINGS[meaning]

@@ -88,7 +88,7 @@ def read(path: str, data: bytes) -> History:
             f"format version {header.version} is not supported (newest: {VERSIONS[-1]}): upgrade Splitbrain"
         )
 
-    if plain := read_ours(data, end):
+    if plain := read_ours(data, end):  # The native fast path. Python reads all other files, and reports all errors.
         columns, nemesis_lines = plain
         with suppress(*UNDECODABLE):
             nemesis = [NemesisEvent(**asdict(msgspec.json.decode(text, type=_Nemesis))) for text in nemesis_lines]
@@ -108,7 +108,7 @@ def line_of(path: str, data: bytes, index: int, completion: bool) -> int | None:
     invoked = []
     for line in source.lines(_decode, first_line(data)[0] + 1):
         if isinstance(line, _Invoke):
-            invoked.append(astuple(line)[0])
+            invoked.append(astuple(line)[0])  # the `operation` number
         if (
             len(invoked) > index
             and isinstance(line, _Ok if completion else _Invoke)
@@ -136,6 +136,7 @@ def write(history: History) -> bytes:
 
 def to_header(warnings: Sequence[str] = (), initial: Value = None) -> bytes:
     """The first line of a file, with its newline."""
+    # Only per-key initial values need version 2. Other files stay readable by releases that know only version 1.
     version = 2 if isinstance(initial, tuple) and initial[:1] == (BY_KEY,) else 1
     return _encode(_Header("splitbrain", version, tuple(warnings), initial)) + b"\n"
 

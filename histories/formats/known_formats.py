@@ -1,6 +1,10 @@
 """The fixed field mappings of the known formats, and their native fast path.
 
 A file is *plain* if it uses only the syntax that the native reader supports. Other files are read in Python.
+
+`paired` has one JSON line per operation. `events`, `elle` (both JSON) and `jepsen` (EDN) have invocations and
+completions. Columns hold indices into `columns.values`, where 0 is null, and outcome 0 is `ok`. `history.reading` is
+the field mapping, and its meaning `none` lists the fields that the format does not define.
 """
 
 from array import array
@@ -102,6 +106,7 @@ def _may_have_results_in_errors(columns: Columns) -> bool:
     errors = [*map(columns.values.__getitem__, distinct(take_rows(columns.error, rows_with(columns.f, reads))) - {0})]
     if all(map(is_silent_on_key, errors)):
         return False
+    # If no successful read returns null, the recorder may report missing keys as errors.
     ends = zip(columns.f, columns.outcome, columns.output, strict=True)
     return any(map(hints_at_missing, errors)) or not any(f in reads and not outcome and not v for f, outcome, v in ends)
 
@@ -127,6 +132,7 @@ def _are_parts(value: Any, kind: str) -> bool:
     """Return whether the value is a positional argument list for this kind, rather than a map."""
     if type(value) is not tuple or not value or (kind == "cas" and len(value) != 2):
         return False
+    # A map is stored as (name, value) pairs.
     return type(value[0]) is not tuple or not all(type(v) is tuple and len(v) == 2 and type(v[0]) is str for v in value)
 
 
@@ -163,6 +169,8 @@ def _begins_with_named_field(data: bytes) -> bool:
 
 
 def _from_json_lines(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
+    # See `_NativeJepsen`. `unconnected` counts `connect-error` lines. `coarse` is set if no total order of events can
+    # express the equal timestamps.
     raw, usage_flags, after_unknown, while_open, unconnected, coarse, continued = native_result
     columns = _normalized(plain.to_columns(raw), after_unknown)
     nemesis_lines = plain.other_lines(data, raw)
@@ -171,6 +179,7 @@ def _from_json_lines(native_result: Any, data: bytes, format: str) -> tuple[Hist
     if not names_are_strings or "" in columns.functions:
         return None
     events = 2 * len(columns) - (0 if columns.outcomes == {0} else columns.completed.count(NO_TIME))
+    # Large times may be Unix times in another unit.
     columns, unit = _in_nanoseconds(columns, events) if columns.invoked[0] >= SECOND else (columns, 1)
     splits = ProcessSplits(after_unknown, while_open)
     warnings = [*splits.warnings(), *connect_error_warnings(unconnected)]
@@ -229,7 +238,7 @@ class _NativeJepsen(NamedTuple):
     other_fields: str
     flags: int
     """1 if all events have times, plus 2 if some have keys."""
-    continued: bytes
+    continued: bytes  # See `_continued_processes`.
 
 
 def _from_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
@@ -249,7 +258,7 @@ def _from_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History,
     has_keys = read.flags & 2
     if format == "elle" and has_times and min(columns.invoked) >= SECOND:  # they may be since 1970, in any unit
         return None
-    spans = array("q", read.columns[-2])
+    spans = array("q", read.columns[-2])  # (start offset, end offset, event position) of each nemesis line
     lines = []
     for begin, end, position in zip(spans[::3], spans[1::3], spans[2::3], strict=True):
         named = {f":{n}": v for n, v in msgspec.json.decode(data[begin:end]).items()} if format == "elle" else None
@@ -270,6 +279,7 @@ def _normalized(columns: Columns, after_unknown: Sequence[int]) -> Columns:
     if (
         not len(columns)
         or 0 in distinct(columns.f)
+        # Native code has renumbered this many operations' processes, but a lock holder must keep its number.
         or (after_unknown[0] and any(map(is_lock_operation, columns.functions)))
     ):
         raise HistoryError("the native reader does not support unnamed operations or lock holders")

@@ -8,9 +8,11 @@ from splitbrain.errors import HistoryError
 
 from .excerpt import Excerpt, require_no_ellipsis
 
+# Brackets, plus the strings, comments and character literals in which brackets do not count.
 _TOKENS: Final = re.compile(r'"(?:[^"\\]|\\.)*"|;.*|\\.|[(\[{}\])]')
 _FENCED: Final = re.compile(r"(?ms)^```\w*[ \t\r]*$(.*?)^```")
 _REST_OF_LIST: Final = re.compile(r"[^])`]*")
+# The start of a map that has an event `:type`, possibly after nested maps.
 _OPERATION: Final = re.compile(r"\{(?=[\s,]*:)(?:[^{}]|\{[^{}]*\})*?:type[\s,]+:(?:invoke|ok|fail|info)\b")
 
 

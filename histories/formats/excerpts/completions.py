@@ -61,6 +61,8 @@ def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> His
         history = read(as_lines(with_invocations(events, order)))
         return history.with_warnings((_NO_CALLS_WARNING, *history.warnings))
     invocations = [*invocations_of(events)]
+    # With equal times, only each process's own order remains, which `coarse` tells the checkers. In `event_order`, `n`
+    # is the invocation of operation n, and `~n` is its completion.
     equal_times = [0] * len(events)
     event_order, coarse = in_time_order([event["process"] for event in events], equal_times, equal_times)
     history = read(as_lines((events[~n] if n < 0 else invocations[n]) | {"time": 0} for n in event_order))

@@ -1,4 +1,8 @@
-"""Detects the notation of an excerpt."""
+"""Detects the notation of an excerpt.
+
+An excerpt is a history inside other text: Porcupine's HTML page, Elle's explanation of a cycle, or a Clojure form or
+Markdown code block. Its converter extracts records that the ordinary readers understand.
+"""
 
 import re
 from typing import Final

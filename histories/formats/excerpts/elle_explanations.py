@@ -27,7 +27,7 @@ _INCONCLUSIVE_REASON: Final = "this is only an excerpt, in which Elle found a cy
 def records(path: str, text: str) -> Excerpt:
     """The events of all cycles in the text, in JSON. Raises `HistoryError`."""
     events: list[Event] = []
-    calls: dict[int, int] = {}
+    calls: dict[int, int] = {}  # position in `events` -> the `:index` of its invocation
     line = 1
     for cycle in text.split("Let:"):
         index_by_name = {}
@@ -51,6 +51,7 @@ def records(path: str, text: str) -> Excerpt:
         {"process": process, "type": type_, "f": "txn", "value": [step]} for process, (type_, step) in numbered
     ]
     if order := ordering_field(events):
+        # The synthetic transactions span the whole history, so they add no real-time edges.
         all_events = [*invocations_of(synthetic), *with_invocations(events, order, calls), *synthetic]
     else:
         all_events = synthetic + events
@@ -81,6 +82,7 @@ def _missing_writes(events: Sequence[Event]) -> Iterator[tuple[object, ...]]:
 
 def _final_reads(events: Sequence[Event], text: str) -> Iterator[tuple[object, ...]]:
     """Yield a synthetic read of each list for which the reasons determine the order of all unread appends."""
+    # Each entry is [newer element, older element, key].
     stated = [[value_of(edn.first("", 1, part)[0]) for part in match] for match in _APPENDED.findall(text)]
     for key in dict.fromkeys(key for _, _, key in stated):
         reads = (value for event in events for value in _step_values(event, "r", key))

@@ -19,7 +19,7 @@ from .excerpt import Excerpt
 
 _DATA: Final = re.compile(r"\bconst data = (?=[\[{])")
 _CALL: Final = re.compile(r"(?s)\s*([\w.-]+)\((.*?)\)\s*(?:(?:->|→|=>)\s*(.*?))?\s*")
-_PART: Final = re.compile(r"""(?s)\s*('.*?'|"(?:[^"\\]|\\.)*"|[^,'"()\[\]{}]+?)\s*(?:,|\Z)""")
+_PART: Final = re.compile(r"""(?s)\s*('.*?'|"(?:[^"\\]|\\.)*"|[^,'"()\[\]{}]+?)\s*(?:,|\Z)""")  # one argument or result
 
 
 class _Operation(Struct, rename="pascal"):
@@ -41,6 +41,7 @@ def records(path: str, text: str) -> Excerpt:
 
     has_reads = any(operation(f) in READ_OPS for f, _, _ in calls)
     max_put_arguments = max((len(args) for f, args, _ in calls if operation(f) in ("put", "write")), default=0)
+    # The first argument is a key in `get('k')` and `put('k', 'a')`, but not in `get()` and `put('a')`.
     are_keyed = (has_reads or max_put_arguments > 1) and all(arguments for _, arguments, _ in calls)
     has_versions = max_put_arguments > (2 if are_keyed else 1) or any(_is_versioned(*call) for call in calls)
 
@@ -75,7 +76,7 @@ def _parse_description(path: str, entry: _Operation) -> tuple[str, list[Any], li
     if match := _CALL.fullmatch(entry.description):
         f, *texts = match.groups("")
         texts[1] = texts[1][1:-1] if texts[1].startswith("(") and texts[1].endswith(")") else texts[1]
-        if not any(_PART.sub("", text).strip() for text in texts):
+        if not any(_PART.sub("", text).strip() for text in texts):  # Nothing may be left unparsed.
             arguments, results = ([*map(_value, _PART.findall(text))] for text in texts)
             return f, arguments, results
     raise _description_error(path, entry)
@@ -109,7 +110,7 @@ def _versioned_fields(f: str, arguments: list[Any], results: list[Any]) -> dict[
     if arguments or not _is_versioned(f, arguments, results) or results[3:]:
         return None
     if len(results) == 3 and meaning not in ("ok", "null"):
-        return {"in": None, "out": [None, 0] if meaning == "absent" else status}
+        return {"in": None, "out": [None, 0] if meaning == "absent" else status}  # A missing key has version 0.
     return {"in": None, "out": [results[0], _version(results[1])]}
 
 

@@ -1,4 +1,9 @@
-"""Finds a field with all arguments by the lengths of its lists: `[]` for a read, `["x", 3]` for a write."""
+"""Finds a field with all arguments by the lengths of its lists: `[]` for a read, `["x", 3]` for a write.
+
+The list's elements then become fields, as in `--fields key=args.0,input=args.1`. `key_count` is the number of leading
+elements that form the key: 0, 1, or 2 for a Redis hash and its field. A list that a read returns whole is *read back*,
+which suggests one written value instead of arguments.
+"""
 
 from typing import Any, Final
 
@@ -115,6 +120,7 @@ def _assign_elements(sample: Sample, field: Field, key_count: int) -> None:
     builder = sample.builder
     first = f"{field.name}.{key_count}"
     second = f"{field.name}.{key_count + 1}"
+    # `inc [3]` may add 3, or increment counter 3.
     if not key_count and sample.present_kinds <= COUNTER_OPS and all(field.in_invocations):
         builder.ask(
             f"what `{first}` is", {f"the {meaning}": field_option(meaning, first) for meaning in ("input", "key")}
@@ -122,10 +128,10 @@ def _assign_elements(sample: Sample, field: Field, key_count: int) -> None:
     if key_count:
         builder.assign("key", *_other_keys(sample, field), *(f"{field.name}.{index}" for index in range(key_count)))
     builder.assign("input", first)
-    sample.leaves = [name for name in sample.leaves if name != field.name]
+    sample.leaves = [name for name in sample.leaves if name != field.name]  # Hide the list from later rules.
     if field.responses(READ_OPS) - field.inputs(READ_OPS):
         builder.assign("output", field.name)
-    if any(len(arguments) >= 2 + key_count for arguments in field.inputs(PARTS)):
+    if any(len(arguments) >= 2 + key_count for arguments in field.inputs(PARTS)):  # as in `cas ["x", 1, 2]`
         builder.choose_fields("", [{"expected": first, "new": second}])
 
 
@@ -133,6 +139,7 @@ def _fits(arguments: Any, kind: str, key_count: int) -> bool:
     """Return whether the list holds `key_count` keys followed by the arguments of this operation kind."""
     if type(arguments) is not tuple or tuple in types(arguments[:key_count]):
         return False
+    # as in `cas ["x", [1, 2]]`
     is_pair = kind == "cas" and types(arguments[-1:]) == {tuple} and types(arguments[:-1]) <= {int, str}
     return len(arguments) - key_count in ((1,) if is_pair else _ARGUMENT_COUNTS[kind])
 

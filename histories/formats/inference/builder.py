@@ -1,4 +1,9 @@
-"""A field mapping under construction: the user's options, the decisions so far, and the ambiguities."""
+"""A field mapping under construction: the user's options, the decisions so far, and the ambiguities.
+
+Options are keyed by (flag, name): `--fields key=reg` is `{("fields", "key"): "reg"}`. A field's *meaning* is its role,
+such as `key`. A *token* is a recorded status or response, with a meaning such as `fail`. `f` is a recorded operation
+name, and its *kind* is the name that models use.
+"""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
@@ -36,16 +41,16 @@ class MappingBuilder:
         self.is_jepsen = known.format.startswith("jepsen")
         """Whether Jepsen wrote the file. Its words then mean the same in history.edn and history.txt."""
 
-        self.fields = dict(known.fields)
+        self.fields = dict(known.fields)  # meaning -> field names
         self.units = dict(known.units)
-        self.invocations = known.invocations
-        self.outcomes: dict[str, dict[str, str]] = {}
-        self.responses: dict[str, dict[str, str]] = {}
-        self.names: dict[str, str] = {}
+        self.invocations = known.invocations  # the event types of invocations; empty if records are whole operations
+        self.outcomes: dict[str, dict[str, str]] = {}  # f -> status or error token -> meaning
+        self.responses: dict[str, dict[str, str]] = {}  # f -> response token -> meaning
+        self.names: dict[str, str] = {}  # f -> kind
         self.is_set = False
         """Whether the history tests a set with `remove` or `contains`."""
         self.ambiguous_names: tuple[str, ...] = ()
-        self.ambiguities: dict[str, Ambiguity] = {}
+        self.ambiguities: dict[str, Ambiguity] = {}  # by subject
         self.spellings: dict[str, str] = {}
         self.conditions: dict[str, str] = {}
         self.used_tokens: set[str] = set()
@@ -105,6 +110,7 @@ class MappingBuilder:
     def free(self, fields: Iterable[str]) -> list[str]:
         """Return the fields that have no meaning yet."""
         taken = {field for meaning, names in self.fields.items() if meaning not in _SHARED_MEANINGS for field in names}
+        # A list such as `args` is taken once its first element, `args.0`, is.
         return [field for field in fields if field not in taken and f"{field}.0" not in taken]
 
     def assign(self, meaning: str, *fields: str) -> None:
@@ -154,6 +160,7 @@ class MappingBuilder:
         of_set = set_operations({*called.values()} - {"none"})
         self.is_set = bool(of_set)
         self.names |= {f: of_set[name] for f, name in called.items() if name in of_set}
+        # A vague name such as `snapshot` or `save` is the read or the write only if the file has no other.
         for kind, others in (("read", READ_OPS), ("write", WRITE_OPS)):
             vague = [f for f in self.names if f.lower() in VAGUE_ALIASES[kind] and ("f", f) not in self.options]
             if len(vague) == 1 and others.isdisjoint(ours for f, ours in self.names.items() if f not in vague):

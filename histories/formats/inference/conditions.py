@@ -1,6 +1,10 @@
 """Infers which fields hold the conditions of writes, and the tags that these compare.
 
 A field is a condition only if its name says so, as `if_match` and `nx` do.
+
+A *tag* identifies a version of an object, like an ETag. The field with the meaning `tag` has the returned tags,
+`ifmatch` has the tag that a write expects, and `ifabsent` marks writes that need a missing key. `choose_fields` applies
+its first choice and records the others as an ambiguity; "" means no field.
 """
 
 from typing import Any, Final
@@ -91,10 +95,11 @@ def _zero_for_a_missing_key(sample: Sample) -> None:
     if 0 not in _tags_in(conditions.inputs(PUTS | {"put-if"})) or sample.builder.fields_for("ifabsent"):
         return
     rows = zip(sample.kinds, sample.field_for("tag").in_completions, sample.proofs(), strict=True)
+    # A proof is a value that a read returned. If one has tag 0, then 0 is a real version.
     found_value_at_zero = {proof is not None for kind, tag, proof in rows if kind in READ_OPS and tag_of(tag) == 0}
     if True in found_value_at_zero:
         choices = [""]
-    elif found_value_at_zero == {False} or "generation" in conditions.stem:
+    elif found_value_at_zero == {False} or "generation" in conditions.stem:  # Google Cloud Storage's convention
         choices = [conditions.name]
     else:
         choices = [conditions.name, ""]
@@ -196,6 +201,7 @@ def _only_empty_contents(sample: Sample) -> None:
         or builder.is_user_specified("input")
     ):
         return
+    # Use the table's completion rows, because the sample has replaced "" with None.
     cells = values_at(sample.table.first_filled(builder.fields_for("input"), sample.leaves), sample.rows[1])
     is_empty = any(cell == "" and kind in READ_OPS for cell, kind in zip(cells, sample.kinds, strict=True))
     if is_empty and not any(field.responses(READ_OPS) & inputs.inputs(PUTS) for field in sample.free()):

@@ -1,4 +1,8 @@
-"""Asks whether the numbers that updates return are counts, as in Redis. They may also be status codes or ids."""
+"""Asks whether the numbers that updates return are counts, as in Redis. They may also be status codes or ids.
+
+By default, a number only reports success (`--answers 'SADD:<all>=ok'`). With `<all>=count`, it is checked too, which
+can only add violations. `f` is a recorded operation name, and its kind is the name that models use.
+"""
 
 from typing import Final
 
@@ -46,6 +50,7 @@ def counts_in_responses(index: ResponseIndex, f: str) -> None:
 
 
 def _may_count(responses: ResponseIndex, f: str, numbers: set[int]) -> bool:
+    """Whether the numbers are plausible counts. In a store with version tags, they may be versions instead."""
     kind = responses.names[f]
     if not numbers or not responses.kinds.isdisjoint(("put-if", "delete-if")) or responses.builder.fields_for("tag"):
         return False
@@ -64,6 +69,7 @@ def _may_count(responses: ResponseIndex, f: str, numbers: set[int]) -> bool:
     may_be_text = kind == "append" and not responses.has_lists and responses.are_numbers
     if kind in ("put", "write") or bool in types(numbers) or may_be_text:
         return False
+    # A queue cannot have more elements than the history has operations, but a string can be longer.
     lengths = [number for number in numbers if number > 0 and (kind == "append" or number <= len(responses.columns))]
     return 2 * len(lengths) >= len(numbers)
 
@@ -73,6 +79,7 @@ def _may_count_deleted(responses: ResponseIndex, f: str, numbers: set[int]) -> b
     is_plain = responses.kinds <= {"read", "get", "write", "put", "create", "delete"}
     if is_plain and (numbers == {0, 1} or [*map(repr, numbers)] == ["False"]):
         return False
+    # A response that writes return too is only an acknowledgement. `repr` keeps 1 and True apart.
     confirmations = {
         repr(response)
         for name in responses.names_of(WRITE_OPS - {"create", "append"})

@@ -2,6 +2,9 @@
 
 An indeterminate operation adds no constraint, so treating every error as indeterminate can hide violations. For
 example, `StoreError` may mean that a read found nothing, or that a write was rejected.
+
+The meanings are `info` (indeterminate), `fail` (had no effect), `absent` (the key was missing) and `false` (the
+condition did not hold). An error is *silent on the key* if it is about the service, such as `NotLeader`.
 """
 
 from collections.abc import Sequence
@@ -28,8 +31,8 @@ def definite_meanings(error: object, kind: str) -> Sequence[str]:
         return []
     if kind in READ_OPS - {"generate", "size"}:
         meanings = [] if is_silent_on_key(error) else ["absent"]
-        return [*meanings, "fail"] if kind in REMOVING_READS else meanings
-    if kind in TESTING_OPS and not is_silent_on_key(error):
+        return [*meanings, "fail"] if kind in REMOVING_READS else meanings  # A failed dequeue removed nothing.
+    if kind in TESTING_OPS and not is_silent_on_key(error):  # cas and conditional writes
         return ["fail", "false"]
     if kind == "delete" and not is_silent_on_key(error):
         return ["fail", "absent"]
@@ -45,7 +48,7 @@ class AmbiguousErrors:
 
     def __init__(self, builder: MappingBuilder) -> None:
         self.builder = builder
-        self.meanings: dict[str, dict[str, Sequence[str]]] = {}
+        self.meanings: dict[str, dict[str, Sequence[str]]] = {}  # operation name -> error -> meanings, default first
 
     def decide(self, f: str, token: str, meanings: Sequence[str]) -> str:
         """Return the user's meaning for `<other>` if there is one. Otherwise, record the error and return its first

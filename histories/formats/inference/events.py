@@ -1,4 +1,8 @@
-"""Infers the layout of an event log: which records are invocations, how they pair up, and their order."""
+"""Infers the layout of an event log: which records are invocations, how they pair up, and their order.
+
+For example, `phase=call thread=1` and `phase=done thread=1` have the type field `phase`, and pair up by `thread`.
+`layout.py` searches twice: first `by_word`, for known words such as `call`, and then for any field that pairs up.
+"""
 
 from collections.abc import Sequence
 from functools import cache
@@ -60,12 +64,13 @@ class EventSearch(IntervalSearch):
         calls = [field for field in fields_suggesting("call", unambiguous) if times(field)]
         ends = [field for field in fields_suggesting("return", unambiguous) if times(field)]
         by_name = self.candidates("time", lambda field: any(map(is_time, self.columns[field])))
-        by_name.sort(key=lambda field: -len({*times(field)}))
+        by_name.sort(key=lambda field: -len({*times(field)}))  # the finest clock first
+        # Invocations may have their time in `start`, and completions in `end`: `start+end` takes whichever is filled.
         best = (by_name or [f"{call}+{end}" for call, end in product(calls, ends)])[:1]
 
         others = [field for field in free if field not in best and candidate_meanings(field).keys() <= {"time"}]
         rivals = [field for field in others if _is_alternative_order(clients, times(field))]
-        choices = [*best, *rivals] if best else [*rivals, ""]
+        choices = [*best, *rivals] if best else [*rivals, ""]  # "" selects line order.
         builder.choose_fields("which field is the time", [{"time": field} for field in choices])
         self.infer_units(rows, clients)
 
@@ -152,4 +157,5 @@ def _first_of_two_words(types: _TypeField) -> _InvocationTypes | None:
     return _InvocationTypes([*types.values][:1], is_sure=False) if applies else None
 
 
+# The first match decides.
 INVOCATION_RULES: Final = (_only_completions, _first_word, _known_words, _first_of_two_words)

@@ -1,4 +1,7 @@
-"""Infers the field that names the operation. It prefers a standard field name, then the most known operations."""
+"""Infers the field that names the operation. It prefers a standard field name, then the most known operations.
+
+A field qualifies if any of `RULES` holds, and none of `EXCLUDING_RULES`.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -21,6 +24,8 @@ def infer_function_field(builder: MappingBuilder, columns: Mapping[str, Sequence
         for candidate in candidates
         if any_holds(RULES, candidate) and not any_holds(EXCLUDING_RULES, candidate)
     ]
+    # A custom model lists its operations. A field with only those wins if its name fits too, or if no other field
+    # qualifies.
     if model_operations := {*builder.options.get(OWN_MODEL, "").splitlines()}:
         fitting_model = [
             candidate for candidate in candidates if candidate.values and candidate.values <= model_operations
@@ -40,7 +45,7 @@ class _Candidate:
 
     def __init__(self, builder: MappingBuilder, field: str, column: Sequence[Any]) -> None:
         self.field = field
-        self.rank = candidate_meanings(field).get("f")
+        self.rank = candidate_meanings(field).get("f")  # Lower is likelier. None if the name does not suggest `f`.
         self.values = {*column[: SAMPLE_RECORDS if self.rank is None else None]} - {None}
         may_be_names = self.rank is not None or len(self.values) <= 20
         self.texts = [value for value in self.values if isinstance(value, str) and may_be_names]

@@ -1,4 +1,8 @@
-"""Predicts cheaply whether inference would interpret a file differently from its format's fixed field mapping."""
+"""Predicts cheaply whether inference would interpret a file differently from its format's fixed field mapping.
+
+For example, a `paired` file with an extra `etag` field needs inference. Each rule searches the file for signs that one
+inference rule would apply. `preview.unused` lists the fields that the format does not define.
+"""
 
 from dataclasses import replace
 from typing import Final

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from ..vocabulary import INVOKE, LOCK_HELD_TOKENS, is_blank, parts_of, stems
 
+# The lookaheads exclude words that may report success, such as `unlocked`, `not modified` and `no content`.
 _NEGATIVE: Final = (
     r"\b(?:no|not|non|never|cannot|too|bad|wrong|invalid|only|down|full|busy|lost|hung|nack|stuck|exceeded|exhausted"
     r"|throttled|limited|dropped|discarded|expired|un(?!it|lock|set|chang|modif)\w+)\b(?! (?:change|modif|op|content))"

@@ -1,4 +1,8 @@
-"""Infers the client, the key and the server of operations, from fields with known names."""
+"""Infers the client, the key and the server of operations, from fields with known names.
+
+`sample.free("key")` lists the unassigned fields that are named like a key. `choose_fields` applies its first choice,
+and records the others as an ambiguity. `a+b` combines two fields. `builder.invocations` is set only for event logs.
+"""
 
 from collections.abc import Collection
 from typing import Final
@@ -49,7 +53,7 @@ def _choose(sample: Sample, meaning: str) -> None:
     """Choose the most likely field. Merge it with fields that are never filled in the same row, or ask about its
     rivals.
     """
-    fields = [field for field in sample.free(meaning) if not field.has_ambiguous_name]
+    fields = [field for field in sample.free(meaning) if not field.has_ambiguous_name]  # `item` may be a value.
     fields = [field for field in fields if not _are_endpoints(sample, field, has_rivals=len(fields) > 1)]
     if not fields or sample.builder.fields_for(meaning):
         return
@@ -59,6 +63,7 @@ def _choose(sample: Sample, meaning: str) -> None:
         choices = ["+".join((best.name, *disjoint))]
     else:
         rivals = [] if best.stem in STANDARD_NAMES else others
+        # A field that follows from the best one, such as a thread's name from its id, is not a rival.
         choices = [best.name, *(name for name in rivals if not sample.determines([best.name], name))]
     sample.builder.choose_fields(f"which field is the {meaning}", [{meaning: field} for field in choices])
 
@@ -101,8 +106,10 @@ def _unexplained_parts_of_urls(sample: Sample) -> None:
     for field in keys or sample.free("key"):
         urls = _urls_in(field)
         paths = {url.path for url in _urls_in(field)}
+        # `others` are the query parameters that do not name the object.
         parts = {name for url in urls for name in url.others if stem(name) in TAGS}
         parts |= {name for url in _urls_in(field, MUTATING_OPS) for name in url.others if stem(name) not in _SETTINGS}
+        # `/kv/a/get` beside `/kv/a` may be the same object or another one.
         parts |= {url.path for url in urls if url.ends_with_operation and url.path.rpartition("/")[0] in paths}
         if parts:
             meaning = "key" if keys else "none"
@@ -119,6 +126,7 @@ def _space_of_keys(sample: Sample) -> None:
         values = field.inputs()
         is_space = field.stem in NUMBERED_NAMESPACES or (field.stem in NAMESPACES and int not in types(values))
         if is_space and 1 < len(values) < len(sample.kinds):
+            # If another field has the values, an `item` or `object` is the key within the namespace.
             things = [other.name for other in sample.free("key") if other.has_ambiguous_name and sample.free("value")]
             builder.fields["key"] = (field.name, *(builder.fields_for("key") or things[:1]))
 
@@ -142,6 +150,7 @@ def _machine_of_clients(sample: Sample) -> None:
         overlap_before = overlap(sample.joined(client), sample.invoked, sample.completed)
         overlap_after = overlap(sample.joined(machine_and_client), sample.invoked, sample.completed)
         explains_overlap = overlap_before > 0 and overlap_after == 0
+        # `()` means that the user has ruled out a server field, with `--fields node=`.
         if field.stem != "host" or builder.fields.get("node") == () or explains_overlap:
             builder.choose_fields(f"what `{field.name}` is", [{"client": "+".join(machine_and_client)}])
         elif "release" in sample.present_kinds:  # it matters who holds a lock

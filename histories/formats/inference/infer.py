@@ -30,6 +30,7 @@ def infer(records: "Table | History", options: Options = NO_OPTIONS) -> FieldMap
     builder = MappingBuilder(options, FieldMapping(records=len(records.lines)))
     for step in (infer_layout, infer_fields, infer_spellings, infer_rounding, infer_outcomes):
         step(builder, records)
+    # Other recorders write EDN too. Jepsen's conventions apply only if invocations have its type, `:invoke`.
     builder.is_jepsen = records.format == "jepsen" and builder.invocations == ("invoke",)
     infer_responses(builder, operations_of(builder.build(), records))
     return builder.build()

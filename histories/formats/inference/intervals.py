@@ -2,6 +2,10 @@
 
 A record may have two times (`start=5 end=9`), or a time and a duration (`timestamp=5 latency=4`). Names suggest the
 candidates. The main test of a candidate field or unit is that a client runs one operation at a time.
+
+Rules return choices such as `{"call": "start", "return": "end"}`. The first is applied, and the others form an
+ambiguity. `timed` is a list of (client, time, duration), and `clock` says whether that time is the `call` or the
+`return`. `normalize_name(field)[1]` is the unit in a name such as `start_ms`, or "".
 """
 
 import re
@@ -121,6 +125,7 @@ class IntervalSearch:
             return
         builder = self.builder
         _, time, duration = timed[0]
+        # Only one of the two units is varied. A duration such as "5ms" states its own.
         ambiguous = clock if stated["duration"] or isinstance(duration, str) else "duration"
         usual = builder.units[ambiguous]
         if stated[ambiguous] or (ambiguous == clock and is_since_1970(time, usual)):
@@ -195,6 +200,7 @@ class _TimeFields:
         if not self.is_ordered(call, end):
             return False
         both = self._time_pairs(call, end)
+        # On one clock, the ranges of calls and ends overlap. At least half of the operations must have both.
         are_close = min(b for _, b in both) <= max(a for a, _ in both) and 2 * len(both) >= len(self.rows)
         return are_close and not overlap(self.clients, self.times(call), self.times(end))
 
@@ -203,6 +209,7 @@ class _TimeFields:
         return [pair for pair in product(calls, ends) if self.is_interval(*pair)]
 
     def _time_pairs(self, call: str, end: str) -> list[tuple[Any, Any]]:
+        # An end of 0 means that the operation never returned. `times` is empty for a field with other values.
         return [(a, b) for a, b in zip(self.times(call), self.times(end), strict=False) if a is not None and b]
 
     def _holds_status_codes(self, field: str) -> bool:

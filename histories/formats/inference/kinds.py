@@ -1,6 +1,10 @@
 """Rules that determine an operation's kind when its name alone is ambiguous.
 
 Each rule gets a recorded name `f`. It returns the possible kinds, most likely first, or None if it does not apply.
+
+A *kind* is the name that models use, and `index.names[f]` is the current one. `exchange`, `compare-exchange` and
+`fetch-add` are the variants of write, cas and increment that return the old value. `index.has_lists` says whether some
+read returns a list, and `index.written` holds all written values.
 """
 
 from typing import Any, Final
@@ -54,6 +58,7 @@ def _insert(index: ResponseIndex, f: str) -> Meanings:
     if not index.kinds <= {"insert", "read", "get", "delete"}:
         return None
     keys = index.cells_of(f, index.columns.key)
+    # The two differ only if some key is inserted twice.
     return ["write", "create"] if len(index.distinct(keys)) < len(keys) else ["write"]
 
 
@@ -111,6 +116,7 @@ def _write_that_returns_written_values(index: ResponseIndex, f: str) -> Meanings
 def _previous_value_as_in_java(index: ResponseIndex, f: str) -> Meanings:
     """`remove → 5`, or both `put → null` and `put → 5`, may return the old value. Such a delete swaps in null."""
     kind = index.names[f]
+    # 0 and 1 may be counts or status codes.
     returned = _returned_values(index, f) - {0, 1} if kind in ("write", "put", "delete") else set()
     is_plain_store = index.kinds <= {"read", "get", "write", "put", "delete", "cas"}
     if not returned or not types(returned) <= types(index.written) or not is_plain_store:
@@ -136,6 +142,7 @@ def _cas_that_returns_values(index: ResponseIndex, f: str) -> Meanings:
     returned = _returned_values(index, f) if index.names[f] == "cas" else set()
     if not (returned - {0, 1} and returned & index.written) or bool in types(index.responses[f]):
         return None
+    # `argument` is (expected, new).
     is_new = {response == argument[1] for argument, response in index.pairs(f) if response in argument}
     return ["cas" if is_new == {True} else "compare-exchange"]
 

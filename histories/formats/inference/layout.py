@@ -1,4 +1,8 @@
-"""Infers whether records are events or whole operations: first by known names, then by their values alone."""
+"""Infers whether records are events or whole operations: first by known names, then by their values alone.
+
+A whole operation looks like `op=read start=5 end=9`. Events come in pairs, such as `type=invoke` and `type=ok`, and set
+`builder.invocations`. The results are stored in the builder as field meanings: `f`, `call`, `return` and so on.
+"""
 
 import re
 from collections.abc import Sequence
@@ -83,14 +87,14 @@ def _reject_spreadsheet_days(builder: MappingBuilder, table: Table) -> None:
         len(clocks) != 1
         or builder.is_user_specified("call")
         or builder.is_user_specified("return")
-        or normalize_name(clocks[0])[1]
+        or normalize_name(clocks[0])[1]  # The name states a unit, as in `start_ms`.
     ):
         return
     days = table.column(clocks[0])[:SAMPLE_RECORDS]
-    if len(days) > 2 and all(type(day) is float and 40_000 < day < 60_000 for day in days):
+    if len(days) > 2 and all(type(day) is float and 40_000 < day < 60_000 for day in days):  # the years 2009 to 2064
         unit = UNITS[builder.units.get("duration", "ns")] / UNITS["s"]
         longest = max((duration for duration in durations if type(duration) in (int, float)), default=0)
-        if max(days) - min(days) < unit * longest:
+        if max(days) - min(days) < unit * longest:  # As seconds, all times would fit within one operation.
             option = f"{'call' if builder.fields_for('call') else 'return'}={clocks[0]}:s"
             advice = f"write dates as in 2024-05-31T12:00:00.5Z, or pass --fields {option} if these are seconds"
             raise table.error_at(0, f"`{clocks[0]}` may count days, as in a spreadsheet: {advice}")
@@ -98,7 +102,7 @@ def _reject_spreadsheet_days(builder: MappingBuilder, table: Table) -> None:
 
 def _require_valid_times(table: Table, field: str, rows: Sequence[int]) -> None:
     """Raise `HistoryError` for the first invalid or empty cell in a time field such as `start`."""
-    if len(candidate_meanings(field)) > 1:
+    if len(candidate_meanings(field)) > 1:  # A field such as `request` need not be a time.
         return
     cells = dict(zip(rows, values_at(table.column(field), rows), strict=True))
     for row, cell in cells.items():
@@ -123,7 +127,7 @@ def _apply_field_option(builder: MappingBuilder, table: Table, meaning: str, tex
     """Apply one entry, whose `text` is like `start`, `start:ms` or `host+thread`."""
     if ":" in text and text.rpartition(":")[2] in UNITS:
         text, _, builder.units[meaning] = text.rpartition(":")
-    builder.fields.setdefault(meaning, ())
+    builder.fields.setdefault(meaning, ())  # An empty `--fields key=` means that no field has this meaning.
 
     field_names = [text] if text in table else filter(None, text.split("+"))
     for field in field_names:

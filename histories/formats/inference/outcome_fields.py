@@ -1,4 +1,9 @@
-"""Infers which fields with recognized names hold the outcomes of operations."""
+"""Infers which fields with recognized names hold the outcomes of operations.
+
+Three meanings are flags: `found` (a read found its key), `swapped` (a condition held) and `unknown` (a timeout).
+`outcome` is a status, `error` is empty on success, and `remark` is free text that may mention a failure.
+`sample.free(meaning)` lists the unassigned fields with a fitting name. `TESTING_OPS` are cas and conditional writes.
+"""
 
 from typing import Final
 
@@ -30,7 +35,7 @@ def infer_outcome_fields(sample: Sample) -> None:
 
     for field in sample.free("error"):
         whole_name_matches = candidate_meanings(field.name)["error"] < PARTIAL_MATCH_RANK
-        if whole_name_matches or True not in field.responses():
+        if whole_name_matches or True not in field.responses():  # `retry_on_error=true` is not an error.
             builder.assign("error", field.name)
 
     if builder.fields_for("outcome", "error") or sample.has_outcomes():
@@ -51,7 +56,7 @@ def refusals_in_a_flag(sample: Sample) -> None:
         sample.kinds, flag.in_completions, sample.field_for("error", "unknown", "output").in_completions, strict=True
     )
     refused = {kind for kind, flag_value, detail in rows if flag_value is False and detail is None}
-    if refused & TESTING_OPS and not refused & {"write", "put"}:
+    if refused & TESTING_OPS and not refused & {"write", "put"}:  # Plain writes have no condition to fail.
         subject = f"what false in `{flag.name}` means"
         choices = {
             "a failure": field_option("swapped"),
@@ -76,6 +81,7 @@ def _assign_flag(sample: Sample, meaning: str) -> None:
     outcome_fields = [field for field in outcome_fields if not _omits_refusals(sample, sample.field(field))]
     sample.builder.assign("outcome", *(field for field in outcome_fields if "output" not in candidate_meanings(field)))
     flags = [field for field in sample.free(meaning) if field.responses() and field.responses() <= {False, True}]
+    # `timeout=1` may be a setting, so `unknown` needs real booleans.
     flags = [flag for flag in flags if meaning != "unknown" or bool in types(flag.responses())]
     if meaning != "swapped" or "cas" in sample.present_kinds:
         sample.assign(meaning, flags[:1])

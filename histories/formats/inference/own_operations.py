@@ -1,4 +1,9 @@
-"""Rules for the operations of a custom model. They never depend on an operation's name, or change a value."""
+"""Rules for the operations of a custom model. They never depend on an operation's name, or change a value.
+
+The rules assign meanings to *free* (unassigned) fields. `value` is a field that may hold both inputs and outputs, and
+`none` is an ignored one. `choose_fields` applies its first choice, and records the others as an ambiguity. In a choice,
+"" means no field, and `a+b` means whichever is filled.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -41,7 +46,7 @@ def infer_own_responses(builder: MappingBuilder, history: History) -> None:
     lost: list[tuple[str, str]] = []
     for f in builder.names:
         outputs = responses.distinct(responses.cells_of(f, responses.columns.output))
-        if all(flag != "answers" for flag, _ in builder.options):
+        if all(flag != "answers" for flag, _ in builder.options):  # Without `--answers`, only timeouts matter.
             outputs = {*filter(is_lost, outputs - responses.written)}
         scalars = {option_token(value): value for value in outputs if type(value) is not tuple}
         for token, value in sorted({ALL: None, **scalars}.items()):
@@ -52,6 +57,7 @@ def infer_own_responses(builder: MappingBuilder, history: History) -> None:
     if lost:
         subject = f"what `{lost[0][1]}` means"
         choices = {"a response": dict.fromkeys(lost, "value"), "outcome unknown": dict.fromkeys(lost, "info")}
+        # An unknown outcome can only remove violations (`only_excuses`), so a valid verdict needs no second check.
         builder.ambiguities[subject] = Ambiguity(subject, choices, only_excuses=True)
 
 
@@ -147,6 +153,7 @@ def _other_fields(sample: Sample) -> None:
         if not meanings and not is_argument:
             continue
         unsupported = None if meanings else _EXTRA_FIELD
+        # The first meaning is the default. A field that all operations have is ignored by default.
         meanings = ["none", *meanings] if is_everywhere and "output" in meanings else [*meanings, "none"]
         choices = {
             "irrelevant" if meaning == "none" else f"the {meaning}": field_option(

@@ -1,4 +1,8 @@
-"""Infers the field that pairs invocations with completions: the client, or an operation id."""
+"""Infers the field that pairs invocations with completions: the client, or an operation id.
+
+`events.py` calls this for each candidate event type field. The first of `CLIENT_RULES` that returns fields decides. An
+id is used only if the client does not pair the events. `pod+thread` stands for a combination of two fields.
+"""
 
 from collections.abc import Sequence
 from functools import cache
@@ -28,7 +32,7 @@ class Pairing:
     ) -> None:
         self.search = search
         self.builder = search.builder
-        self.free = search.builder.free(search.columns)
+        self.free = search.builder.free(search.columns)  # the fields without a meaning so far
         self.type_field = type_
         self.is_invocation = is_invocation
         self.f = f
@@ -61,7 +65,7 @@ class Pairing:
         for owner, is_invocation, name in zip(self.values(field), self.is_invocation, self.f, strict=True):
             if is_invocation and owner is not None:
                 waiting[owner] = name
-            elif owner not in waiting or name not in (None, waiting.pop(owner)):
+            elif owner not in waiting or name not in (None, waiting.pop(owner)):  # A completion may omit the name.
                 return False
         has_enough_completions = self.is_sure or 5 * self.is_invocation.count(False) > 2 * len(self.is_invocation)
         return field != self.type_field and has_enough_completions
@@ -76,7 +80,7 @@ class Pairing:
 
     def _named_clients(self) -> list[str]:
         """Return the fields named like clients. If machines share client ids, `machine+client` comes first."""
-        fields = sorted(self.search.candidates("client", bool), key=self.is_constant)
+        fields = sorted(self.search.candidates("client", bool), key=self.is_constant)  # `bool` accepts any field.
         if fields and not self.builder.is_user_specified("client"):
             for machine in self.free:
                 is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not self.pairs_events(fields[0]))

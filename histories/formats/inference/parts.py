@@ -1,4 +1,9 @@
-"""Infers the fields of a compare-and-set or a transfer, whose input has several *parts*."""
+"""Infers the fields of a compare-and-set or a transfer, whose input has several *parts*.
+
+`PARTS` lists them: `expected` and `new`, or `source`, `target` and `amount`. Fields are matched by name first
+(`NAME_RULES`), and the rest by their values (`ORDER_RULES`). This runs twice, before and after the field of written
+values is inferred, and only the last attempt may fail.
+"""
 
 from itertools import permutations
 from typing import Final, TypeAlias
@@ -46,6 +51,7 @@ def _take_list(sample: Sample, kind: str, *, is_last: bool) -> bool:
     """Return whether a field has all parts as a list. The last attempt maps it as the input, regardless of its name."""
 
     def has_lists(field: str) -> bool:
+        # Use the raw cells of the invocations, because maps also become tuples when they are converted to values.
         cells = values_at(sample.table.raw.get(field) or sample.table.column(field), sample.rows[0])
         return any(isinstance(cell, list | tuple) for cell, own in zip(cells, sample.kinds, strict=True) if own == kind)
 
@@ -64,7 +70,7 @@ class _Candidates:
         self.sample = sample
         self.kind = kind
         self.inputs = sample.builder.fields_for("input", "value")
-        inner = [name for name in sample.table.raw if name.rpartition(".")[0] in self.inputs]
+        inner = [name for name in sample.table.raw if name.rpartition(".")[0] in self.inputs]  # such as `args.old`
         names = (*sample.builder.free(sample.leaves), *inner, *self.inputs)
         values_by_field = {name: sample.field(name).inputs({kind}) for name in names}
         self.values = {name: values for name, values in values_by_field.items() if tuple not in types(values)}

@@ -73,6 +73,7 @@ class FilePreview:
         """Each value of the field in an invocation, with its line."""
         name = (rb":%s[\s,]++" if self.format == "jepsen" else rb'"%s"\s*:\s*+') % _escaped(field)
         matches = ((match[1], self._line_at(match.start())) for match in re.finditer(name + _FILLED, self.data))
+        # In the `paired` format, each line is a whole operation, and so counts as an invocation.
         return ((value, line) for value, line in matches if self.format == "paired" or b"invoke" in line)
 
     def first_invocation_values(self, field: str) -> list[bytes]:

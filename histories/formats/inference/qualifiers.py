@@ -1,4 +1,8 @@
-"""Finds fields that may change what operations mean: conditions of writes, and the ids of transactions."""
+"""Finds fields that may change what operations mean: conditions of writes, and the ids of transactions.
+
+`unknown_fields.py` calls this before it ignores a field. A suspected meaning cannot be checked automatically, so the
+user gets its advice. The `guess_*` functions cheaply predict from a file's bytes whether a rule would apply.
+"""
 
 import re
 from collections import defaultdict
@@ -26,6 +30,7 @@ _LOCKING: Final = words("acquire release")
 def unsupported_meaning(sample: Sample, field: Field) -> UnsupportedChoice | None:
     """Return the unsupported meaning that the field may have, or None if it can safely be ignored."""
     suggested = field.meanings & {"outcome", "input", "value"}
+    # If the user chose another field for the role that this name suggests, this one was passed over on purpose.
     if "txn" in sample.present_kinds or any(map(sample.builder.is_user_specified, suggested)):
         return None
     if _only_writes_have(sample, field):
@@ -46,6 +51,7 @@ def is_metadata(field: Field) -> bool:
 def _only_writes_have(sample: Sample, field: Field) -> bool:
     """Return whether some update has a value in the field, while other operations have none or a placeholder."""
     changes = sample.present_kinds & MUTATING_OPS - _LOCKING
+    # In an event log (`invocations`), a condition must be in the invocation.
     own = field.inputs(changes) | (set() if sample.builder.invocations else field.responses(changes))
     others = field.inputs(sample.present_kinds - changes)
     if not own - others or field.name == "logged" or _is_request_id(field, changes):
@@ -129,7 +135,7 @@ def _named_like_transactions(runs: _Runs) -> bool:
 def _values_of_one_client_each(runs: _Runs) -> bool:
     """`batch=a` twice, then `batch=b` twice. Under a known name such as `trace`, a client needs several runs."""
     field = runs.field
-    has_several = len(runs.owners) > len(dict(runs.owners))
+    has_several = len(runs.owners) > len(dict(runs.owners))  # Some client has more than one run.
     is_of_test = field.is_context or field.suggests("node", "remark", "time") or len(runs.by_client) == 1
     return runs.are_short and not runs.are_shared and (not is_metadata(field) or (has_several and not is_of_test))
 
@@ -139,6 +145,7 @@ def _numbers_that_each_client_counts(runs: _Runs) -> bool:
     sample, field = runs.sample, runs.field
     if not runs.are_short or not runs.are_shared or is_metadata(field):
         return False
+    # A phase has one unbroken run per value, across all clients.
     is_phase = len([*groupby(value for _, value in runs.timed)]) == len({*field.in_invocations})
     is_of_keys = sample.determines(sample.builder.fields_for("key"), field.name)
     return not is_phase and not is_of_keys and 2 * sum(size > 1 for size in runs.sizes) >= len(runs.sizes)
@@ -150,4 +157,5 @@ TRANSACTION_RULES: Final = (_named_like_transactions, _values_of_one_client_each
 def guess_transaction(preview: FilePreview) -> bool:
     """Mirrors `_may_identify_transactions`: two operations have `trace=a`, and then two have `trace=b`."""
     samples = filter(None, map(preview.first_invocation_values, preview.unused if preview.has_plain_updates else ()))
+    # The ratio is the mean number of operations per value.
     return any(1 < len(values) / len({*values}) <= MAX_MEAN_TRANSACTION_SIZE for values in samples)

@@ -2,6 +2,9 @@
 
 The first rule that applies returns the possible meanings (see `field_mapping.MEANINGS`), most likely first. If there
 are several, they are reported as an ambiguity.
+
+`value` keeps the response, so the checker reports it. `null`, `0` and `[]` replace it with an empty object's value, and
+`info` makes the read indeterminate. `response.known` is the token's usual meaning, or None.
 """
 
 import re
@@ -37,6 +40,7 @@ class _ReadResponse(DistinctResponse):
 
     @property
     def is_placeholder(self) -> bool:
+        """Whether the recorder also fills unused fields with this value, as Go does with 0."""
         return self.value in self.index.placeholders
 
     @property
@@ -99,7 +103,7 @@ def _query_without_rows(response: _ReadResponse) -> Meanings:
 
 def _empty_queue(response: _ReadResponse) -> Meanings:
     """`dequeue → false` or `[]` found the queue empty. 0 and -1 may also be elements that were never enqueued."""
-    if not response.removes_element or response.value == 1:
+    if not response.removes_element or response.value == 1:  # 1 also matches True.
         return None
     return ["null", "value"] if type(response.value) is int else ["null"]
 
@@ -148,8 +152,10 @@ def _word_for_failure(response: _ReadResponse) -> Meanings:
     if response.known not in ("fail", "info") or len(value) <= 2:
         return None
     meaning = response.known if response.removes_element else "info"  # a refused dequeue has taken nothing
+    # In a longer text, the failure word must come first.
     is_error = " " not in value or re.search(FAILURE, value.split()[0]) or re.match(FAILURE, value)
     is_sure = is_error and not response.looks_written and not response.index.has_outcomes
+    # A bare `error` has nothing more to interpret, but a specific one such as `StoreError` may mean "not found".
     is_plain = (
         response.known == "fail" or not re.search(FAILURE, " ".join(parts_of(value))) or stems(value)[0] in UNSPECIFIC
     )
@@ -172,6 +178,7 @@ def _spelled_value(response: _ReadResponse) -> Meanings:
 def _like_written_values(response: _ReadResponse) -> Meanings:
     """`read → v9`, where `v1` and `v2` were written, is a value. Without a digit, it may mean "not found"."""
     index = response.index
+    # A text that updates return too is more likely a status.
     is_word = any(response.value in index.responses[f] for f in index.names_of(MUTATING_OPS))
     if (is_word or not response.looks_written) and not response.value.lstrip("-").isdecimal():
         return None

@@ -1,4 +1,8 @@
-"""An index of a history's distinct responses, shared by the response rules."""
+"""An index of a history's distinct responses, shared by the response rules.
+
+`f` is a recorded operation name, and `names[f]` is its *kind*, the name that models use. The base class provides
+`written` (all written values), `inputs(f)` and `cells_of`, which returns indices into `values`. Index 0 is null.
+"""
 
 from collections.abc import Collection, Sequence
 from typing import Any, Final
@@ -37,6 +41,7 @@ class ResponseIndex(ResponseViews):
         self.has_lists = tuple in types(self.read_responses)
         self.has_outcomes = bool(builder.fields_for("outcome", "type", "error"))
         read_inputs = set[Any]().union(*map(self.inputs, self.names_of(READ_OPS)))
+        # Reads need no input, and writes no response, so a constant there is a placeholder.
         self.placeholders = read_inputs - {None} if len(read_inputs) == 1 else set()
         self.placeholders |= {
             0 for f in self.names_of(WRITE_OPS) if types(self.responses[f]) == {int} and self.responses[f] == {0}
@@ -64,7 +69,7 @@ class ResponseIndex(ResponseViews):
             self.names[f] == "acquire"
             and 0 in responses
             and len(responses) <= MAX_STATUS_TOKENS
-            and responses.isdisjoint((1, -1))
+            and responses.isdisjoint((1, -1))  # `write_responses.py` has a separate rule for 0 with 1 or -1.
         )
 
     def pairs(self, f: str) -> list[tuple[Any, Any]]:
@@ -95,7 +100,7 @@ class ResponseIndex(ResponseViews):
         """Record and return a token's meaning: the user's, or the first of `meanings`, asking about the others."""
         user_meaning = self.builder.user_meaning(f, token, anywhere=anywhere)
         meaning = user_meaning or self.builder.choose_meaning(token, meanings, f, unsupported)
-        if user_meaning or unsupported or meanings != ["value"]:
+        if user_meaning or unsupported or meanings != ["value"]:  # An unambiguous value needs no entry.
             self.builder.responses.setdefault(f, {})[token] = meaning
         return meaning
 

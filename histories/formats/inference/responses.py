@@ -1,4 +1,10 @@
-"""Infers which responses are status tokens rather than values, and the operation kinds that responses reveal."""
+"""Infers which responses are status tokens rather than values, and the operation kinds that responses reveal.
+
+For example, `read → nil` means null, and `write → timeout` means `info`. The meaning `value` leaves a response as it
+is. `index.decide(f, token, meanings)` applies the user's meaning or the first one, and records the others as an
+ambiguity. The token `ALL` stands for all responses of `f`, and `ECHO` for those that equal the input. With
+`anywhere=False`, the user's option counts only if it names the operation, as in `read:nil=null`.
+"""
 
 import re
 from functools import cached_property
@@ -59,6 +65,7 @@ def infer_responses(builder: MappingBuilder, history: History) -> None:
     builder.assign_kinds({*history.columns.functions, *(builder.names if has_conditions else ())})
     responses = ResponseViews(history, builder.build())
     names_only_fields = all(flag in ("fields", "none") for flag, _ in builder.options)
+    # Fast path: no response can be a token.
     if (names_only_fields and responses.are_all_written()) or (not builder.options and responses.are_all_tags()):
         return
     index = ResponseIndex(builder, history)
@@ -93,6 +100,7 @@ def _decide_set_responses(index: ResponseIndex) -> None:
 
 
 def _require_inputs(index: ResponseIndex) -> None:
+    """Raise `HistoryError` if no write has a value, which suggests that the input field was not found."""
     builder = index.builder
     has_only_tags = bool(builder.fields_for("tag")) and index.read_responses <= {None}
     writes = [] if builder.is_user_specified("input") or has_only_tags else index.names_of(WRITE_OPS)
@@ -228,7 +236,7 @@ def _decide_tokens(index: ResponseIndex, f: str) -> None:
     meanings_for = meanings_for_read if responses.is_read else meanings_for_update
     possible_tokens = set[Any]().union(*(rule(responses) for rule in TOKEN_RULES))
     for value in sorted(possible_tokens, key=repr):
-        if index.names[f] in TESTING_OPS and type(value) is bool:
+        if index.names[f] in TESTING_OPS and type(value) is bool:  # The model checks a condition's result.
             continue
         is_written = value not in responses.unexplained
         is_value = is_written or (value is not None and value == index.initial)
@@ -247,6 +255,7 @@ class _OperationResponses:
         self.index = index
         self.f = f
         self.values = index.responses[f]
+        # Exchanges return the old value, so their responses are interpreted like those of reads.
         self.is_read = index.names[f] not in MUTATING_OPS - {"exchange", "compare-exchange"}
         self.unexplained = self.values - index.written if self.is_read and self.values - {None} else self.values
 
@@ -256,6 +265,7 @@ class _OperationResponses:
         texts = {value for value in self.unexplained if type(value) is str}
         if "append" not in self.index.kinds or not texts:
             return texts
+        # Only the first three characters are compared. Shorter pieces are handled after the loop.
         unexplained = {text[:3] for text in texts} - {""}
         for piece in self.index.written:
             if not unexplained:  # Usually, the first few pieces explain all prefixes.

@@ -1,4 +1,8 @@
-"""Finds a field that may identify the attempts of one request, and asks whether the store deduplicates them."""
+"""Finds a field that may identify the attempts of one request, and asks whether the store deduplicates them.
+
+By default, attempts are separate operations. With `--fields retry=client+seq`, `mapping/retries.py` merges them. The
+*scope* is the set of fields that identify a request: the id alone, or the id with the client.
+"""
 
 from collections.abc import Hashable, Sequence
 from functools import cached_property
@@ -30,7 +34,7 @@ def ask_about_retries(sample: Sample) -> None:
     for field in dict.fromkeys((*named, *unnamed)):
         # In a short file, the counters of two clients may agree by chance. So the narrower scope comes first.
         per_client = tuple(dict.fromkeys((*builder.fields_for("client"), field)))
-        scope_by_count: dict[int, tuple[str, ...]] = {}
+        scope_by_count: dict[int, tuple[str, ...]] = {}  # Scopes that find equally many retries are offered once.
         for scope in dict.fromkeys((per_client, (field,))):
             if retry_count := records.count_retries(scope, must_differ=field not in named):
                 scope_by_count.setdefault(retry_count, scope)
@@ -84,14 +88,14 @@ class _Records:
             for index in indices:
                 if ids[index] is None:
                     continue
-                earlier = first.setdefault((ids[index], is_read), index)
+                earlier = first.setdefault((ids[index], is_read), index)  # A read may reuse the id of a write.
                 if earlier == index:
                     continue
                 if not is_read and not self._is_same_request(earlier, index):
                     return 0
                 ends_differently = self._endings[earlier] != self._endings[index]
                 count += (ends_differently and not must_differ) if is_read else (ends_differently or not must_differ)
-        self._table.require_all_duplicates(fields)
+        self._table.require_all_duplicates(fields)  # Raises if the table is a sample that may lack some retries.
         return count
 
     def _is_same_request(self, one: int, other: int) -> bool:

@@ -27,14 +27,15 @@ def infer_rounding(builder: MappingBuilder, table: Table) -> None:
     clients = clients_of(mapping, table)
     if _order(clients, layout) == _order(clients, widened(layout, clients, rounding)):
         return
+    # `slack_ns` is the largest error. Plain integers count as nanoseconds, and so have an error of at most 1.
     is_measured = len(clients) >= MIN_MEASURED_OPERATIONS and rounding.slack_ns > 1
     builder.assign("rounded", *rounding.fields)
-    if not rounding.is_evident and not is_measured:
+    if not rounding.is_evident and not is_measured:  # A duration of 0, for example, makes it evident.
         choices = {"rounded": field_option("rounded", *rounding.fields), "exact": field_option("rounded")}
         builder.ask("whether the times are rounded", choices)
 
 
 def _order(clients: list[Any], layout: Layout) -> list[list[int]]:
     """The events in groups of calls and groups of returns. The order inside a group means nothing."""
-    events, _ = in_time_order(clients, layout.invoked, layout.completed)
+    events, _ = in_time_order(clients, layout.invoked, layout.completed)  # Returns are negative.
     return [sorted(group) for _, group in groupby(events, key=lambda event: event < 0)]

@@ -23,7 +23,7 @@ def infer_spellings(builder: MappingBuilder, table: Table) -> None:
 
     They differ if updates use both. Otherwise it is ambiguous, because one program may reformat what another wrote.
     """
-    if not table.source.spellings:
+    if not table.source.spellings:  # The parser saves the original text of cells that it converted.
         return
     row_kinds = [builder.names.get(f) for f in functions_of(builder.build(), table)]
     for field in builder.fields_for("key", "client"):
@@ -56,7 +56,7 @@ def _infer_for_values(builder: MappingBuilder, table: Table, row_kinds: Sequence
 def _write_mask(builder: MappingBuilder, table: Table, row_kinds: Sequence[str | None]) -> list[bool]:
     """Return for each row whether it has a written value. A completion's value is a response instead."""
     writes = MUTATING_OPS - COUNTER_OPS - {"delete", "acquire", "release", "transfer"}
-    if not builder.invocations:
+    if not builder.invocations:  # Each record is a whole operation.
         return [kind in writes for kind in row_kinds]
     rows = zip(row_kinds, table.joined(builder.fields_for("type")), strict=True)
     return [kind in writes and option_token(event_type) in builder.invocations for kind, event_type in rows]
@@ -87,12 +87,12 @@ def _decide(
     elif value is None:
         meanings = ["value", "null"]
     else:
-        meanings = ["decoded", "value"]
+        meanings = ["decoded", "value"]  # `decoded` is the parsed value. The first meaning is the default.
 
     canonical = "" if value is None else option_token(value)
     for text in sorted(texts - {canonical}):
         token = option_token(text)
-        meaning = builder.user_meaning("", token) or builder.choose_meaning(token, meanings)
+        meaning = builder.user_meaning("", token) or builder.choose_meaning(token, meanings)  # "": for any operation
         builder.spellings[token] = meaning
         if meaning == "value":
             table.keep_text(fields, text)

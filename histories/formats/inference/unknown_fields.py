@@ -1,4 +1,9 @@
-"""Infers the possible meanings of fields with unrecognized names from their values, and asks if there are several."""
+"""Infers the possible meanings of fields with unrecognized names from their values, and asks if there are several.
+
+This step handles the fields that the other rules left. For example, `shard=a` may be the key. By default, it is ignored
+(`none`), and `--fields key=shard` is recorded as an alternative. A *group* is the operations that share a value in the
+field. The `guess_*` functions cheaply predict whether a file in a known format needs these rules.
+"""
 
 import re
 from collections import Counter, defaultdict
@@ -47,6 +52,7 @@ def _account(sample: Sample, field: Field) -> None:
 
     choices = {}
     for meaning in meanings:
+        # The field is added to those that already have the meaning, except that it replaces the client.
         existing = [] if meaning in ("none", "client") else builder.fields_for(meaning)
         choices[_LABELS.get(meaning, f"the {meaning}")] = field_option(meaning, field.name, *existing)
     is_ignored = meanings[0] == "none"
@@ -59,6 +65,7 @@ def _account(sample: Sample, field: Field) -> None:
 
 
 def _looks_like_nx(field: Field) -> bool:
+    """Whether the only value is Redis's `NX`, or the `*` of HTTP's `If-None-Match`."""
     return {str(value).lower() for value in field.inputs()} in ({"nx"}, {"*"})
 
 
@@ -77,6 +84,7 @@ def guess_named_field_of_jepsen(preview: FilePreview) -> bool:
 def guess_lacking_field_of_jepsen(preview: FilePreview) -> bool:
     """Mirrors `_account`: if keys, inputs or outputs are missing, a field such as `:shard` may hold them."""
     columns = preview.columns
+    # In a column, 0 is null. Transactions and transfers have their keys in their inputs.
     has_keys = any(columns.key) or not preview.kinds.isdisjoint(("txn", "transfer"))
     return bool(preview.unknown) and not (has_keys and any(columns.input) and any(columns.output))
 
@@ -160,7 +168,7 @@ def _may_be_the_key(sample: Sample, field: Field) -> Iterator[str]:
 
     # Splitting an existing key needs stronger evidence than finding the only key.
     inside, across = _count_value_flows(sample, field.in_invocations)
-    is_phase = len([*groupby(field.in_invocations)]) == len(values)
+    is_phase = len([*groupby(field.in_invocations)]) == len(values)  # Each value has one unbroken run.
     are_numbers = int in types(values)
     if any(stem(key) in STANDARD_NAMES or len(sample.field(key).inputs()) > 1 for key in keys):
         is_of_clients = sample.determines(sample.builder.fields_for("client"), field.name)
@@ -210,7 +218,7 @@ def _needed_for_responses(sample: Sample, field: Field, possible: list[str]) -> 
     """`read saw=5`, where reads have no other response. It is unambiguous if no other field fits nearly as well."""
     if possible[:1] != ["output"] or not lacks_responses(sample, field) or not field.responses(READ_OPS):
         return None
-    fit = response_score(sample, field)
+    fit = response_score(sample, field)  # from 0 to 4
     has_rival = any(response_score(sample, other) >= fit - 1 for other in sample.free() if other.name != field.name)
     if fit > 1 and not has_rival:
         return [meaning for meaning in possible if meaning in ("output", "value")]
@@ -242,7 +250,7 @@ def _count_value_flows(sample: Sample, groups: Sequence[Any]) -> tuple[int, int]
         for value in elements([argument, new]):
             writer_groups[value].add(group)
 
-    responses = [*zip(groups, sample.proofs(), strict=True)]
+    responses = [*zip(groups, sample.proofs(), strict=True)]  # the values of successful reads, else None
     if COUNTER_OPS & sample.present_kinds or ("add" in sample.present_kinds and tuple not in types(sample.read())):
         is_whole_history = len(sample.kinds) == len(sample.layout.invocation_rows)
         only_grows = is_whole_history and sample.present_kinds <= {"inc", "add", "read", "get"}

@@ -1,4 +1,9 @@
-"""Rules for whether a field with an unrecognized name holds outcomes or errors."""
+"""Rules for whether a field with an unrecognized name holds outcomes or errors.
+
+An `error` field is empty on success, while an `outcome` field has a token for success too. A meaning is possible if any
+of its rules holds, and none of `EXCLUDING_RULES`. An operation is *evidently successful* if it read a value or returned
+true. `unknown_fields.py` offers the possible meanings to the user.
+"""
 
 import re
 from collections.abc import Iterator
@@ -15,6 +20,7 @@ _FAILURES: Final = frozenset(("fail", "info"))
 def outcome_meanings(sample: Sample, field: Field) -> Iterator[str]:
     """Yield whichever of the meanings `error` and `outcome` the field may have."""
     candidate = _Candidate(sample, field)
+    # `type` is None for an empty field or mixed types. `()` means that the user passed an empty `--fields outcome=`.
     if not candidate.type or sample.builder.fields.get("outcome") == () or any_holds(EXCLUDING_RULES, candidate):
         return
     if any_holds(ERROR_RULES, candidate):
@@ -27,6 +33,7 @@ def is_surely_outcome(sample: Sample, field: Field) -> bool:
     """Return whether the field has known failure tokens, and a success token that is known or evident from reads."""
     tokens = field.responses()
     success_tokens = sample.values_on_success(field)
+    # These words also describe things other than the outcome, such as the state of a server.
     if any(str(token).lower() in ("no", "false", "running", "pending", "open", "crash") for token in tokens):
         return False
     known = {token: known_meaning(token) for token in tokens if type(token) is str and len(token) > 1}
@@ -94,6 +101,7 @@ EXCLUDING_RULES: Final = (
 
 def _empty_on_success(candidate: _Candidate) -> bool:
     """`oops=disk` on one write, and null, 0 or false on all successful reads."""
+    # Many different numbers are more likely a measurement than error codes.
     is_measure = candidate.type is int and len(candidate.values) > 3 and candidate.field.inputs()
     can_be_empty = bool(candidate.values & {None, 0}) or candidate.type is bool
     return can_be_empty and not any(candidate.success_values) and not is_measure

@@ -1,4 +1,9 @@
-"""Rules for whether a field with an unrecognized name holds inputs or responses."""
+"""Rules for whether a field with an unrecognized name holds inputs or responses.
+
+A meaning is possible if any of its rules holds. `value` means that the field holds both. A field is *late* if it
+behaves like a response: some completed operation lacks it, or the invocations of reads do. It is *exclusive* to some
+operations if all others leave it empty or have a placeholder.
+"""
 
 from collections.abc import Iterator
 from functools import cached_property
@@ -15,6 +20,7 @@ _PLAIN_WRITES: Final = WRITE_OPS - {"add"}
 
 def value_meanings(sample: Sample, field: Field) -> Iterator[str]:
     """Yield whichever of the meanings `output`, `input` and `value` the field may have."""
+    # In an event log, a value that a read already had when it was invoked is not its response.
     is_in_invocations = sample.builder.invocations and field.inputs(READ_OPS) >= field.responses(READ_OPS) != set()
     if not sample.is_late(field) and (is_in_invocations or field.suggests("remark") or field.is_context):
         return
@@ -33,7 +39,7 @@ def response_score(sample: Sample, field: Field) -> int:
     if not (values and lacks_responses(sample, field)):
         return 0
     if "transfer" in sample.present_kinds or tuple in types(values):
-        return 2 if tuple in types(values) else 0
+        return 2 if tuple in types(values) else 0  # Lists may be set elements or balances.
     is_counter = bool(sample.present_kinds & (COUNTER_OPS | {"add"}))
     written = {*map(str, sample.written())}
     fitting = sum(text.isdecimal() if is_counter else text in written for text in map(str, values))
@@ -80,7 +86,7 @@ class _Candidate:
         self.sample = sample
         self.field = field
         self.is_late = sample.is_late(field)
-        self.read = elements(elements(field.responses(READ_OPS)))
+        self.read = elements(elements(field.responses(READ_OPS)))  # flattened twice, for rows such as `[[5]]`
         self.is_varied = len({*field.in_completions}) > 1 and not field.suggests("remark", "id")
         self.nothing_is_read = elements(sample.read()).isdisjoint(sample.written())
         """Whether no read returns a written value, according to the fields mapped so far."""

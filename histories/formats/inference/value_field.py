@@ -1,4 +1,8 @@
-"""The rules for a field such as `value` in records of whole operations: it may hold more than inputs."""
+"""The rules for a field such as `value` in records of whole operations: it may hold more than inputs.
+
+By default, it has the inputs of updates and the responses of reads. The first rule that applies returns choices, which
+map meanings to fields ("" for none). The first choice is applied, and the others form an ambiguity.
+"""
 
 from typing import Any, Final
 
@@ -13,7 +17,7 @@ def infer_value_field(sample: Sample) -> None:
     """`write value=OK`: decide whether the field holds the responses to updates, or also keys."""
     if (
         not sample.builder.fields_for("value")
-        or sample.builder.invocations
+        or sample.builder.invocations  # an event log
         or sample.builder.is_user_specified("value")
     ):
         return
@@ -70,6 +74,7 @@ def _texts_where_no_input_is_needed(field: _ValueField) -> Choices:
 def _inputs_have_their_own_field(field: _ValueField) -> Choices:
     """`write arg=5 value=4`: all inputs are in `arg`, and no other field has responses."""
     sample = field.sample
+    # A cas or a transfer (`PARTS`) must have its input there too.
     has_parts = PARTS.keys().isdisjoint(sample.present_kinds) or field.inputs.inputs(PARTS)
     has_all_inputs = field.inputs and field.writes_have_inputs and has_parts
     return field.output_choices() if has_all_inputs and not sample.builder.fields_for("output") else None

@@ -1,4 +1,9 @@
-"""Infers which fields hold the inputs and responses of operations."""
+"""Infers which fields hold the inputs and responses of operations.
+
+`fields.py` runs these rules. They assign the meanings `input`, `output` and `value` (both in one field) to *free*, or
+unassigned, fields. `choose_fields` applies its first choice, and records the others as an ambiguity. `a+b` means
+whichever field is filled. `builder.invocations` is set only for event logs.
+"""
 
 from typing import Any
 
@@ -27,7 +32,10 @@ def named_values(sample: Sample) -> None:
     """`arg=5`, `value=5` and `result=5`. Several fields have one meaning if they never disagree."""
     for meaning in ("output", "value", "input"):
         fields = [
-            field for field in sample.free(meaning) if not field.has_ambiguous_name or None in field.in_invocations
+            # An ambiguous name such as `item` may be the key if every operation has it.
+            field
+            for field in sample.free(meaning)
+            if not field.has_ambiguous_name or None in field.in_invocations
         ]
         fields = [field for field in fields if meaning != "input" or _is_input(sample, field)]
         if not fields:
@@ -56,12 +64,13 @@ def _agreeing(sample: Sample, fields: list[Field], *, completions: bool) -> list
 
 def _is_input(sample: Sample, field: Field) -> bool:
     """Return whether a field named like an input is a whole input, not a part of one or a request counter."""
-    simple = sample.present_kinds - PARTS.keys()
+    simple = sample.present_kinds - PARTS.keys()  # all but compare-and-sets and transfers
+    # Reads need no input, so `req=1`, `req=2`, … on reads too numbers the requests. A constant 0 is a placeholder.
     is_everywhere = None not in field.in_invocations and tuple not in types(field.in_invocations)
     are_ids = len(field.inputs()) == len(sample.kinds) and bool(field.values_for(READ_OPS))
     is_counter = is_everywhere and (are_ids or sample.field_for("output", "value") or sample.builder.invocations)
     is_counter = is_counter and {*field.values_for(READ_OPS)} != {0} and field.stem in ("req", "request", "step", "by")
-    is_other = field.stem == "step" and simple.isdisjoint(COUNTER_OPS | {"add"})
+    is_other = field.stem == "step" and simple.isdisjoint(COUNTER_OPS | {"add"})  # Only a counter has a step.
     is_other |= field.inputs() == {()}
     return not is_counter and not is_other and bool(field.inputs(simple) or not field.suggests("new", "amount"))
 
@@ -153,10 +162,11 @@ def _signs_of_input(sample: Sample, field: Field, writes: set[str]) -> set[str]:
 
     response_fields = [sample.field_for("output", "value")] if read else sample.free()
     responses = [{*map(str, elements(f.responses(READ_OPS)))} for f in response_fields if not f.is_context]
+    # In some response field, at least half of the values that reads return occur in this field.
     are_read = any(texts and 2 * len(texts - {*map(str, cells)}) <= len(texts) for texts in responses)
-    is_named = field.suggests("id", "index") or base_name(field.name) != field.stem
+    is_named = field.suggests("id", "index") or base_name(field.name) != field.stem  # like an id, as in `trace_id`
     signs = {
-        "filled": True,
+        "filled": True,  # keeps the set non-empty for a field without other signs
         "no id": is_own or not (is_named or len(field.inputs()) == len(sample.kinds) > 3),
         "empty elsewhere": not read and sample.is_late(field),
         "read": read & {*cells},

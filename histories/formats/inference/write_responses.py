@@ -2,6 +2,10 @@
 
 The response's type selects a list of rules. The first rule that applies returns the possible meanings (see
 `field_mapping.MEANINGS`), most likely first. If there are several, they are reported as an ambiguity.
+
+`ok`, `fail` and `info` set the outcome. `true`, `false` and `null` replace the response, and `value` keeps it.
+`response.known` is the token's usual meaning, or None. `CONDITIONAL` kinds are create, put-if and delete-if.
+`TESTING_OPS` adds cas, and `REFUSABLE` also adds locks and transfers.
 """
 
 import re
@@ -70,7 +74,7 @@ def _nil_for_every_condition(response: _UpdateResponse) -> Meanings:
     expects_response = (
         index.builder.fields_for("ifabsent") and index.builder.fields_for("output") and not index.has_outcomes
     )
-    is_seen = not index.read_responses.isdisjoint(index.inputs(response.f))
+    is_seen = not index.read_responses.isdisjoint(index.inputs(response.f))  # A value that was read suggests success.
     return [null_meaning, "false"] if expects_response and response.kind == "create" and not is_seen else None
 
 
@@ -153,6 +157,7 @@ def _first_version(response: _UpdateResponse) -> Meanings:
     if counts_up or any(result is False for result in write_responses):
         return ["value"]
     expected = _expected_tags(index)
+    # A put-if can create version 1 only by expecting version 0.
     may_be_version = int in types(expected) if response.kind == "create" else 0 in expected
     return ["true", "value"] if may_be_version and response.numbers <= {0, 1} else None
 

@@ -36,13 +36,14 @@ def read(path: str, data: bytes, allow_fixed_mapping: bool = True, *, for_own_mo
     unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(client_maps)) if name not in _USED]
     if allow_fixed_mapping and all(map(_is_op, client_maps)):
         try:
+            # The loop assigns `source.number`, from which `Table` takes each record's line.
             table = Table(source, (record_of(fields) for source.number, fields in maps), "jepsen")
             history = history_of(table, unused, for_own_model=for_own_model)
             mapping_suffices = not unused if for_own_model else is_complete(history, data)
             if mapping_suffices:
                 return history
         except HistoryError as error:
-            if not unused:
+            if not unused:  # Otherwise, inference may find the missing data in the extra fields.
                 raise (error if error.path else source.error_here(error.reason)) from None
     return Table(source, (_to_json_like(fields) for source.number, fields in maps), "jepsen")
 

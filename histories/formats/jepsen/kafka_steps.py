@@ -14,6 +14,7 @@ def are_kafka_steps(columns: Columns) -> bool:
 
     Their values must not be interpreted as keys or status tokens.
     """
+    # Columns hold indices into `values`. Only the first operation with one of these names is inspected.
     named = {number for number in distinct(columns.f) if columns.values[number] in ("send", "poll", "txn")}
     first = columns.values[columns.input[rows_with(columns.f, named)[0]]] if named else None
     steps = first if isinstance(first, tuple) else ()

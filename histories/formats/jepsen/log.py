@@ -25,7 +25,7 @@ LINE: Final = re.compile(
 _MALFORMED_LINE: Final = re.compile(
     r"(?:^|\s)(?:-?[0-9]+\s+:(?:invoke|ok|fail|info)\s+\S|\S+\t:(?:invoke|ok|fail|info)\t)"
 )
-_UNTERMINATED_VALUE: Final = re.compile(r"[^\s\])}\"]$")
+_UNTERMINATED_VALUE: Final = re.compile(r"[^\s\])}\"]$")  # A final `12` may be the start of `123`.
 
 
 def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
@@ -47,7 +47,7 @@ def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
 
     # The last line has no newline, so it may be truncated.
     with suppress(HistoryError):
-        if (match := LINE.search(last)) and match[5]:
+        if (match := LINE.search(last)) and match[5]:  # Group 5 is the value.
             records[len(lines) + 1] = _parse_record(*match.groups())
     if last.strip() and len(lines) + 1 not in records:
         source.warnings.append(f"line {len(lines) + 1}, the last, is truncated and was ignored")
@@ -57,6 +57,7 @@ def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
     if not records:
         raise HistoryError("found no operations of the form `process :type :f value`", path)
     source.warnings += ignored_line_warnings(skipped_lines)
+    # The loop assigns `source.number`, from which `Table` takes each record's line.
     table = Table(source, (record for source.number, record in records.items()), "jepsen-log")
     return history_of(table, for_own_model=for_own_model)
 
@@ -76,7 +77,7 @@ def _parse_record(process: str, name: str | None, kind: str, f: str, text: str |
     except HistoryError:
         if kind in ("invoke", "ok"):
             raise
-        value = None
+        value = None  # A failure may have only an error text.
         rest = text or ""
     if error := rest.strip() or None:
         with suppress(HistoryError):

@@ -1,4 +1,7 @@
-"""Reads the events of Jepsen's nemesis, which writes one line before and one line after each action."""
+"""Reads the events of Jepsen's nemesis, which writes one line before and one line after each action.
+
+For example, the lines `kill`, `kill`, `start`, `start` are one fault, which lasts from the first line to the fourth.
+"""
 
 from collections.abc import Iterable, Iterator
 from itertools import count
@@ -44,10 +47,11 @@ def faults(lines: Iterable[tuple[str, Any, int]], *, once: bool = False) -> Iter
             if is_second_line or once:
                 for fault_id in ended:
                     yield NemesisEvent(what="stop", time=time, unit=fault_id, fault=active.pop(fault_id), detail=detail)
-        elif once and name.startswith(("heal", "restart", "sigcont")):
+        elif once and name.startswith(("heal", "restart", "sigcont")):  # a recovery without a matching fault
             yield NemesisEvent(what="stop", time=time, fault=name, detail=detail)
         elif not is_second_line and not name.startswith("stop"):
             fault_id = next(fault_ids)
+            # A bare `start` names no fault, and a bare `stop` ends it.
             active[fault_id] = "nemesis" if name == "start" else name.removeprefix("start-")
             yield NemesisEvent(what="start", time=time, unit=fault_id, fault=active[fault_id], detail=detail)
 

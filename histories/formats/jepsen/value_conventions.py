@@ -5,6 +5,9 @@
 * `[version value]` for a register with versions: see the `versioned-register` model.
 * `[[:r key nil] [:w key value]]`: the steps of a transaction, even if the operation is not called `txn`.
 * An `ok` has the response, or repeats the input if there is none. An `ok` compare-and-set has swapped.
+
+Columns hold indices into `columns.values`, where 0 is null. `combinations` yields the distinct rows of some columns,
+and `recoded(columns, target, convert, *sources)` computes the column `target` from the `sources`, or from itself.
 """
 
 from array import array
@@ -96,6 +99,7 @@ def _have_keys(columns: Columns) -> bool:
             all_keyed = False
         elif operation(f) == "cas" and not _has_two_items(value[1]):
             return False
+        # `[nil nil]` is the input of a read on a versioned register.
         elif value[1] in (None, (None, None)) and operation(f) not in WRITE_OPS | {"acquire", "release"}:
             has_keyed_read = True
         elif type(value[0]) not in (int, str):
@@ -159,6 +163,7 @@ def _with_responses(columns: Columns, stated: Sequence[int], names: Mapping[str,
     kinds = {f: names.get(f) or operation(f) for f in columns.functions}
     echoing = {f for f, kind in kinds.items() if kind not in READ_OPS | {"txn", "exchange", "fetch-add", "echo"}}
     counter_updates = {f for f, kind in kinds.items() if kind in COUNTER_OPS | {"add"}}
+    # `add 1 → 1` may be an echo or the new total. If any output differs from its input, all are real responses.
     unsure = counter_updates | {f for f in echoing if kinds[f] not in WRITE_OPS | REFUSABLE}
     if unsure:
         for f, argument, output in combinations(columns, "f", "input", "output"):
@@ -177,6 +182,7 @@ def _without_echoes(columns: Columns, stated: Sequence[int], is_cas: Mapping[str
         if values[f] not in is_cas:
             continue
         rows = filter_rows(rows_with(columns.f, {f}), columns.outcome, {OUTCOMES.index("ok")})
+        # Overwrite all outputs with true (the last value) or null, then restore those that were not echoes.
         scatter(output, rows, len(values) - 1 if is_cas[str(values[f])] else 0)
         differing = filter_rows(rows, compare_columns(columns.input, columns.output), {LESS, GREATER})
         for row in compress(differing, take_rows(columns.output, differing)):
@@ -189,6 +195,7 @@ def _without_echoes(columns: Columns, stated: Sequence[int], is_cas: Mapping[str
 
 def _transfer(value: Any) -> Any:
     """Source, target and amount, if the value is a map of these."""
+    # A map is stored as (name, value) pairs, sorted by name.
     names = [_has_two_items(entry) and entry[0] for entry in value] if isinstance(value, tuple) else []
     return (value[1][1], value[2][1], value[0][1]) if names == ["amount", "from", "to"] else value
 
@@ -202,6 +209,7 @@ def _on_every_key(history: History) -> History:
         raise HistoryError(f"{why}: remove them, or record their keys")
     numbers = count(len(history))
     processes = count(1 + max(history.columns.process))
+    # The copies are concurrent, so each needs its own process.
     copies = {op.index: [(next(numbers), next(processes), key) for key in keys] for op in keyless}
 
     events: list[Event] = []

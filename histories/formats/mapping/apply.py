@@ -1,4 +1,9 @@
-"""Runs the steps that apply a field mapping, in order."""
+"""Runs the steps that apply a field mapping, in order.
+
+A `Table` has raw records, while a `History` comes from a known format and already has operations. `with_meanings`
+replaces response tokens such as `nil`. A client continues as a new process after an unknown outcome, and
+`with_whole_sessions` undoes that where the operation was only a read.
+"""
 
 from typing import TYPE_CHECKING
 

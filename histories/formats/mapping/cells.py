@@ -1,6 +1,9 @@
 """Looks up a table's cells by field meaning, with one entry per operation.
 
 For example, with `--fields input=arg`, `at_invocation("input")` returns the `arg` of each operation's first record.
+
+`f` has the recorded operation names, and `kinds` the names that models use. `mapping.invocations` is set only for event
+logs. `ifmatch` is the tag (version) that a write expects, and `ifabsent` marks a write that needs a missing key.
 """
 
 import re
@@ -33,7 +36,7 @@ class Cells:
         self.layout = layout or widened_layout(mapping, table)
         self.f: list[str] = values_at(functions_of(mapping, table), self.layout.invocation_rows)
         self.kinds = [mapping.names.get(f, f) for f in self.f]
-        self._used = {*chain.from_iterable(mapping.fields.values())}
+        self._used = {*chain.from_iterable(mapping.fields.values())}  # A map with a mapped child is not a value.
         self.renamed = dict(self._conditional_names()) if self.fields("ifabsent", "ifmatch", "expected") else {}
         """Operation index -> new name (such as `put-if`), for the operations that have a condition field."""
         for row, name in self.renamed.items():
@@ -45,7 +48,9 @@ class Cells:
         Raises `HistoryError` for an unsupported condition.
         """
         is_shared = self.fields("ifabsent") == self.fields("ifmatch")  # then the tag 0 stands for a missing object
+        # Special tags, such as -1: `absent` expects a missing key, and `null` means no condition.
         special = {**self.mapping.conditions} | ({"0": "absent"} if is_shared else {})
+        # If the file has a cas, `expected` belongs to it. Otherwise, it turns a put into a cas.
         expected = [None] * len(self.kinds) if "cas" in self.kinds else self.at_invocation("expected")
         flags = [None] * len(self.kinds) if is_shared else self.at_invocation("ifabsent")
         self._require_one_flag(flags)
@@ -113,6 +118,7 @@ class Cells:
             if name == "cas":
                 found[row] = (expected[row], found[row])
 
+        # The `versioned` model takes `put [value, version]`.
         versioned = {"put": ("input", "version")} if self.fields("versionfound") else {}
         for f, meanings in (PARTS | versioned).items():
             if all(map(self.fields, meanings)) and f not in self.renamed.values():
@@ -136,6 +142,7 @@ class Cells:
         for row, is_found in self.non_blank("found"):
             found[row] = is_found if self.kinds[row] == "contains" else found[row]
         for row, fence in self.non_blank("fence"):
+            # The map `{"fence": n}`, stored as pairs.
             found[row] = (("fence", fence),) if self.kinds[row] == "acquire" else found[row]
         return found
 
@@ -159,6 +166,7 @@ class Cells:
     def errors(self) -> list[Any]:
         """The error of each operation, or None. Go writes an error as an empty object."""
         first_field = next(iter(self.fields("error")), "")
+        # Without such a field, `lines` serves as a column of the right length that contains no `{}`.
         raw = values_at(self.table.raw.get(first_field, self.table.lines), self.layout.completion_rows)
         return [
             "error" if v == {} else error or None for error, v in zip(self.at_completion("error"), raw, strict=True)
@@ -229,6 +237,7 @@ class Cells:
         """Return the tag that each operation would confirm with a "not modified" response, or None if it is unknown."""
         if not self.fields("tag"):
             return [None] * len(self.kinds)
+        # On a read, `ifabsent` is `If-None-Match`. A wildcard or a list does not identify one tag.
         conditions = (None if tag == "*" or "," in str(tag) else tag for tag in self.at_invocation("ifabsent"))
         both = zip(map(tag_of, self.at_completion("tag")), map(tag_of, conditions), strict=True)
         return [condition if returned is None else returned for returned, condition in both]

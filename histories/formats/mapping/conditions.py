@@ -1,4 +1,7 @@
-"""Parses write conditions and object tags from cells."""
+"""Parses write conditions and object tags from cells.
+
+A tag identifies a version of an object, like the ETag `W/"7"`.
+"""
 
 from typing import Any, Final
 
@@ -13,6 +16,7 @@ def tag_of(cell: Any) -> Any:
     if type(cell) is not str:
         return cell
     text = cell.removeprefix("W/").strip('"')
+    # `007` stays a string, so that it differs from `7`.
     is_number = text.isascii() and text.removeprefix("-").isdecimal() and len(text) < 20 and text == str(int(text))
     if is_number:
         return int(text)

@@ -1,6 +1,9 @@
 """Rewrites deletes that report whether the key existed as operations that the models can check.
 
 A delete that found nothing becomes a read of null. One that found a value becomes a `delete-if` for any tag.
+
+The first needs an option such as `--answers delete:0=false`. The second also needs `delete:<all>=true`. A tag is an
+object's version. `delete-if` needs the `objects` model, in which reads return (content, tag) and writes return a tag.
 """
 
 from msgspec.structs import replace
@@ -14,11 +17,12 @@ _OBJECT_STORE_OPS = frozenset(("read", "get", "write", "put", "delete", "create"
 
 def rewrite_deletes(mapping: FieldMapping, history: History) -> History:
     """Rewrite the deletes for which some response token has the meaning `false`."""
-    names, meanings = mapping.names, mapping.answers
+    names, meanings = mapping.names, mapping.answers  # by recorded name: its kind, and its tokens' meanings
     reporting_absence = {f for f, kind in names.items() if kind == "delete" and "false" in meanings.get(f, {}).values()}
     if not reporting_absence:
         return history
     kinds = {*names.values()}
+    # Use the file's own name for reads.
     read = next((f for f, kind in names.items() if kind in ("read", "get")), "read" if "write" in kinds else "get")
     has_tags = bool(mapping.fields.get("tag")) or not kinds.isdisjoint(("put-if", "delete-if"))
     reporting_presence = {f for f in reporting_absence if meanings[f].get(ALL) == "true" and kinds <= _OBJECT_STORE_OPS}

@@ -1,4 +1,7 @@
-"""Extracts a file's client names and timestamp format for reports."""
+"""Extracts a file's client names and timestamp format for reports.
+
+A history has process numbers and nanoseconds. With labels, a report can show `worker-a` and dates, as the file does.
+"""
 
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
@@ -27,7 +30,7 @@ def labels_of(
     meaning = next((name for name in ("time", "call", "return") if mapping.fields.get(name)), "time")
     first = next((time for time in table.first_filled(mapping.fields.get(meaning, ())) if time is not None), None)
     unit = UNITS[mapping.units.get(meaning, "ns")]
-    zone = zone_of(first) if layout.has_times else None
+    zone = zone_of(first) if layout.has_times else None  # None unless the time is a date
     times: Times = "numbers"
     if not layout.has_times:
         times, unit = "positions", 1

@@ -1,4 +1,8 @@
-"""Finds the records of each operation, and the order of calls and returns."""
+"""Finds the records of each operation, and the order of calls and returns.
+
+A record is either a whole operation or, if `mapping.invocations` lists event types, an event. In this module, `kinds`
+has each record's event type, with all invocation types spelled `invoke`, and `f` has its operation name.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Sequence
@@ -109,7 +113,7 @@ def _operation_layout(mapping: FieldMapping, table: Table) -> Layout:
             call = calls[index] = end - duration
         elif duration is not None and not mapping.fields.get("return"):
             end = ends[index] = min(call + duration, 2**63 - 1)
-        if end == 0 < call:
+        if end == 0 < call:  # An end time that was never set: the operation did not return.
             ends[index] = None
 
     skipped_lines = [table.lines[row] for row, name in enumerate(f) if not name]
@@ -146,7 +150,7 @@ def _event_layout(mapping: FieldMapping, table: Table) -> Layout:
         faults.sort(key=times.__getitem__)
         layout.warnings.append(f"the lines were out of order and have been sorted by {sorted_by}")
     if sorted_by == "time":
-        layout.order = []
+        layout.order = []  # Sorting orders equal times arbitrarily, but they must count as concurrent.
     layout.faults = [(row, times[row]) for row in faults]
     return layout
 
@@ -205,6 +209,7 @@ def _sort_events(
 
     times = values_at(time, rows)
     slack = (max(times) - min(times)) // JEPSEN_SLACK_DIVISOR if table.format == "jepsen" and None not in times else 0
+    # Keep line order unless some time is more than `slack` behind the latest one before it.
     if None in times or max(map(sub, accumulate(times, max), times)) <= slack:
         return rows, ""
     if kinds[rows[-1]] == "invoke" and all(earlier >= later for earlier, later in pairwise(times)):
@@ -232,7 +237,7 @@ def _pair_events(
     key, value = (table.first_filled([name] if name in table else []) for name in ("key", "value"))
     layout = Layout()
     lines = table.lines
-    pending_by_owner = defaultdict[Any, dict[int, int]](dict)
+    pending_by_owner = defaultdict[Any, dict[int, int]](dict)  # owner -> invocation row -> operation number
 
     for row in rows:
         waiting = pending_by_owner[owners[row]]
@@ -262,5 +267,5 @@ def _pair_events(
             raise table.error_at(row, f"{kinds[row]} of process {owners[row]}{why}")
         number = waiting.pop(fitting[0])
         layout.completion_rows[number] = row
-        layout.order.append(~number)
+        layout.order.append(~number)  # n is the call of operation n, and ~n its return.
     return layout

@@ -1,4 +1,9 @@
-"""Builds operations from the fields of records. `responses.py` interprets their responses afterwards."""
+"""Builds operations from the fields of records. `responses.py` interprets their responses afterwards.
+
+`Cells` looks up values by field meaning, with one entry per operation. The history is sorted by invocation, so
+`indices` maps its operations back to those entries. `mapping.invocations` is set for any event log, while `are_events`
+refers only to the known format `events`, whose values never contain keys.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -41,7 +46,7 @@ def without_retries(mapping: FieldMapping, table: Table, history: History) -> Hi
     """Merge the attempts of each request into one operation. Raises `HistoryError`."""
     _, indices = _cached_history(mapping, table)
     rows = values_at(layout_of(mapping, table).invocation_rows, indices)
-    if len(rows) != len(history):
+    if len(rows) != len(history):  # Jepsen's keyless operations were copied to every key.
         raise HistoryError("retries cannot be merged while some operations lack a key: record it", table.source.path)
     return with_merged_retries(mapping, table, history, rows)
 
@@ -82,13 +87,13 @@ def _build_history(cells: Cells) -> tuple[History, list[int]]:
     clients = _clients(cells)
     fields = operation_fields(cells, values_at(clients, layout.invocation_rows))
     order, coarse = layout.order, False
-    if not order:
+    if not order:  # The times determine it. It is `coarse` if no total order can express their ties.
         order, coarse = in_time_order(fields["process"], fields["invoked"], fields["completed"])
-    indices = [number for number in order if number >= 0]
+    indices = [number for number in order if number >= 0]  # Returns are negative.
 
     unconnected = [row for row, kind in enumerate(table.first_filled(cells.fields("type"))) if kind == CONNECT_ERROR]
     are_events = table.format == "events"
-    idle = values_at(clients, unconnected)
+    idle = values_at(clients, unconnected)  # clients that failed to connect
     is_own = mapping.is_for_own_model
     columns, splits = build_columns(table.source.path, fields, order, idle, not are_events, for_own_model=is_own)
 
@@ -171,6 +176,7 @@ def _results(cells: Cells) -> tuple[list[str], list[Any]]:
     """Return all outcomes and outputs. Unless an operation is ok, only an explicit `:output` is kept."""
     outputs = cells.outputs()
     outcomes = _outcomes(cells, outputs)
+    # The `versioned` model expects (value, version) from a read, and true from a successful put.
     for row, version in cells.non_blank("versionfound"):
         outputs[row] = (outputs[row], version) if cells.kinds[row] in READ_OPS else True
     rows = zip(outputs, outcomes, cells.at_completion("stated"), strict=True)
@@ -179,6 +185,7 @@ def _results(cells: Cells) -> tuple[list[str], list[Any]]:
 
 def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
     """Return each operation's outcome, and set the `outputs` that it implies, such as null for `absent`."""
+    # Besides ok, fail and info, these may be `absent`, `false` or `unchanged` (HTTP 304), which are resolved below.
     outcomes = cells.ending_meanings()
     # A recorder may omit the end time after an exception, but "not found" is still a definite result.
     missing = {
@@ -227,7 +234,7 @@ def _initial(cells: Cells, keys: Sequence[Value]) -> Value:
     listed = {str(value_of(name)) for name in value}
     used = {str(key) for key in {*keys} - {None}}
     has_inner_keys = not {"txn", "transfer"}.isdisjoint(cells.kinds)
-    covers_all = listed in ({"value"}, {"default"}) and listed.isdisjoint(used)
+    covers_all = listed in ({"value"}, {"default"}) and listed.isdisjoint(used)  # as in `{"default": 5}`
     covers_all |= used <= listed and not has_inner_keys
     first, *others = {*map(value_of, value.values())}
     return first if covers_all and not others else (BY_KEY, value_of(value))

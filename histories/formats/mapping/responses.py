@@ -1,4 +1,9 @@
-"""Replaces status tokens in responses with their meanings, such as `nil` with null or `timeout` with `info`."""
+"""Replaces status tokens in responses with their meanings, such as `nil` with null or `timeout` with `info`.
+
+Cell 0 is null, and outcome 0 is `ok`. The token `ALL` stands for all other responses of an operation, and `ECHO` for
+those that equal the input. The meaning `value` changes nothing, and `previous` marks an append that returns the old
+text. Inference uses `ResponseViews` too.
+"""
 
 import re
 from array import array
@@ -55,6 +60,7 @@ class ResponseViews:
     def distinct(self, cells: "array[int]") -> set[Any]:
         """The values in the cells. Of equal ones, such as 1 and true, the first counts."""
         return {
+            # For many cells, remove duplicates in bulk first.
             *map(self.values.__getitem__, take_rows(cells, group_equal_rows(cells)[1]) if len(cells) > 100 else cells)
         }
 
@@ -82,8 +88,8 @@ class ResponseViews:
             return False
 
         read = "read" if "read" in names else "get"
-        written = array("i", [0])
-        unused = self.cells_of(read, inputs, ok=False)
+        written = array("i", [0])  # A read may always return null.
+        unused = self.cells_of(read, inputs, ok=False)  # Read inputs and write outputs must all be null.
         for f in names.keys() - {read}:
             written = written + self.cells_of(f, inputs, ok=False)
             unused = unused + self.cells_of(f, outputs)
@@ -116,6 +122,7 @@ class ResponseViews:
             map(self.values.__getitem__, self.cells_of(f, self.columns.output)) for f in names.keys() - {"get"}
         )
         texts = "\n".join([output for output in chain.from_iterable(update_outputs) if type(output) is str])
+        # A text looks like a status if it has the punctuation of a message, or no digit.
         has_words = any(sign in texts for sign in " :(") or re.search(r"\n[^0-9\n]*+\n", f"\n{texts}\n")
         return read_types <= {tuple, type(None)} and not has_words
 
@@ -178,6 +185,7 @@ class _Rewriter:
         edited = ("process", "input", "output", "outcome", "return_", "error")
         self.new = replace(old, values=self.values, **{name: getattr(old, name)[:] for name in edited})
         largest = max(old.process)
+        # Unused process numbers. Count downwards if counting upwards might overflow 64 bits.
         self.new_processes = count(largest + 1) if largest < 2**62 else count(min(old.process) - 1, -1)
 
     def rewrite_responses(self, f: str, token_meanings: Mapping[str, str]) -> None:
@@ -201,6 +209,7 @@ class _Rewriter:
             elif cell in outcomes:
                 outcome, error_cell = outcomes[cell]
                 _set_outcome(new, row, outcome, error_cell)
+                # The operation now stays pending, so it needs its own process. A lock holder must keep its number.
                 if outcome == "info" and not is_lock_operation(self.kinds[f]):
                     new.process[row] = next(self.new_processes)
                     self.clients[new.process[row]] = self.clients.get(old.process[row], old.process[row])
@@ -237,6 +246,7 @@ class _Rewriter:
             elif meaning == "ok":
                 outputs[cell] = success_cell
             elif meaning not in ("value", "previous", COUNT):
+                # A named meaning such as `absent` becomes null. Any other is a literal, such as `false`.
                 outputs[cell] = 0 if meaning in MEANINGS else self._new_cell(_parse_token(meaning))
         return outputs, outcomes
 

@@ -39,7 +39,7 @@ def with_merged_retries(mapping: FieldMapping, table: Table, history: History, r
             # Reads need no deduplication, so recorders often give them the last write's id, or a placeholder.
             identity = identity, clients.get(operation.process, operation.process), _request(operation)
             if any(earlier.outcome == "ok" and earlier.precedes(operation) for earlier in by_id.get(identity, ())):
-                del by_id[identity]
+                del by_id[identity]  # That read has returned, so this one is a new request.
         attempts = [] if identity is None else by_id.setdefault(identity, [])
         if not attempts:
             requests.append(attempts)
@@ -51,6 +51,7 @@ def with_merged_retries(mapping: FieldMapping, table: Table, history: History, r
 
     for attempt in _attempts_with_different_responses(requests):
         why = f"the attempt on line {table.lines[rows[attempt.index]]} got a different response than an earlier one"
+        # `unjudged` is a reason why the history cannot be called valid.
         history = history.with_source(unjudged=f"{why}, so its request may have been applied twice")
         break
     return _rebuilt(mapping, table, history, [*map(_merged, requests)], rows)
@@ -72,6 +73,7 @@ def _attempts_with_different_responses(requests: Sequence[Sequence[Operation]]) 
 
 
 def _merged(attempts: Sequence[Operation]) -> Operation:
+    """Span from the first call to the earliest success, or else to the last timeout, or else to the last failure."""
     first = attempts[0]
     if succeeded := [attempt for attempt in attempts if attempt.outcome == "ok"]:
         decisive = min(succeeded, key=lambda attempt: attempt.return_ or 0)
@@ -90,7 +92,7 @@ def _rebuilt(
     fields["process"] = [clients.get(op.process, op.process) for op in merged]
     fields["line"] = fields["last line"] = [table.lines[row] for row in rows]
 
-    events = []
+    events = []  # (position, n) for the call of operation n, and (position, ~n) for its return
     for number, op in enumerate(merged):
         events.append((op.call, number))
         if op.completed is not None:  # A timeout has no position in the event order.
@@ -98,7 +100,7 @@ def _rebuilt(
     order = [event for _, event in sorted(events, key=lambda entry: entry[0])]
     columns, splits = build_columns(table.source.path, fields, order, for_own_model=mapping.is_for_own_model)
 
-    obsolete = history.source.process_splits.warnings()
+    obsolete = history.source.process_splits.warnings()  # about the previous process numbers
     warnings = [warning for warning in history.warnings if warning not in obsolete]
     warnings += [f"retries were merged with their first attempts: {len(history) - len(merged):,}", *splits.warnings()]
     labels = labels_of(mapping, table, layout_of(mapping, table), columns.process, rows)

@@ -56,8 +56,9 @@ def rounding_of(mapping: FieldMapping, table: Table, fields: Sequence[str]) -> R
     """The rounding of the times in these fields; None if it cannot change the order of events."""
     layout = layout_of(mapping, table)
     used = [meaning for meaning in TIMES if mapping.fields.get(meaning)][:2]
-    if mapping.invocations or len(used) < 2:
+    if mapping.invocations or len(used) < 2:  # An event log has only one time field.
         return None
+    # Some operation took no time.
     is_instant = any(call == end for call, end in zip(layout.invoked, layout.completed, strict=True))
     is_crowded = _is_crowded(clients_of(mapping, table), layout)
     cells = {meaning: _sample(table, mapping.fields[meaning], layout.invocation_rows) for meaning in used}
@@ -80,7 +81,7 @@ def rounding_of_samples(
         # Trailing zeros indicate rounding in 1767607200010000000, but 1000, 2000 and 3000 may just be handwritten.
         is_coarse = is_instant if meaning == "duration" else is_crowded
         usual_zeros = MILLISECOND if is_wall_clock else 1
-        zeros = SECOND if is_coarse else usual_zeros
+        zeros = SECOND if is_coarse else usual_zeros  # the coarsest resolution that trailing zeros may imply
         step = resolution(cells[meaning], UNITS[mapping.units.get(meaning, "ns")], zeros)
         resolutions[meaning] = step if mapping.fields[meaning][0] in fields else 0
 

@@ -18,15 +18,17 @@ from .conditions import PUTS, tag_of
 
 def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
     """Return the history with tags in its inputs and outputs. `order` has each operation's index in `cells`."""
-    if len(history) != len(order):
+    if len(history) != len(order):  # Jepsen's keyless operations were copied to every key.
         raise cells.table.error_at(0, "some operations have no key: with tags, each one needs its key")
     columns = history.columns
     conditions = cells.at_invocation("ifmatch")
     tags = cells.at_completion("tag")
+    # A "not modified" response (HTTP 304) confirms the tag that the request sent.
     if any("unchanged" in words.values() for words in cells.mapping.outcomes.values()):
         rows = zip(cells.ending_meanings(), cells.unchanged_tags(), tags, strict=True)
         tags = [unchanged if ending == "unchanged" else tag for ending, unchanged, tag in rows]
 
+    # If one field of one record serves as both, a write's cell is the tag that it expected, not its new tag.
     is_echo = cells.fields("tag") == cells.fields("ifmatch") and not cells.mapping.invocations
     values = [*columns.values]
     inputs, outputs = ([values[number] for number in column] for column in (columns.input, columns.output))
@@ -42,10 +44,12 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
         if columns.outcome[row]:  # It is not ok, so it has no output.
             continue
         if kind in ("get", "read"):
+            # Recorders may write "" and tag 0 for a missing object. Without a tag, "" is content only if it was
+            # written.
             is_empty = outputs[row] == "" and (tag == 0 or not is_empty_written)
             is_missing = tag in (None, 0) and (outputs[row] is None or is_empty)
             outputs[row] = None if is_missing else (outputs[row], tag)
-        elif kind in PUTS | CONDITIONAL and outputs[row] is not False:
+        elif kind in PUTS | CONDITIONAL and outputs[row] is not False:  # False is a rejected condition.
             outputs[row] = None if is_echo or kind == "delete-if" else tag
 
     numbers: dict[Value, int] = {None: 0}

@@ -32,6 +32,7 @@ def holds_urls(field: str, cells: Iterable[Any]) -> bool:
 
 
 def parse(text: str) -> Url:
+    """`http://n1/kv/?key=a&wait=1` becomes `Url("/kv", ("key=a",), ("wait",))`."""
     path, _, query = re.sub(r"^\w+://[^/?]*", "", text).partition("?")
     parameters = [(parameter.partition("=")[0], parameter) for parameter in query.split("&") if parameter]
     naming = sorted(whole for name, whole in parameters if _names_object(name))
@@ -49,7 +50,7 @@ def objects_in(cells: Sequence[Any], functions: Sequence[str]) -> list[Any]:
     if all(url.ends_with_operation for url in urls.values()):
         requests = {*zip(functions, cells, strict=True)}
         endings = {(f, urls[text].path.rpartition("/")[2]) for f, text in requests if text in urls}
-        if len(endings) == len(dict(endings)):
+        if len(endings) == len(dict(endings)):  # one ending per operation name
             urls = {text: url._replace(path=url.path.rpartition("/")[0]) for text, url in urls.items()}
     names = {text: f"{url.path}?{'&'.join(url.naming)}" if url.naming else url.path for text, url in urls.items()}
     return [names.get(cell, cell) for cell in cells]

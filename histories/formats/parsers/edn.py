@@ -67,7 +67,7 @@ def elements(path: str, text: str) -> Iterator[tuple[int, Form]]:
     counted = 0
     for form in reader.until(""):
         line += text.count("\n", counted, reader.begin)
-        counted, reader.unwraps_list = reader.begin, False
+        counted, reader.unwraps_list = reader.begin, False  # Only the first form may be the enclosing list.
         yield line, form
 
 
@@ -130,7 +130,7 @@ class _Reader:
             if not depth:
                 self.begin = token.start()
             try:
-                if token[1] and depth <= MAX_DEPTH:
+                if token[1] and depth <= MAX_DEPTH:  # Fast path: the token is `{` with the map's first atoms.
                     atoms = map(_atom, token[1].replace(",", " ").split())
                     yield _collection("{", [*atoms, *self.until("}", depth + 1)])
                 elif (atom := _atom(word)) is not _NO_ATOM:
@@ -148,6 +148,7 @@ class _Reader:
                         raise self.error_at("unexpected data after the operations", self.begin)
                 elif word in _CLOSES:
                     yield _collection(word, [*self.until(_CLOSES[word], depth + 1)])
+                # discards the next form
                 elif word == "#_":
                     next(self.until(None, depth + 1))
                 elif word[0] == "#":
@@ -176,7 +177,7 @@ def _collection(opening: str, items: list[Form]) -> Form:
         return unique
     try:
         form = dict(zip(items[::2], items[1::2], strict=False))
-    except TypeError:
+    except TypeError:  # A key contains a map.
         form = dict(zip(map(_hashable, items[::2]), items[1::2], strict=False))
     if 2 * len(form) < len(items):
         raise ValueError("a map has a key without a value" if len(items) % 2 else "a map has two equal keys")
@@ -229,6 +230,7 @@ def _atom(token: str) -> Form:
         raise ValueError("a colon without a name")
     if begin == ":":
         return Keyword(token)
+    # An empty `begin`, the end of the text, is also `in` this string.
     return _NAMED.get(token, _NO_ATOM if begin in "#;()[]{}" else token)
 
 

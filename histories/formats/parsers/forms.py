@@ -33,6 +33,7 @@ def value_of(form: Any, depth: int = MAX_DEPTH) -> Value:
     if isinstance(form, frozenset | set):
         return _sorted(value_of(item, depth - 1) for item in form)
     if isinstance(form, dict):
+        # A map adds two levels: the list, and its pairs.
         return _sorted((value_of(key, depth - 2), value_of(value, depth - 2)) for key, value in form.items())
     return form  # type: ignore[no-any-return]
 
@@ -46,14 +47,16 @@ def record_of(fields: dict[Any, Any]) -> dict[str, Any]:
     for name, value in fields.items():
         if field := FIELDS.get(name):
             record[field] = value if type(value) in ATOMS else value_of(value)
+    # Our own EDN files have `:outcome` where it differs from `:type`: a cas that returned false is `:fail` but ok.
     record["type"] = record.pop("outcome", None) or record.get("type")
     if type(fields.get(":value")) is Keyword and record["type"] in ("fail", "info") and record.get("error") is None:
-        record["error"] = record["value"]
+        record["error"] = record["value"]  # as in `:type :info, :value :timed-out`
     if ":output" in fields and record["type"] != "invoke":
         record |= {"value": value_of(fields[":output"]), "stated": True}
-    if ":what" in fields and record.get("process") == "nemesis":
+    if ":what" in fields and record.get("process") == "nemesis":  # a `NemesisEvent` that we wrote
         event = {name: value_of(fields.get(f":{name}")) for name in NemesisEvent.__struct_fields__}
         try:
+            # The time is a placeholder, which `nemesis.faults` replaces.
             record["value"] = msgspec.convert(event | {"time": 0, "targets": event["targets"] or ()}, NemesisEvent)
         except msgspec.ValidationError as error:
             raise HistoryError(f"invalid nemesis event: {error}") from None

@@ -50,6 +50,7 @@ class Source:
             except UNDECODABLE as error:
                 if line.strip():
                     why = describe_json_error(error, line)
+                    # Valid JSON of the wrong shape, or a line with its closing brace, is malformed, not truncated.
                     is_json = isinstance(error, msgspec.ValidationError | RecursionError)
                     is_whole = is_json or (line.rstrip().endswith(b"}") and why != _NO_TEXT)
                     self.reject_record(why, is_truncated=self.number == len(lines) and not is_whole)
@@ -113,6 +114,7 @@ def describe_json_error(error: Exception, data: bytes) -> str:
     if not data.strip(b"\0"):
         return "not JSON: NUL bytes, possibly left by a power failure"
     if isinstance(error, msgspec.ValidationError):
+        # msgspec writes "Expected `int`, got `str` - at `$.time`". `field` keeps the closing backtick.
         sentence, _, field = str(error).removeprefix("Object contains ").removeprefix("Object ").partition(" - at `$")
         return f"field `{field.lstrip('.')}: {sentence}" if field else sentence
     try:  # Parse again with `json`, because decoders report bad UTF-8 and truncation differently.
