@@ -154,6 +154,8 @@ def _final_write_edges(
         final_value = last.get(canonical(columns.key_named(k)))
         if final_value in values:
             final = columns.writers[first + values.index(final_value)]
+            if final < 0:
+                continue
             own = {writer for writer in columns.writers[first:end] if writer >= 0 and happened[writer]}
             yield from ((writer, final) for writer in sorted(own - {final}))
 

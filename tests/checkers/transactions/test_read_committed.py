@@ -130,3 +130,10 @@ def test_a_final_read_that_omits_a_key_is_inconclusive() -> None:
     incomplete = txn(9, 2, (r("x", "s1"), r("y", "s1")), (r("x", 1),))
     reason = '"s1" did not respond to the final reads'
     assert verdict(txn(0, 0, (w("x", 1), w("y", 1))), incomplete) == (Validity.UNKNOWN, reason)
+
+
+def test_a_final_value_with_two_writers_is_inconclusive() -> None:
+    writes = [txn(0, 0, (w("x", 2),)), txn(0, 2, (w("x", 1),)), txn(0, 4, (w("x", 1),))]
+    validity, reason = verdict(*writes, last(6, x=1))
+    assert validity is Validity.UNKNOWN
+    assert "values must be unique" in reason
