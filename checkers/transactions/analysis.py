@@ -356,13 +356,14 @@ class IsolationAnalysis:
 
     @cached_property
     def _previous(self) -> "array[int]":
-        """The transaction before each one in its process, -1 where there is none."""
+        """The last acknowledged transaction before each one in its process, -1 where there is none."""
         last: dict[int, int] = {}
         previous = array("i", [-1]) * len(self.transactions)
         for t, (process, happened) in enumerate(zip(self.transactions.process, self.edges.happened, strict=True)):
             if happened:
                 previous[t] = last.get(process, -1)
-                last[process] = t
+                if self.transactions.outcome[t] == OK:  # Otherwise it may commit after its process has moved on.
+                    last[process] = t
         return previous
 
     @cached_property

@@ -120,8 +120,8 @@ class Transactions(Struct, frozen=True, dict=True):
         return self.standing[bisect_right(self.standing, step, key=self.first.__getitem__) - 1]
 
     def in_session(self, one: int, other: int) -> bool:
-        """Whether one process ran the two transactions in this order."""
-        return self.process[one] == self.process[other] and one < other
+        """Whether one process ran the two transactions in this order. An indeterminate one precedes nothing."""
+        return self.process[one] == self.process[other] and one < other and self.outcome[one] != INFO
 
     def precedes(self, one: int, other: int) -> bool:
         """Whether a transaction had returned before the other was called."""

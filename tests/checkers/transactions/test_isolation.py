@@ -3,13 +3,15 @@
 import random
 
 import pytest
+from msgspec.structs import replace
 from samples.handmade import Step, build
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.transactions import EVERY, isolation
 from splitbrain.checkers.transactions.levels import ITEM_LEVELS
 from splitbrain.checkers.verdict import Validity
-from splitbrain.histories.operation import Outcome, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Outcome, Value
 
 
 def txn(process: int, *found: tuple[str, Value, Value], outcome: Outcome = "ok") -> Step:
@@ -102,3 +104,44 @@ def test_transactions_one_after_the_other_break_no_level(write: str, seed: int) 
 def test_nothing_is_known_if_nothing_was_ok() -> None:
     judged = isolation("serializable").check(build([txn(0, ("w", "x", 1), outcome="fail")]), Budget())
     assert judged.validity is Validity.UNKNOWN
+
+
+def one_process(*steps: tuple[str, Value, Value], timed_out: int | None, has_output: bool) -> History:
+    """One transaction per step. Unlike in a loaded history, the process continues after its timeout."""
+    operations = [
+        Operation(
+            index=index,
+            process=0,
+            f="txn",
+            input=((f, key, None if f == "r" else value),),
+            output=((f, key, value),) if has_output or index != timed_out else None,
+            outcome="info" if index == timed_out else "ok",
+            call=2 * index,
+            return_=None if index == timed_out else 2 * index + 1,
+            invoked=2 * index,
+            completed=2 * index + 1,
+        )
+        for index, (f, key, value) in enumerate(steps)
+    ]
+    return History(tuple(operations))
+
+
+@pytest.mark.parametrize("has_output", [False, True])
+@pytest.mark.parametrize(("write", "result"), [("append", (1,)), ("w", 1)])
+@pytest.mark.parametrize(
+    "level",
+    ["strong-session-read-atomic", "causal", "strong-session-snapshot-isolation", "strong-session-serializable"],
+)
+def test_a_timed_out_transaction_may_commit_late(level: str, write: str, result: Value, has_output: bool) -> None:
+    def validity(*steps: tuple[str, Value, Value], timed_out: int | None) -> Validity:
+        history = one_process(*steps, timed_out=timed_out, has_output=has_output)
+        # Another process's stale read rules out strict serializability, which would imply every level.
+        stale = replace(history[-1], index=len(steps), process=1, output=(("r", "x", None),))
+        stale = replace(stale, call=2 * len(steps), return_=2 * len(steps) + 1, invoked=20, completed=21)
+        return isolation(level).check(History((*history, stale)), Budget()).validity
+
+    update, old_read, new_read = (write, "x", 1), ("r", "x", None), ("r", "x", result)
+    assert validity(update, old_read, new_read, timed_out=0) is Validity.VALID
+    assert validity(update, old_read, new_read, timed_out=None) is Validity.INVALID
+    assert validity(new_read, update, new_read, timed_out=1) is Validity.INVALID
+    assert validity(update, (write, "y", 1), old_read, timed_out=1) is Validity.INVALID
