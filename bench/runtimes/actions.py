@@ -1,7 +1,7 @@
 """The actions that the runner requests from a runtime, and the events that the runtime reports back.
 
 The runner is a state machine without I/O. `next(now)` returns actions, and `handle(event, now)` receives their results.
-A *unit* is one injected fault.
+A `Unit` is an injected fault with its targets, and `unit: int` is its id. A *thread* is a client's number.
 """
 
 from typing import TypeAlias
@@ -29,7 +29,7 @@ class Invoke(Struct, frozen=True):
 
 
 class Discard(Struct, frozen=True):
-    """Replace the thread's client with a new one of the next epoch. Late responses are dropped."""
+    """Replace the thread's client with a new one, as after a timeout. Late responses are dropped."""
 
     thread: int
 
@@ -111,6 +111,7 @@ class PacketArrived(Struct, frozen=True):
 
 
 class Healed(Struct, frozen=True):
+    # `Heal` is complete: the faults have ended, and the restarted servers are ready.
     pass
 
 
@@ -129,16 +130,18 @@ class Crashed(Struct, frozen=True):
 
     node: str
     sentence: str
-    ignore_reason: str = ""
+    ignore_reason: str = ""  # The fault type that permits this crash. With "", the crash fails the run.
     traceback: tuple[str, ...] = ()
     details: str = ""
     origin: Origin | None = None
-    server: str = ""
+    server: str = ""  # The server that failed to restart, for a crash without a `node`.
     log: tuple[str, ...] = ()
     """The log lines that the message quotes."""
 
 
 class InvariantBroken(Struct, frozen=True):
+    """The invariant named `monitor` was violated at `node`. `sentence` is the message for the user."""
+
     monitor: str
     sentence: str
     node: str

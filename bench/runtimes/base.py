@@ -50,12 +50,12 @@ class BaseRuntime(Generic[AnyInjector]):
         match action:
             case Invoke():
                 self._clients[action.thread].invoke(action.op)
-            case Discard(thread):
+            case Discard(thread):  # The client's operation has timed out.
                 self._injector.record_client_timeout()
                 self._clients[thread].discard()
             case Inject(fault):
                 self._injector.inject(fault)
-            case Arm(fault):
+            case Arm(fault):  # The fault waits for its trigger event.
                 self._injector.arm(fault)
             case TrackCrashPoints(selector, suspender):
                 self._track_crash_points(selector, suspender)
@@ -77,6 +77,7 @@ class BaseRuntime(Generic[AnyInjector]):
         self._injector.watch_points(selector, suspender)
 
     def _listen(self, count: PacketCount) -> None:
+        """Pass the packets between servers to `count`, and report `PacketArrived` when it reaches its target."""
         raise NotImplementedError("only simulated runtimes count packets")
 
     def _heal(self) -> None:

@@ -41,7 +41,7 @@ class Manifest(msgspec.Struct, frozen=True, kw_only=True):
     format: int = FORMAT
     files: dict[str, str]
     """The SHA-256 of each file."""
-    commits: dict[str, str]
+    commits: dict[str, str]  # The Git commits of "splitbrain" and of the "project", where known.
     working_directory: str
     import_path: list[str]
     """The folders that Python must search, relative to the working directory."""
@@ -69,6 +69,7 @@ class Bundle:
         """Write the files into an empty folder, and return the working directory among them."""
         with zipfile.ZipFile(io.BytesIO(self.archive)) as archive:
             for entry in archive.infolist():
+                # `extract` ignores the Unix mode, which ZIP stores in the upper 16 bits of `external_attr`.
                 os.chmod(archive.extract(entry, folder), (entry.external_attr >> 16) & 0o777)
         working_directory = folder / self.manifest.working_directory
         working_directory.mkdir(parents=True, exist_ok=True)
@@ -82,6 +83,7 @@ def bundle_of(tests: Sequence[Test], extra_files: Iterable[UserFile] = ()) -> Bu
             raise UsageError(f"--include {pattern}: no file matches: paths are relative to the working directory")
     used = {file for test in tests for file in project_files_of(test)}.union(extra_files)
     requested = {path for test in tests for path in included_paths(test.include) if is_in_project(path)}
+    # A file that looks like a secret is packed only if `--include` selects it.
     files = [file for file in used if file.path in requested or _is_bundled_by_default(file.path)]
     folders = sorted(filter(Path.is_dir, requested))
     paths = sorted({Path(os.path.abspath(file.path)) for file in files})
@@ -153,6 +155,7 @@ def _require_within_limit(paths: Sequence[Path]) -> None:
 
 def _import_path(files: Sequence[UserFile]) -> list[str]:
     """Return the folders to import from. An editable install can use a hook, so some may not be in `sys.path`."""
+    # A `UserFile` is a name below an import folder, such as `store/server.py` below `src`.
     modules = [file for file in files if file.name.endswith(".py")]
     folders = {os.path.abspath(file.folder) for file in modules}
     of_packages = sorted(os.path.abspath(file.folder) for file in modules if "/" in file.name)

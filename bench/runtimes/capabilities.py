@@ -111,6 +111,7 @@ def require_families(runtime: Capabilities, test: Test, families: Collection[str
     processes = [family for family in RESOURCE_FAULTS if family in families]
     if processes and not runtime.is_local:
         raise UsageError(f"faults: {runtime.name} has no local processes: use --mode real for {', '.join(processes)}")
+    # Python nodes can hold back their own messages. For external servers, the network must hold the data.
     if runtime.has_adapter and "links.hold" in families and "links.hold" not in runtime.packet_faults:
         advice = advise(networks_with(["links.hold"]), runtime.has_adapter)
         raise UsageError(f"faults: {runtime.name} does not support links.hold: {advice}")
@@ -126,7 +127,7 @@ def require_families(runtime: Capabilities, test: Test, families: Collection[str
 
 
 def require_rejections(runtime: Capabilities, faults: Collection[Fault]) -> None:
-    """Raise UsageError for a rejecting partition, unless the runtime can reset connections."""
+    """Raise UsageError if a partition must reset connections (`reject`) and the runtime cannot do that."""
     if not runtime.can_reset and any(fault.reject for fault in faults):
         raise UsageError(
             "faults: `reject` needs external servers, in simulated mode or with --network namespaces or proxies: "

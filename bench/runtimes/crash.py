@@ -120,6 +120,7 @@ def describe_exit_code(code: int | None) -> str:
 
 
 def tail_of(log: Path, since: int = 0) -> str:
+    """Return `tail_lines` as one string for a message."""
     return quoted_log(tail_lines(log, since))
 
 
@@ -143,7 +144,7 @@ def error_and_tail_lines(log: Path, since: int = 0) -> tuple[str, ...]:
     """
     error = error_in(log, since)
     tail = tail_lines(log, since)
-    without_location = error.partition(" (")[0]
+    without_location = error.partition(" (")[0]  # Strips a suffix such as " (store.go:42)".
     if not error or without_location in quoted_log(tail):
         return tail
     return (error, "…", *tail)
@@ -196,6 +197,7 @@ def _describe_last_error(lines: Sequence[str]) -> str:
     number = _last_error_index(lines)
     if number is None:
         return ""
+    # Add a location only if the error line has none. The pattern needs a delimiter, hence the space.
     location = None if _SOURCE_LOCATION.search(f" {lines[number]}") else _innermost_frame(lines, number)
     return _error_at(lines, number) + (f" ({location[1]}:{location[2]})" if location else "")
 
@@ -229,7 +231,7 @@ def _innermost_frame(lines: Sequence[str], error_index: int) -> re.Match[str] | 
     """Find the program's innermost stack frame. Python prints frames before the error, other languages after it."""
     python_headers = ("Traceback", "Exception Group Traceback")
     trace = list(takewhile(lambda line: not line.startswith(python_headers), reversed(lines[:error_index])))
-    has_python_header = len(trace) < error_index
+    has_python_header = len(trace) < error_index  # The backward scan has stopped at a header.
     if not has_python_header:
         trace = list(takewhile(_is_frame, lines[error_index + 1 :]))
     locations = (_SOURCE_LOCATION.search(line) for line in trace if not _LIBRARY_FRAME.search(line))
@@ -288,6 +290,7 @@ def _raises_for_caller(frame: FrameType, error: BaseException) -> bool:
     """
     arguments = (frame.f_locals.get(name) for name in frame.f_code.co_varnames[: frame.f_code.co_argcount])
     messages = [value for value in arguments if isinstance(value, str) and " " in value]
+    # The text of a KeyError is the missing key, even if that has several words.
     return not isinstance(error, KeyError) and any(value in str(error) for value in messages)
 
 
@@ -306,6 +309,7 @@ def origin_of_exit(code: int | None, log: Path, since: int = 0) -> Origin:
     if traceback := traceback_ending_at(lines, index):
         reason = traceback.without_variable_words(reason)
 
+    # An address such as `10.0.0.1:80` would be mistaken for a file and a line.
     location = _SOURCE_LOCATION.search(f" {_ADDRESS.sub('', error)}") or _innermost_frame(lines, index)
     if location is None:
         return Origin(CRASH, reason, status)

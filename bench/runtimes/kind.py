@@ -23,7 +23,7 @@ class RuntimeConfig:
     test: Test
     system: System
     """The result of `RuntimeKind.adapt_system`."""
-    deployment: Deployment
+    deployment: Deployment  # The run's servers and their groups.
     logs: Path | None = None
     """An existing directory for server logs. If None, the logs are discarded."""
     capture: Path | None = None
@@ -33,7 +33,7 @@ class RuntimeConfig:
     trace: bool = False
     """Whether to record trace events."""
     observed: bool = False
-    """Whether an inspected runtime records each handler's effects, which takes several times as long."""
+    """Whether a runtime from `RuntimeKind.inspect` records each handler's effects, which is several times slower."""
     on_progress: Callable[[str], None] = lambda _: None
     """Receives progress messages during startup."""
     plan: Plan | None = None
@@ -44,7 +44,7 @@ class RuntimeConfig:
 
 @dataclass(frozen=True)
 class CustomFaultPlanner:
-    """Plans a runtime's faults instead of the nemesis. They begin in order, and outlast the run."""
+    """Plans a runtime's faults instead of the nemesis. They begin in order, and are more than fit in the run."""
 
     families: Callable[[System, Test], Collection[str]]
     """Returns the test's fault types. Raises UsageError for unsupported ones."""

@@ -30,6 +30,7 @@ class LoggedTraceback:
         name, separator, message = error.partition(": ")
         innermost = max(number for number, line in enumerate(self.frames) if line.startswith(_FRAME_START))
         statement = " ".join(self.frames[innermost + 1 :]).strip()
+        # With `raise LogGap(text)`, the source has no literal, and masking would erase a whole sentence.
         shows_message = _STRING.search(statement) or " " not in message
         if not (statement.startswith(("raise ", "assert ")) and shows_message):
             return error
@@ -50,6 +51,7 @@ def traceback_ending_at(lines: Sequence[str], number: int) -> LoggedTraceback | 
     frames = lines[start:number]
     if not any(line.startswith(_FRAME_START) for line in frames):
         return None
+    # The line before the frames is the "Traceback" header, and "Exception ignored" precedes that.
     return LoggedTraceback(frames, is_ignored=start >= 2 and lines[start - 2].startswith("Exception ignored"))
 
 

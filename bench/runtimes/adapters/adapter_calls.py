@@ -1,4 +1,8 @@
-"""The adapter calls that run in worker processes (processes/clients/launcher.py:Caller)."""
+"""The adapter calls that run in worker processes (processes/clients/launcher.py:Caller).
+
+The runtime calls `caller(ready, site)`, and a worker then runs `ready(database, site)` with its own copy of the
+adapter. A group of servers, such as an application's Redis, may have a separate adapter. `adapter_of` selects it.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -17,7 +21,7 @@ from .commands import commands_of, environment_of
 def named(system: str, workload: str) -> WorkerCode:
     """Load a system by name, and return its worker adapter for the workload."""
     tested = resolve("splitbrain.bench.definition.catalogue:system")(system)
-    tested = tested.processes or tested
+    tested = tested.processes or tested  # A system may have an equivalent that consists of programs.
     return for_workers(tested.adapters.get(workload, tested.database))
 
 
@@ -68,6 +72,7 @@ def request_join(database: Adapter, site: Site) -> str:
 def set_up(database: Adapter, site: Site) -> str:
     """Set up the cluster. Return "" on success, or the reason to retry."""
     adapter, client_site = clients_adapter_of(database, site)
+    # If clients connect through a group's adapter, its setup runs before that of the system.
     reason = "" if adapter is database else _attempt("set_up", adapter, client_site)
     return reason or _attempt("set_up", database, site)
 

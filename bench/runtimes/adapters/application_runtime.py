@@ -113,7 +113,7 @@ class ApplicationRuntime(AdapterRuntime):
         return {
             name: server
             for name, server in self._traced_servers.items()
-            if limit("kill", model.tolerance(groups[name]))
+            if limit("kill", model.tolerance(groups[name]))  # How many servers of the group may be down at once.
         }
 
     def _start(self) -> None:
@@ -147,6 +147,7 @@ class ApplicationRuntime(AdapterRuntime):
 
     def _heal(self) -> None:
         """Heal twice: the first time lets a terminating server finish its work, and the second restarts it."""
+        # If the application has never served, only a control run can show whether the kills are the cause.
         if self._first_start.kills and not self._has_successful_operation:
             self._needs_start_control = True
         self._injector.heal()

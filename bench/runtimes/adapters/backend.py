@@ -89,7 +89,7 @@ class Backend(ABC):
 
     def collect_assertions(self, deliver: Deliver) -> None:
         """Give the workers a file for assertions. This must come before the first use of `launcher`."""
-        if self.config.test.rules.has_assertion_files:
+        if self.config.test.rules.has_assertion_files:  # False only in replays of earlier releases.
             self.assertions = AssertionFiles(CLIENTS, self.workspace.path, deliver, self.directory)
 
     def read_assertions(self) -> None:
@@ -120,10 +120,10 @@ class Backend(ABC):
         """After the faults end, wait until they delay no more packets. That must not count against the system."""
 
     def block_writes(self, name: str, time: int) -> None:  # noqa: B027
-        """See the `Writes` fault primitive. Called only on a backend that fires the `writes` trigger."""
+        """Block a server's file changes for `time` nanoseconds. Only for backends that fire the `writes` trigger."""
 
     def release(self, name: str) -> list[StoppedProcess]:
-        """See `TracedRuntime`. Called only on a backend with a tracer."""
+        """Stop a server permanently, so that a debugger can attach. Called only on a backend with a tracer."""
         raise NotImplementedError
 
     def describe_unsupported_features(self, servers: Mapping[str, Server], error: str = "") -> list[str]:
@@ -147,6 +147,6 @@ class Backend(ABC):
         if self._launcher is not None:
             self._launcher.close()
         if self.assertions is not None:
-            self.assertions.end(0)
+            self.assertions.end(0)  # 0 stamps the remaining lines with the current time.
         self.mailbox.close()
         self.network.close()

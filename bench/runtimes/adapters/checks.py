@@ -29,7 +29,7 @@ class CheckResults:
     passed: tuple[str, ...] = ()
     finding: Finding | None = None
     problem: str = ""
-    warning: str = ""
+    warning: str = ""  # Advice that accompanies a `finding`.
 
 
 def run_checks(
@@ -62,7 +62,7 @@ def _run_with_retries(
         # Decide before the attempt, because a slow attempt may observe a state from before the deadline.
         is_last = clock.now >= deadline or not should_continue()
         try:
-            output = call(attempt, site)
+            output = call(attempt, site)  # Runs in a worker process.
             if not output or is_last:
                 return output
         except (OSError, Refused, Unknown):

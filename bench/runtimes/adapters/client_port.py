@@ -67,7 +67,7 @@ class WrongPortDetector:
             return False
 
         ports = {*map(port_of, endpoints)}
-        if server.client_port in ports:
+        if server.client_port in ports:  # The port is right, so the address is wrong.
             return True
         command_text = " ".join(word for command in server.commands for word in command)
         return ports.isdisjoint(database.ports) and not re.search(rf"\b{server.client_port}\b", command_text)
@@ -76,6 +76,7 @@ class WrongPortDetector:
 def _cpu_seconds(pid: int) -> float:
     """The CPU time that a process has used: the fields utime and stime of proc_pid_stat(5). 0 if it has ended."""
     try:
+        # The command name ends with ")" and may contain spaces, so fields are counted from there.
         fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
     except OSError:
         return 0

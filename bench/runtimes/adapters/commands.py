@@ -1,4 +1,7 @@
-"""Gets a server's commands and environment from its adapter, and validates them."""
+"""Gets a server's commands and environment from its adapter, and validates them.
+
+If the server's group has a separate adapter, `adapter_of` selects that one.
+"""
 
 import os
 from collections.abc import Iterable, Sequence
@@ -36,7 +39,7 @@ def environment_of(database: Adapter, site: Site) -> dict[str, str]:
     with calling("environment", site.name):
         variables = dict(database.environment(site))
     if OUTPUT_VARIABLE in variables and variables[OUTPUT_VARIABLE] == os.environ.get(OUTPUT_VARIABLE):
-        del variables[OUTPUT_VARIABLE]  # An adapter that copies its own environment must not pass on the clients' file.
+        del variables[OUTPUT_VARIABLE]  # It names the clients' assertion file: the adapter has copied its environment.
     return variables
 
 

@@ -15,6 +15,8 @@ _JOB_ADVICE = "; if it is meant to end, give it `x-splitbrain: {once: true}`, or
 
 
 class ServerDiagnostics:
+    """The `describe_*` methods return a message, and the `note_*` methods add notes to an exception."""
+
     def __init__(self, database: Adapter, backend: Backend, servers: Mapping[str, Server]) -> None:
         self.readiness_advice = ""
         """Appended to the description of a server that is not ready."""
@@ -38,6 +40,7 @@ class ServerDiagnostics:
         return log_summary(server, show_path=self._keeps_logs)
 
     def job_advice(self, code: int) -> str:
+        """Return advice if an application (an adapter with `checks`) seems to run a one-time job as a server."""
         return _JOB_ADVICE if code == 0 and defines(self._database, "checks") else ""
 
     def note_simulator_limits(self, error: BaseException | None) -> None:

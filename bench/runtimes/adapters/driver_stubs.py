@@ -1,4 +1,8 @@
-"""Loads an adapter on a remote host that lacks its driver. The host only starts servers, so it needs no driver."""
+"""Loads an adapter on a remote host that lacks its driver. The host only starts servers, so it needs no driver.
+
+A *driver* is a database's client library. After `import psycopg` has failed, the adapter is loaded again with a stub
+for that package. `except psycopg.Error` then works, but `psycopg.connect()` raises UsageError.
+"""
 
 import sys
 from collections.abc import Callable
@@ -20,6 +24,7 @@ def without_drivers(load: Callable[[], T]) -> T:
                 return load()
             except UsageError as error:
                 missing = error.__cause__.name if isinstance(error.__cause__, ModuleNotFoundError) else None
+                # Give up if no import failed, an installed package lacks a submodule, or the stub did not help.
                 if not missing or "." in missing or missing in _FINDER.packages:
                     raise
                 _FINDER.packages.add(missing)

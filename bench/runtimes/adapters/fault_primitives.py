@@ -21,7 +21,10 @@ from .server import Server
 
 
 class DatabaseSupervisor(Supervisor[Server]):
-    """Adds disk faults and the `Clocks` and `Power` primitives. Clears the role of a killed or paused server."""
+    """Adds disk faults and the `Clocks` and `Power` primitives. Clears the role of a killed or paused server.
+
+    `states`, from the base class, holds the servers by name. The recorder logs roles for the report.
+    """
 
     def __init__(
         self, servers: Mapping[str, Server], recorder: Recorder, caller: Callable[[str], Caller], clock: RunClock
@@ -59,6 +62,7 @@ class DatabaseSupervisor(Supervisor[Server]):
         super().resume(name)
 
     def restrict(self, name: str, fault: Fault, effect: Effect) -> None:
+        """Begin a resource fault. Failed syncs and a full disk are handled here, and the rest by the base class."""
         disk = self.states[name].disk
         if disk is None or fault.family not in FILE_ERRORS:
             super().restrict(name, fault, effect)
@@ -76,7 +80,7 @@ class DatabaseSupervisor(Supervisor[Server]):
             return
         effect, before = self._disk_faults.pop((name, unit))
         effect.count += disk.count - before
-        disk.set()
+        disk.set()  # Without arguments, no call fails.
 
     def drift(self, name: str, gain: int) -> None:
         self.states[name].drift(gain)
@@ -108,7 +112,7 @@ class PacketLinks:
         self._clock = clock
 
     def cut(self, src: str, dst: str, effect: Effect) -> None:
-        effect.packets = True
+        effect.packets = True  # The effect counts packets instead of messages.
         self._network.cut(src, dst, effect.unit)
         self._trips.begin(src, dst, effect.unit, self._clock.now)
 

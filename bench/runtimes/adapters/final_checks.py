@@ -19,6 +19,8 @@ MIN_CONVERGENCE_SECONDS = 30.0
 
 
 class FinalChecks:
+    """Call `run` and then `conclude` for the adapter's checks. `check_convergence` is independent of them."""
+
     def __init__(self, backend: Backend, servers: Mapping[str, Server]) -> None:
         self.result = CheckResults()
         self.inconclusive_reason: tuple[Grade, str] | None = None
@@ -27,6 +29,7 @@ class FinalChecks:
         self._servers = servers
         self._clock = backend.clock
         self._on_progress = backend.config.on_progress
+        # `liveness` is the time that the system may take to recover, or None if it makes no such promise.
         liveness_seconds = (backend.config.system.fault_model.liveness or 0) / SECOND
         self._convergence_seconds = max(MIN_CONVERGENCE_SECONDS, liveness_seconds)
 
@@ -39,7 +42,7 @@ class FinalChecks:
             with closing(self._backend.caller(self._backend.clients[0])) as call:
                 self.result = run_checks(checks, call, site, self._clock, should_continue)
 
-        self.result = CheckResults(problem="the checks did not finish")
+        self.result = CheckResults(problem="the checks did not finish")  # Stays if `check` does not complete.
         is_checking = self._clock.spawn(check)
         while is_checking():
             self._on_progress(", ".join(each.name for each in checks))
@@ -53,6 +56,7 @@ class FinalChecks:
         return (self.result.finding,) if self.result.finding else ()
 
     def check_convergence(self, keys: Sequence[str]) -> tuple[Finding, ...]:
+        """Let the adapter compare the running servers' data. `keys` are the keys that the workload has used."""
         sites = [
             replace(server.site, timeout=self._convergence_seconds, keys=keys)
             for server in self._servers.values()

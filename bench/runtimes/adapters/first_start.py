@@ -2,6 +2,8 @@
 
 The kill comes after a write has committed but before its caller gets the response. A database that is only initializing
 its files is never killed, because the official images do not survive that.
+
+For example, a fault whose trigger has `n=2` kills the sender of the second distinct kind of write.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -52,7 +54,7 @@ class FirstStartKiller:
             return False
         self.kills.append(Unit(fault=fault, nodes=(victim,), writes=f"in its first start, after {response.kind}"))
         if self._is_job(call):
-            self._job_file.unlink()
+            self._job_file.unlink()  # The worker that runs the job kills it when this file disappears.
         else:
             self._restart(victim)
         return True

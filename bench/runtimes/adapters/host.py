@@ -3,6 +3,8 @@
     python -m splitbrain.bench.runtimes.adapters.host DESCRIPTOR
 
 Requests and responses are JSON Lines. When the connection closes, the server's processes are killed.
+
+The *agent* is Splitbrain's process on an SSH host (../ssh/). The requests come from remote_server.py.
 """
 
 import os
@@ -126,7 +128,7 @@ def _create_server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, HostRes
     programs = programs_of(database)
     problems = []
     binaries: dict[str, str] = {}
-    for name, program in programs.items():
+    for name, program in programs.items():  # One at a time, so that all missing programs are reported.
         chosen = {name: setup.binaries[name]} if name in setup.binaries else {}
         try:
             binaries |= find({name: program}, chosen)
@@ -137,7 +139,7 @@ def _create_server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, HostRes
     directory.mkdir()
     site = Site(setup.name, setup.addresses, directory, setup.options, binaries, dial, timeout=1.0)
     site = replace(site, groups=setup.groups, group_ports=ports_of(database))
-    ports = {*database.ports, site.group_ports.get(site.group, 0)} - {0}
+    ports = {*database.ports, site.group_ports.get(site.group, 0)} - {0}  # 0 means that no port is declared.
     if busy_ports := ", ".join(_ports_in_use(site.address, ports)):
         problems.append(f"port {busy_ports} is in use: stop that server, or test it as a running cluster")
 
@@ -147,7 +149,7 @@ def _create_server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, HostRes
 
 def _create_network(setup: Setup, server: LocalServer) -> Network:
     if setup.proxy_seed is None:
-        return Loopback()
+        return Loopback()  # A placeholder: link requests are sent only to hosts with proxies.
     proxies = Proxies(tuple(setup.addresses), lambda _: None, setup.proxy_seed)
     route = partial(proxies.relay, setup.name, setup.addresses)
     server.interceptor = Interceptor(Path(f"{server.site.directory}.calls"), route=route)
@@ -159,6 +161,7 @@ def _handle_request(server: Server, network: Network, request: LinkRequest | str
         if isinstance(request, LinkRequest):
             _change_link(network, request)
             return HostResponse(counts=dict(network.take_counts()))
+        # `poll` does nothing. It only fetches the log, exit code and assertions that every response carries.
         results = None if request == "poll" else getattr(server, request)()
     except Exception as error:  # The adapter may be the user's code.
         return HostResponse(problems=[str(error) or type(error).__name__])

@@ -19,11 +19,13 @@ class HostProxies(HostNetwork):
     def __init__(
         self, agents: Mapping[str, RemoteAgent], send_request: Callable[[str, LinkRequest], HostResponse]
     ) -> None:
+        # Only servers need addresses, hence "". `inner` selects the hosts' own addresses, not those that SSH uses.
         super().__init__(agents, "", inner=True)
         self._send_request = send_request
         self._counts: Counter[int] = Counter()
 
     def carries(self, src: str, dst: str) -> bool:
+        """Whether the link goes through the proxies, which is so if both ends are servers."""
         return src in self._agents and dst in self._agents
 
     def cut(self, src: str, dst: str, unit: int) -> None:
@@ -36,6 +38,7 @@ class HostProxies(HostNetwork):
         self._send_to_both_hosts(LinkRequest("restore", src, dst, unit))
 
     def take_counts(self) -> Mapping[int, int]:
+        """Return and reset how much traffic each fault has affected, by fault id."""
         counts, self._counts = self._counts, Counter()
         return counts
 

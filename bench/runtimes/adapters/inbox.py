@@ -1,4 +1,8 @@
-"""Receives the events of a database's servers and clients, and reports them to the runner."""
+"""Receives the events of a database's servers and clients, and reports them to the runner.
+
+`injector.fire` announces an event, such as a new leader, so that the faults that wait for it can begin. `served` tracks
+which servers the clients' requests reach.
+"""
 
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.injection.injector import FaultInjector
@@ -96,5 +100,6 @@ class Inbox:
         if self._by_quorum:
             server = self._recorder.server_of(op.operation)
             if server and op.f in READS and is_ok:
+                # Flag a read that finished sooner than the link faults allow a round trip to a majority.
                 self._trips.check_read(op.operation, server, op.time, self._timers.now)
         self._injector.fire("complete", op.f, client)

@@ -1,4 +1,9 @@
-"""The `RuntimeKind`s for adapters: one for real time, locally or on remote hosts, and one for simulated mode."""
+"""The `RuntimeKind`s for adapters: one for real time, locally or on remote hosts, and one for simulated mode.
+
+Most of this module narrows a system's fault model to the faults that the mode and the network can inject. In that
+model, `swarm` lists the default fault types, `holds` says whether links can buffer data (`links.hold`), and `traced`
+says whether kills can target writes and syncs. `beyond_tolerance` allows faults that the system need not survive.
+"""
 
 from collections.abc import Collection
 from contextlib import AbstractContextManager
@@ -62,7 +67,7 @@ def _adapt_to_real_time(system: System, test: Test) -> System:
     if test.world == "remote" and system.database is not None:
         return replace(system, fault_model=_remote_fault_model(system.fault_model, test))
 
-    system = system.processes or system
+    system = system.processes or system  # A system may have an equivalent that consists of programs.
     if test.world != "local":
         raise UsageError(f"{system.name} consists of external programs: use --mode real, simulated or remote")
     if test.network not in NETWORKS:
@@ -80,6 +85,7 @@ def _adapt_to_simulator(system: System, test: Test) -> System:
     system = _with_adapter(system, test)
     if system.database is not None and system.database.shares_memory:
         raise UsageError(f"{system.name} shares memory with Splitbrain, so it cannot be simulated: use --mode real")
+    # To replay a run of release 0.6, use the application adapter of that release.
     if not test.rules.runs_as_docker and (legacy_adapter := getattr(system.database, "as_in_0_6", None)):
         system = replace(system, database=legacy_adapter())
     model = replace(system.fault_model, holds=True, traced=True)
@@ -128,6 +134,7 @@ def _remote_fault_model(model: FaultModel, test: Test) -> FaultModel:
             f"faults: remote servers do not support {unsupported}: choose from {', '.join(supported)}{hint}"
         )
 
+    # Omit the partitions that cut off clients.
     shapes = {name: SHAPE_WEIGHTS.get(name, 1) for name, shape in SHAPES.items() if not shape.clients}
     return replace(model, swarm=tuple(swarm), shapes=shapes, holds=has_proxies)
 
@@ -138,6 +145,7 @@ def _partition_advice() -> str:
 
 
 def _names_fault_types(test: Test) -> bool:
+    """Whether `--faults` is a list such as `kill,partition`, and not the default, `none` or a schedule."""
     return test.faults != NONE and not is_swarm(test.faults) and not test.schedule and not is_schedule_file(test.faults)
 
 
@@ -169,6 +177,7 @@ def _simulated_capabilities(test: Test) -> Capabilities:
 
 
 def _provenance(system: System, test: Test) -> Provenance:
+    """Identify the code and the program versions on which a run depends."""
     assert system.database is not None
     if test.remote is not None:  # the programs are on the hosts, and the result has their versions
         return provenance(system.deploy.__module__, {})
@@ -181,6 +190,7 @@ def _provenance(system: System, test: Test) -> Provenance:
 
 
 def _simulated_provenance(system: System, test: Test) -> Provenance:
+    """Add the version of the tracer's simulated kernel, and the properties of this machine."""
     return msgspec.structs.replace(_provenance(system, test), kernel=VERSION, host=properties())
 
 

@@ -59,7 +59,7 @@ _IP_ENDPOINT: Final = re.compile(r"\[?([\d.]+|[\da-f:.]+)\]?:\d+$")
 
 def _ip_sockets(pid: int, protocol: str, state: str) -> Iterator[str]:
     with suppress(OSError):  # it has ended, or is not ours
-        own = set(_open_files(pid))
+        own = set(_open_files(pid))  # The tables list the sockets of all processes in the network namespace.
         for table in (protocol, f"{protocol}6"):
             for line in Path(f"/proc/{pid}/net/{table}").read_text(encoding="ascii").splitlines()[1:]:
                 fields = line.split()

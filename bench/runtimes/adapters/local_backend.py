@@ -1,4 +1,8 @@
-"""The back end that runs the servers of a database on this machine, in real time."""
+"""The back end that runs the servers of a database on this machine, in real time.
+
+Clock and file faults use *shims*, which are libraries that a server loads through LD_PRELOAD. An `Interceptor` catches
+a server's system calls: it redirects connections to the proxies, and blocks syncs before a power failure.
+"""
 
 import os
 import socket
@@ -68,7 +72,7 @@ class LocalBackend(Backend):
         shim_faults = requested_families(test, (*CLOCKS, *FILE_ERRORS))
         if shim_faults:
             first_program = commands_of(self.database, site)[0][0]
-            if reason := objection(first_program):
+            if reason := objection(first_program):  # Why a preloaded library cannot affect this program.
                 raise UsageError(f"faults: {', '.join(sorted(shim_faults))}: {reason}")
 
         prefix = (*self.network.prefix(name), *die_with_parent_prefix())
@@ -103,6 +107,7 @@ class LocalBackend(Backend):
         """Return a separate IP address for the server, so that all its ports are free. Loopback offers all of 127/8."""
         if not isinstance(self.network, Loopback | Proxies):
             return self.network.address(name)
+        # The pid selects one of the subnets 127.64.0 to 127.127.255, which keeps concurrent runs apart.
         high, low = divmod(os.getpid() % 0x4000, 256)
         return f"127.{64 + high}.{low}.{number}"
 
@@ -122,4 +127,5 @@ class LocalBackend(Backend):
         return sock
 
     def _route(self, node: str, endpoint: tuple[str, int]) -> tuple[str, int]:
+        """Return where the node must connect to reach the endpoint: its proxy, if the network has proxies."""
         return self.network.relay(node, self.addresses, endpoint) if isinstance(self.network, Proxies) else endpoint

@@ -66,7 +66,7 @@ class LocalServer(Server):
         prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
         self.commands = commands_of(self.database, self.site)
         shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
-        environment = together(environment_of(self.database, self.site), *shims)
+        environment = together(environment_of(self.database, self.site), *shims)  # Joins LD_PRELOAD lists.
         for command in self.commands:
             variables = self._assertions.assign_file() | environment
             self._pids = self._processes.start([[*prefix, *command]], variables, self.site.directory)
@@ -75,6 +75,7 @@ class LocalServer(Server):
 
     def shut_down_processes(self) -> None:
         running = {process.pid for process in self.processes()}
+        # Signal the commands' own processes. If these have exited, as when they start a daemon, signal all.
         for pid in running.intersection(self._pids) or running:
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGTERM)
@@ -119,6 +120,7 @@ class LocalServer(Server):
             self.clock.jump(step)
 
     def track_writes(self) -> str:
+        """Before a power failure, snapshot the files and block syncs. Return why that is impossible, or ""."""
         assert self.interceptor is not None
         if durable := synchronously_written_file(self.site.directory, (process.pid for process in self.processes())):
             return f"it writes {durable.name} with O_DSYNC"
@@ -126,6 +128,7 @@ class LocalServer(Server):
         return ""
 
     def drop_writes(self) -> list[Loss]:
+        """After the kill, restore the snapshot of `track_writes`. Return the files that had changed."""
         outage, self._outage = self._outage, None
         return [] if outage is None else [Loss(self.name, path) for path in outage.end()]
 

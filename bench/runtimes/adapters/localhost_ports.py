@@ -1,4 +1,7 @@
-"""Gives each server its own ports, for a system whose servers call each other at `localhost`."""
+"""Gives each server its own ports, for a system whose servers call each other at `localhost`.
+
+The adapter declares the ports of each server, or only of the first: `(7001, 8001)` gives the second `(7002, 8002)`.
+"""
 
 from collections.abc import Mapping, Sequence
 

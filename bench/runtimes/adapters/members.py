@@ -1,4 +1,8 @@
-"""The fault `members`: a server is removed from its cluster, and later added again without its data."""
+"""The fault `members`: a server is removed from its cluster, and later added again without its data.
+
+The injector treats it like a kill and a restart. The kill calls `remove`. The restart starts no process, but sets
+`server.up`, for which the generator `_change` waits. A `blocked` server is paused by another fault.
+"""
 
 import threading
 from collections.abc import Callable, Iterator, Mapping
@@ -47,7 +51,7 @@ class MembershipChanges:
     def remove(self, name: str) -> None:
         """Begin to remove a server. It counts as down from now on, and is added again once it counts as up."""
         server = self._servers[name]
-        if server.is_removed:
+        if server.is_removed:  # Its previous change is still in progress, and now waits for the end of this fault.
             server.up = False
         else:
             server.withdraw()
@@ -127,6 +131,6 @@ class MembershipChanges:
         is_asking = self._clock.spawn(ask)
         while is_asking():
             yield
-        for error in errors:
+        for error in errors:  # Raise the background task's error here, labeled with the adapter method's name.
             with calling(call.__name__, server.name):
                 raise error

@@ -63,6 +63,7 @@ def versions(programs: Mapping[str, Program], paths: Mapping[str, str]) -> dict[
 
 def relative_path_hint(commands: Sequence[Sequence[str]], directory: Path) -> str:
     """Return advice if an argument names a file in our working directory but not in the server's; otherwise ""."""
+    # A Compose service runs under `unshare --wd=DIR`, so it has another working directory.
     in_directory = [command for command in commands if not any(word.startswith("--wd=") for word in command)]
     for word in (word for command in in_directory for word in command[1:]):
         if not Path(word).is_absolute() and os.path.isfile(word) and not (directory / word).exists():
@@ -128,7 +129,7 @@ def _find_installed_script(name: str) -> str | None:
     from importlib.metadata import distributions  # It is slow to load.
 
     for package in distributions():
-        match = pattern.search(package.read_text("RECORD") or "")
+        match = pattern.search(package.read_text("RECORD") or "")  # RECORD lists the installed files, as CSV.
         path = Path(str(package.locate_file(match[1]))) if match else None
         if path and path.is_file():
             return os.path.normpath(path)

@@ -1,4 +1,8 @@
-"""The back end that starts the servers of a database on remote hosts, one on each."""
+"""The back end that starts the servers of a database on remote hosts, one on each.
+
+It uploads the project over SSH, and starts an *agent* process on each host. The agent runs host.py, which controls that
+host's server. `agent.listen_address` is the host's own address, and `agent.address` is where this machine reaches it.
+"""
 
 import errno
 import time
@@ -56,7 +60,7 @@ class RemoteBackend(Backend):
             raise UsageError(f"--binary: {system.name} has no program {unknown[0]!r}")
 
         upload = upload_for(test, system)
-        self._relocations = upload.bundle.manifest.relocations
+        self._relocations = upload.bundle.manifest.relocations  # Maps local paths to paths in the upload.
         with ExitStack() as stack:
             agents, problems = start_agents(hosts[: len(names)], test.remote, upload)
             self._agents = dict(zip(names, agents, strict=False))
@@ -117,6 +121,7 @@ class RemoteBackend(Backend):
         assert system.database is not None
         agent, connection = self._agents[name], self._connections[name]
         addresses = {server: peer.listen_address for server, peer in self._agents.items()}
+        # An option's first value is its default.
         options = {option: values[0] for option, values in system.options.items()} | dict(test.options)
         response = connection.request(
             Setup(
@@ -153,6 +158,7 @@ class RemoteBackend(Backend):
         if test.network == "proxies":
             return HostProxies(self._agents, self._send_link_request)
         network_class = Firewalls if test.network == "nftables" else HostNetwork
+        # Only servers need addresses, hence "". `inner` selects each agent's `listen_address`.
         return network_class(self._agents, "", inner=True)
 
     def _send_link_request(self, name: str, request: LinkRequest) -> HostResponse:

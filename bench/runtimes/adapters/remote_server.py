@@ -29,7 +29,8 @@ class HostConnection:
     def __init__(self, agent: RemoteAgent, name: str) -> None:
         self.agent = agent
         self.lost = ""
-        self._socket = agent.line(name)
+        self._socket = agent.line(name)  # A socket that the agent, Splitbrain's process on the host, forwards.
+        # With `tidies`, the agent gives the process time to kill its own children when the socket closes.
         agent.send("spawn", id=name, module=host.__name__, log=f"{name}.host", tidies=True)
 
     def request(self, request: Setup | LinkRequest | str) -> HostResponse:
@@ -111,9 +112,10 @@ class RemoteServer(Server):
             self.request("poll")
 
     def request(self, verb: LinkRequest | str) -> HostResponse:
+        """Call a method of the host's server, or change a link. "poll" only fetches its output and status."""
         with self._lock:
             response = latest = self._exchange(verb)
-            while latest.has_more:
+            while latest.has_more:  # The assertions did not fit in one response.
                 latest = self._exchange("poll")
         if response.problems:
             raise ContractError(f"{self.name} on {self._connection.agent.host}: {response.problems[0]}")

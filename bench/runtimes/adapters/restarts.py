@@ -55,10 +55,11 @@ class Restarts:
             return
         now = self._clock.origin + self._clock.now
         for server, life in self._lives.items():
-            if life.number != server.start_count:
+            if life.number != server.start_count:  # It was started again, by this class or after a fault.
                 life.number = server.start_count
                 life.began = now
                 life.restart_at = None
+            # Skip a server that a fault has killed, paused or removed from the cluster, or that has finished.
             if not server.up or server.blocked or server.is_removed or server.joining or server.is_finished:
                 continue
             if life.restart_at is None:
@@ -77,7 +78,7 @@ class Restarts:
             yield f"{name} exited {describe_exit_code(codes[-1])} and was restarted{total}"
 
     def _schedule_restart_if_exited(self, server: Server, life: _Life, now: int) -> None:
-        code = server.exit_code
+        code = server.exit_code  # None while it runs.
         if code == 0 or now - life.began >= MIN_UPTIME_NS:
             life.false_starts = 0
         elif code is not None:

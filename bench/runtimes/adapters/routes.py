@@ -1,4 +1,8 @@
-"""Redirects the connections of workers, for example to proxies or tunnels."""
+"""Redirects the connections of workers, for example to proxies or tunnels.
+
+A *worker* is a process that runs the adapter's code for a client or a server. An `Interceptor` catches its `connect`
+system calls, so this works with any client library.
+"""
 
 from collections.abc import Callable
 from pathlib import Path

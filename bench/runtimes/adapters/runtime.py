@@ -78,7 +78,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     ContractError if the servers do not start.
     """
 
-    restart = 0
+    restart = 0  # The time that a server's restart takes; 0 means unknown.
     _assertions: Collector
 
     def __init__(
@@ -103,12 +103,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._logs = config.logs
         self._names = tuple(deployment.servers)
         with ExitStack() as stack:
-            stack.enter_context(rare_collections())
+            stack.enter_context(rare_collections())  # Run the garbage collector less often, for speed.
             self._workspace = stack.enter_context(closing(Workspace(config.data)))
             self._backend = backend = stack.enter_context(closing(new_backend(config, self._workspace)))
             self._assertions = Collector(lambda: backend.clock.origin + backend.clock.now)
             backend.collect_assertions(self._assertions.deliver_from(CLIENTS))
-            binaries, newer = backend.programs()
+            binaries, newer = backend.programs()  # `newer` holds the programs that `--upgrade` installs.
             sites = sites_of(config, database, backend, binaries)
             self._servers = {site.name: stack.enter_context(closing(self._new_server(site, newer))) for site in sites}
             with calling("reads_by_quorum", sites[0].name):
@@ -117,7 +117,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
         self._clock = clock = backend.clock
         client_sites: Sequence[Site] = [site for site in sites if self._servers[site.name].group.clients]
-        if not client_sites:
+        if not client_sites:  # No group is marked for clients, so use the first.
             client_sites = sites[0].servers(sites[0].group)
 
         self._sites = {site.name: site for site in client_sites}
@@ -125,9 +125,10 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._contacts = dict(zip(backend.clients, cycle(self._sites)))
         """The server assigned to each client."""
         self._clients: Sequence[Client] = ()
+        # Records the servers' roles, and which server handled each operation, unless that would be a guess.
         self._recorder = Recorder(clock, ignores_servers=may_contact_any_server(self._database))
         self._events = RuntimeEventQueue()
-        self._round_trips = RoundTrips(self._names)
+        self._round_trips = RoundTrips(self._names)  # Detects quorum reads that were impossibly fast.
         self._supervisor = supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock)
         self._restarts = Restarts(self._servers.values(), supervisor.start, clock)
         self._timers = timers = Timers(clock)
@@ -210,7 +211,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         with closing(self), suppress(BenchError):  # A run may have ended because its network has failed.
             if error is None:
                 self._count_packets()
-            if isinstance(error, Exception | None):
+            if isinstance(error, Exception | None):  # Not after Ctrl-C.
                 self._coverage_warnings = self._untested_servers()  # The back end must still be open.
         self._note_failed_assertion(error)
 
@@ -247,7 +248,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         super()._heal()
         self._healing = self._is_healed = True
         if self._reads_own_server:
-            self._served.forget_reads()
+            self._served.forget_reads()  # Only reads after the faults count as coverage in this workload.
         for server in self._servers.values():
             server.reset_readiness()
         if not self._beyond_tolerance:
@@ -274,7 +275,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         return events
 
     def release(self) -> dict[str, list[StoppedProcess]]:
-        """See `TracedRuntime`."""
+        """Stop simulated servers permanently, so that a debugger can attach. Return their processes."""
         return {name: self._backend.release(name) for name in self._servers}
 
     def record(self) -> RuntimeRecord:
@@ -321,6 +322,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             error.add_note(warning)
 
     def _explain_warm_up(self, error: UsageError) -> None:
+        """Add likely causes to an error of the warm-up, in which clients try the servers before any fault."""
         self._diagnostics.note_logged_errors(error)
         for warning in filter(None, self._untested_servers()):
             error.add_note(warning)
@@ -390,8 +392,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _role_poll_seconds(self) -> float:
         """In the simulator, the interval grows to a quarter of the time since the last fault or change."""
         backend = self._backend
-        if "role" in self._injector.armed_events:
+        if "role" in self._injector.armed_events:  # A fault is waiting for a role change.
             return POLL_INTERVAL_SECONDS
+        # The interval is fixed in real time, in replays of earlier releases, and during startup.
         if backend.simulator is None or not backend.config.test.rules.polls_back_off or not self._clients:
             return backend.idle_poll_seconds
         quiet = (self.now - max(self._last_fault_time, self._inbox.last_change)) / SECOND
@@ -417,7 +420,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
                 self._report_crash(name, f"{name} exited unexpectedly", server.crash_origin(), details)
 
     def _report_crash(self, name: str, sentence: str, origin: Origin, details: str = "") -> None:
-        """Report a crash. A damaged server stays down, so reassign its clients if `_heal` has already run."""
+        """Report a crash. A server with corrupted files stays down, so reassign its clients if `_heal` has run."""
         ignore_reason = self._injector.exited(name)
         self._has_crashed |= not ignore_reason
         log = last_log_lines(self._servers[name])

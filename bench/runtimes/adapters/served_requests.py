@@ -1,4 +1,8 @@
-"""Tracks which servers receive the clients' reads and writes, if the backend can see their connections."""
+"""Tracks which servers receive the clients' reads and writes, if the backend can see their connections.
+
+Reads are tracked to warn about servers that were never read. Writes are tracked for crash-point injection, which infers
+the leader from them if the servers report no roles.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
@@ -25,6 +29,7 @@ class ServedRequests:
         self.forget_reads()
 
     def forget_reads(self) -> None:
+        """Start counting again, with all servers unread."""
         self._unread_servers = self._servers
         self._read_count = 0
 

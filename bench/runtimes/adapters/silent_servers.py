@@ -1,4 +1,8 @@
-"""Finds simulated servers that took no part in their cluster. That usually means a wrong peer address or join step."""
+"""Finds simulated servers that took no part in their cluster. That usually means a wrong peer address or join step.
+
+`Contacts` is the simulated network's record of the destinations (`Route`) that each node has tried. `OtherSockets`
+lists a server's Unix sockets outside that network: its own (`unix_paths`), and those it connected to (`unix_peers`).
+"""
 
 from collections import Counter
 from collections.abc import Mapping
@@ -66,7 +70,7 @@ def _peer_traffic(contacts: Contacts, machines: Mapping[str, int]) -> tuple[dict
         for route, time in contacts.routes(server):
             if route.machine != machine:
                 continue
-            if time < 0:
+            if time < 0:  # The route has never carried traffic.
                 failed.setdefault(server, []).append(route)
             elif route.target != server and route.target in machines:
                 for name in (server, route.target):

@@ -1,4 +1,12 @@
-"""The back end that runs the servers of a database, its clients and its adapter under the tracer, in virtual time."""
+"""The back end that runs the servers of a database, its clients and its adapter under the tracer, in virtual time.
+
+The `Simulation` runs a `Machine` (a set of traced processes) for each server, and one for all *workers*, which run the
+adapter's code. The `Relay` carries their packets. A *sans-I/O* adapter only exchanges bytes through `site.dial`, so its
+workers run inline, in this process.
+
+Simulation time includes the startup, but the run's `clock` restarts at 0 after it. `origin` is their difference.
+`is_legacy` and `test.rules` select the behavior of earlier releases, for replays.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
@@ -68,7 +76,7 @@ class SimulatedBackend(Backend):
     def __init__(self, config: RuntimeConfig, workspace: Workspace) -> None:
         require_tracer()
         super().__init__(config, workspace)
-        self.reuses_workers = not is_sans_io(self.database)  # A new inline worker costs less than a recall.
+        self.reuses_workers = not is_sans_io(self.database)  # A new inline worker is cheaper than reusing one.
         servers = config.deployment.servers
         self._addresses = {name: str(FIRST_ADDRESS + number) for number, name in enumerate((*servers, *self.clients))}
         self.addresses = {name: self._addresses[name] for name in servers}
@@ -97,9 +105,9 @@ class SimulatedBackend(Backend):
         server = TracedServer(self.database, site, log, directory, self._simulation, self.network, caller, assertions)
         server.counts_udp_ports = self.config.test.rules.counts_udp_ports
         tolerance = self.config.system.fault_model.tolerance(site.group)
-        server.disk.leaves_zeros &= tolerance.zeros
+        server.disk.leaves_zeros &= tolerance.zeros  # Whether a power failure may leave zeros at a file's end.
         if tolerance.reorder:
-            server.disk.naming = SyncScope.FILE
+            server.disk.naming = SyncScope.FILE  # As on Btrfs, a sync does not make other files' names durable.
 
         self._machines[site.name] = server.machine
         for port in site.localhost_ports.get(site.name, ()):
@@ -116,7 +124,7 @@ class SimulatedBackend(Backend):
 
     def read_assertions(self) -> None:
         if self.assertions is not None:
-            self.assertions.poll(0)
+            self.assertions.poll(0)  # 0 stamps new lines with the current virtual time, not the file's real time.
 
     def worker_location(self, node: str) -> WorkerLocation:
         return WorkerLocation(address=self._addresses[node])
@@ -209,7 +217,7 @@ class SimulatedBackend(Backend):
         trace = RuntimeLog(
             count=packets,
             hash=digest,
-            forced=simulation.forced,
+            forced=simulation.forced,  # Whether a thread was interrupted at a point that depended on real time.
             transfers=_relative_to(origin, relay.transfers),
             undelivered=_relative_to(origin, relay.undelivered),
             file_calls=[replace(call, time=call.time - origin) for log in self._file_calls for call in log.calls],

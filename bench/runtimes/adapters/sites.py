@@ -16,6 +16,7 @@ def sites_of(config: RuntimeConfig, database: Adapter, backend: Backend, binarie
     test = config.test
     names = tuple(config.deployment.servers)
     defaults = {name: values[0] for name, values in config.system.options.items()}
+    # `-o values=large` makes clients write long strings, unless the system has its own option of that name.
     has_large_values = large_values.OPTION not in defaults and (large_values.OPTION, "large") in test.options
     return [
         Site(

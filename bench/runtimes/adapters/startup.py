@@ -81,12 +81,14 @@ class ClusterStartup:
 
         setup_site = self._servers[setup_server].site
         self._retry(adapter_calls.set_up, replace(setup_site, timeout=SETUP_TIMEOUT_SECONDS), "set up")
+        # Restart policies and checks are typical of applications, whose workers may have no port to poll.
         if self._restarts or defines(self._database, "checks"):
             self._wait_until_started()
-        if self._backend.config.test.rules.looks_for_roles_after_set_up:
+        if self._backend.config.test.rules.looks_for_roles_after_set_up:  # False only in replays of old runs.
             self._refresh_roles()
 
     def wait_until_ready(self, *, is_healing: bool = False) -> None:
+        """Wait for all started servers. `is_healing` is true for the wait after fault injection."""
         limit = seconds_of("starts_within", self._database.starts_within)
         deadline = self._clock.now + limit * SECOND
         wrong_ports = {name: WrongPortDetector(server) for name, server in self._servers.items()}
@@ -117,6 +119,7 @@ class ClusterStartup:
         batches = [[next(iter(self._servers))]]
         for before, server in pairwise(self._servers.values()):
             begins_group = bool(self._database.groups) and server.site.group != before.site.group
+            # `waits`: a group waits for the previous group. `one_by_one`: its servers wait for each other.
             begins_batch = server.group.waits if begins_group else server.group.one_by_one
             if begins_batch:
                 batches.append([])
@@ -124,11 +127,13 @@ class ClusterStartup:
         return batches
 
     def _before_start(self, site: Site) -> None:
+        """Run the adapter's `before_start` once per group, for its first server."""
         if defines(self._database, "before_start") and site.servers(site.group)[0].name == site.name:
             limit = seconds_of("starts_within", self._database.starts_within)
             self._retry(adapter_calls.before_start, replace(site, timeout=limit), "started")
 
     def _give_head_start(self, server: Server) -> None:
+        """If this is the first server of its group, let it run for the group's `head_start`."""
         if server.group.head_start and server.site.servers(server.site.group)[0].name == server.name:
             self._clock.sleep(seconds_of("head_start", server.group.head_start))
 
@@ -137,7 +142,7 @@ class ClusterStartup:
 
         A worker without a port is ready at once. If it cannot start, its unfinished work must not count as a bug.
         """
-        earlier = self._restarts.false_starts()
+        earlier = self._restarts.false_starts()  # Early exits before the cluster was set up do not count.
         deadline = self._clock.now + MIN_UPTIME_NS
         while (failing := self._restarts.false_starts()) or self._clock.now < deadline:
             for server in self._servers.values():
@@ -175,6 +180,7 @@ class ClusterStartup:
                     reasons.append(reason)
                     self._on_progress(f"{site.name} cannot be {goal} yet: {reason}")
                     if self._clock.now > deadline:
+                        # The first reason, and the latest if it differs.
                         both = "; later ".join(dict.fromkeys((reasons[0], reason)))
                         raise ContractError(f"{site.name} could not be {goal} within {limit:g} s: {both}")
                     self._clock.sleep(2 * POLL_INTERVAL_SECONDS)

@@ -1,4 +1,8 @@
-"""A server of a database whose processes run under the tracer, in virtual time."""
+"""A server of a database whose processes run under the tracer, in virtual time.
+
+Its `Machine` holds the processes and their clocks, and the `Relay` is the simulated network. In a power failure,
+`track_writes` blocks the disk's syncs, `kill` ends the processes, and `drop_writes` discards unsynced data.
+"""
 
 import shutil
 from collections.abc import Callable
@@ -68,7 +72,7 @@ class TracedServer(Server):
         self.disk = TracedDisk(simulation, self.machine.number, site.name, SyncScope.JOURNAL)
         self.log_times: LogTimes | None = None
         """Is set if the log is kept."""
-        self.counts_udp_ports = True
+        self.counts_udp_ports = True  # False in replays of earlier releases.
         self._has_zeros = False
         """Whether the last power failure left zeros at the end of a file."""
         self._grace_deadline = 0
@@ -79,7 +83,7 @@ class TracedServer(Server):
         self._assertions = assertions
 
     def prepare(self) -> None:
-        if is_sans_io(self.database):  # Its workers run in the bench, where the directory has another path.
+        if is_sans_io(self.database):  # Such an adapter runs untraced, so it needs the directory's real path.
             self.database.write_files(self.site, self._directory)
         else:
             self._call(adapter_calls.prepare)
@@ -89,7 +93,7 @@ class TracedServer(Server):
         self._directory.mkdir()
 
     def kill(self, family: Family = "kill") -> None:
-        if family in ("power", "disk.torn", "disk.reorder"):  # the last two are power failures without a stall
+        if family in ("power", "disk.torn", "disk.reorder"):  # The last two cut power without blocking syncs.
             self.machine.kill()
             self._relay.cut_power(self.name)
         if family == "deploy":
@@ -120,8 +124,8 @@ class TracedServer(Server):
 
     def end_processes(self) -> None:
         self.machine.kill()
-        self._assertions.end(0)
-        self._relay.collect(self.machine)
+        self._assertions.end(0)  # 0 stamps the remaining lines with the current virtual time.
+        self._relay.collect(self.machine)  # Let the network notice the sockets that have closed.
 
     def pause_processes(self) -> None:
         self.machine.pause()
@@ -162,6 +166,7 @@ class TracedServer(Server):
 
     def drop_writes(self) -> list[Loss]:
         losses = self.disk.lose_unsynced("power")
+        # Matches "12 zeros at its end" (tracer/surviving_writes.py). This selects advice, and never a verdict.
         self._has_zeros = any("zero" in loss.what for loss in losses)
         return losses
 
@@ -178,7 +183,7 @@ class TracedServer(Server):
         grace = length_of("grace", self.group.grace)
 
         def end() -> None:
-            if self.start_count == life:
+            if self.start_count == life:  # Otherwise it has already been restarted.
                 self.end_processes()
 
         if self.blocked:
@@ -197,7 +202,8 @@ class TracedServer(Server):
                 raise ContractError(f"{function.__name__} for {self.name}: {error}") from error
 
     def _after_time_slice(self, time_slice: Slice, duration: int) -> None:
-        if time_slice.code and self._has_zeros and not self.ready:
+        """Called each time the machine has run, for `duration` nanoseconds, until all its threads wait."""
+        if time_slice.code and self._has_zeros and not self.ready:  # It exited with an error while starting.
             self._simulation.advice[TRAILING_ZEROS_ADVICE].add(self.name)
         if time_slice.has_written:
             self._assertions.poll(duration)

@@ -1,4 +1,9 @@
-"""Collects the assertions and events of all servers in a run, and adds them to the runtime's record."""
+"""Collects the assertions and events of all servers in a run, and adds them to the runtime's record.
+
+files.py delivers `Chunk`s of bytes, which are split into lines here. A line holds a custom `Event`, or an `Evaluation`:
+one result of an assertion. Each assertion is listed once as an `Assertion`, and gets a `Finding` if it was violated. If
+lines may have been lost, the run cannot pass.
+"""
 
 import os
 import threading
@@ -80,7 +85,7 @@ class Collector:
         def within_run(time: int) -> int:
             return min(max(0, time - origin), end)
 
-        for source in sorted(self._sources):
+        for source in sorted(self._sources):  # Also list the assertions in these files that no server reached.
             for entry in declared_in(source):
                 self._record_assertion(entry)
         assertions = tuple(self._assertions[key] for key in sorted(self._assertions))
@@ -113,7 +118,7 @@ class Collector:
 
     def _on_chunk(self, server: str, chunk: Chunk) -> None:
         with self._lock:
-            time = self._now() + chunk.offset
+            time = self._now() + chunk.offset  # `offset` is a time difference, not a file position.
             stream = self._streams.setdefault((server, chunk.file), _Stream())
             stream.size += len(chunk.data)
             self._has_written[server] = self._has_written.get(server, False) or bool(chunk.data)
@@ -176,6 +181,7 @@ class Collector:
                 f"only the first {MAX_ASSERTIONS:,} assertions are listed: put values into the details of an "
                 "assertion, not into its message",
             )
+        # An assertion is met once it was reached or, for a `sometimes`, once it was true.
         elif known is None or (evaluation.is_met and not known.met):
             location = self._location(evaluation)
             self._assertions[kind, name] = Assertion(kind=kind, message=name, location=location, met=evaluation.is_met)

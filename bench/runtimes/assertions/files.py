@@ -9,7 +9,7 @@ import shutil
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from os import F_OK, access, close, fstat, ftruncate, open  # these, not what answers to simulated services
+from os import F_OK, access, close, fstat, ftruncate, open  # Bound now: simulated services replace these.
 from os import O_RDWR as READ_AND_WRITE
 from pathlib import Path
 from typing import Final
@@ -77,7 +77,7 @@ class GrowingFile:
 
     def close(self, offset: int | None) -> None:
         """Deliver the remaining data and close the file. Its writers must have exited."""
-        checksum = 0
+        checksum = 0  # `poll` notices only overwrites near the read position, so verify all that was read.
         for start in range(0, self._position, READ_BYTES):
             checksum = crc32(pread(self._descriptor, min(READ_BYTES, self._position - start), start), checksum)
         if checksum != self._checksum:
@@ -120,6 +120,7 @@ class GrowingFile:
         self._rewind(f"wrote more than {limit}, and the rest was not read; {advice}")
 
     def _rewind(self, problem: str) -> None:
+        """End the stream with a problem, and continue reading from the start of the file."""
         self._deliver(Chunk(self._name, is_last=True, problem=problem))
         self._position = 0
         self._checksum = 0
@@ -161,7 +162,7 @@ class AssertionFiles:
 
     def end(self, offset: int | None = None) -> None:
         """After the server exits, deliver the rest of every file in its folder, and remove the folder."""
-        for path in sorted(map(str, self._folder.glob("*"))):
+        for path in sorted(map(str, self._folder.glob("*"))):  # Child processes may have added files.
             if path not in self._open:
                 self._follow(path)
         for file in self._open.values():

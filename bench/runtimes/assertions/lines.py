@@ -23,6 +23,7 @@ MAX_NAME_LENGTH, MAX_DETAILS_LENGTH = 300, 600
 """The maximum characters of a message or path, and of details."""
 
 _DECODER: Final = json.JSONDecoder(strict=False)  # the SDK for C++ does not escape control characters
+# Strings are matched too, so that a "nan" inside one stays unchanged.
 _STRING_OR_NON_FINITE: Final = re.compile(r'"(?:\\.|[^"\\])*"|-?nan\b|\binf\b')
 _JSON_NON_FINITE: Final = {"nan": "NaN", "-nan": "NaN", "inf": "Infinity"}
 
@@ -44,12 +45,13 @@ class Evaluation(msgspec.Struct, frozen=True):
     message: str
     condition: bool | None = None
     hit: bool = True
-    must_hit: bool | None = None
+    must_hit: bool | None = None  # Whether the assertion should be reached.
     location: Location | None = None
     details: Any = None
 
     def __post_init__(self) -> None:
         is_reachability = self.assert_type == "reachability"
+        # Without `must_hit`, only the condition distinguishes `reachable` from `unreachable`.
         needs_condition = self.must_hit is None if is_reachability else self.hit
         if needs_condition and self.condition is None:
             raise ValueError("`condition` must be true or false")
@@ -65,7 +67,7 @@ class Evaluation(msgspec.Struct, frozen=True):
 
     @property
     def is_met(self) -> bool:
-        """As `Assertion.met`."""
+        """Whether the assertion was reached and, for a `sometimes`, was true."""
         return self.hit and (self.assert_type != "sometimes" or bool(self.condition))
 
     @property

@@ -19,6 +19,7 @@ def declared_in(file: str) -> tuple[Evaluation, ...]:
 
 @lru_cache(maxsize=1024)
 def _scan(file: str, modified: int) -> tuple[Evaluation, ...]:
+    """`modified` is only part of the cache key, so that an edited file is scanned again."""
     try:
         from antithesis.catalog import scan_source
 
@@ -30,7 +31,7 @@ def _scan(file: str, modified: int) -> tuple[Evaluation, ...]:
         Evaluation(
             assert_type=declaration.kind.assert_type.value,
             message=declaration.message,
-            hit=False,
+            hit=False,  # A declaration, not a result.
             must_hit=declaration.kind.must_hit,
             location=Location(file, declaration.location.function, declaration.location.begin_line),
         )

@@ -1,4 +1,8 @@
-"""Restores a cluster after a run whose main and cleanup processes were both killed, or whose undo failed."""
+"""Restores a cluster after a run whose main and cleanup processes were both killed, or whose undo failed.
+
+`splitbrain clean` calls this. The run's `UndoLog` lists the fault commands (*steps*) that are not undone yet. The
+`Guardian` undoes them. It normally runs in the cleanup process, which holds the lock "guardian" while it is alive.
+"""
 
 from collections.abc import Callable
 from contextlib import suppress
@@ -31,13 +35,14 @@ def restore(undo_log: UndoLog, on_progress: Callable[[str], None]) -> bool:
             steps = undo_log.steps()
             result = Guardian(undo_log, _secrets(run.cluster)).restore()
     except (OSError, UsageError, msgspec.DecodeError) as error:
-        if undo_log.directory.exists():
+        if undo_log.directory.exists():  # Otherwise the cleanup process has finished, and removed the log.
             on_progress(f"{undo_log.directory}: {error}")
             return False
         on_progress("the cleanup process has undone the faults and removed the run's data")
         return True
 
     done = [_describe_undo(step) for step in steps if step not in undo_log.steps()]
+    # Differences that are faults are already among `result.problems`.
     changes = [f"the cluster has changed: {change.text}" for change in result.differences if not change.is_fault]
     if not result.problems:
         undo_log.remove()
@@ -59,12 +64,13 @@ def _secrets(cluster: RunningCluster) -> dict[str, str]:
     """Recover passwords from the cluster file if it still matches, or else from the containers or the environment."""
     login = {}
     with suppress(UsageError):
-        if "://" not in cluster.source:
+        if "://" not in cluster.source:  # The source is a cluster file, not a URL.
             current = cluster_of(cluster.source)
             if current.servers <= cluster.servers:
                 return current.secrets
 
     with suppress(UsageError):
+        # Members have `ports` only if they were discovered through the container engine.
         if cluster.containers and any(member.ports for member in cluster.containers.servers.values()):
             engine = Engine(cluster.containers.engine)
             servers = engine.inspect(member.name for member in cluster.containers.servers.values())

@@ -1,4 +1,8 @@
-"""Starts the guardian (cleanup_process.py), and sends it requests."""
+"""Starts the guardian (cleanup_process.py), and sends it requests.
+
+The *guardian* is a process that runs the fault commands, and undoes them even if Splitbrain is killed. Requests are
+numbered JSON lines, because their responses can arrive in any order.
+"""
 
 import os
 import subprocess
@@ -37,7 +41,7 @@ class GuardianClient:
         self._numbers = count()
         self._pending: dict[int, Future[Result]] = {}
         self._lock = threading.Lock()
-        self._send(secrets)
+        self._send(secrets)  # The undo log on disk has no passwords.
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
@@ -59,7 +63,7 @@ class GuardianClient:
         with self._lock, suppress(OSError):
             busy = bool(self._pending)
             self._process.stdin.close()
-        if not busy:
+        if not busy:  # Do not wait for a command that is still running.
             self._reader.join()
 
     def _send(self, value: object) -> None:

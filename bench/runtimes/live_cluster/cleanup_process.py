@@ -6,6 +6,10 @@ It reads JSON Lines from Splitbrain: first the passwords, then requests. End of 
 `splitbrain clean` uses the same class if the guardian was killed too.
 
 A *step* is a command with its undo command. The `UndoLog` stores the steps that still have to be undone.
+
+A step that `silences` its node (a kill or a pause) stays in the log after its undo, until the node responds and
+`settle` is called. The command of `splitbrain probe` has unknown targets, so its node is "". Stored commands and output
+are *masked*: they have `{password}` instead of the password.
 """
 
 import os
@@ -66,11 +70,11 @@ class Guardian:
         self._run = run = undo_log.run()
         self._cluster = msgspec.structs.replace(run.cluster, settings={**run.cluster.settings, **secrets})
         self._missing_secrets = [name for name in run.secrets if name not in secrets]
-        variables = {**os.environ, **run.environment}
+        variables = {**os.environ, **run.environment}  # None marks a variable that was unset during the run.
         self._environment = {name: value for name, value in variables.items() if value is not None}
         self._node_locks = {node: threading.Lock() for node in ("", *run.cluster.nodes)}
         self._inspector = Inspector(self._cluster, self._environment)
-        self._undone: set[UndoableCommand] = set()
+        self._undone: set[UndoableCommand] = set()  # The steps whose undo command has succeeded.
         self._restore_started_at = inf
 
     @property
@@ -117,13 +121,14 @@ class Guardian:
         The undo log is kept after a problem, for a retry, and after a difference, until it has been reported.
         """
         self._restore_started_at = time.monotonic()
+        # Whether a fault was active until now, so that delayed requests may still arrive.
         disturbed = any(lock.locked() for lock in self._node_locks.values()) or bool(self._undo_log.steps())
         for lock in self._node_locks.values():
             with lock:  # wait for the commands that are running
                 pass
         if not self._undo_log.directory.exists():
             return Result()
-        if self._retry(self._require_no_command):
+        if self._retry(self._require_no_command):  # It returns the last error.
             return Result(("a fault command is still running and cannot be undone until it finishes",))
         if problem := self._inspector.engine_mismatch():
             return Result((self._cluster.masked(problem),))
@@ -194,6 +199,7 @@ class Guardian:
     def _undo(self, step: UndoableCommand) -> Result:
         if (self.ended and step in self._undone) or step not in self._undo_log.steps():
             return Result()
+        # Without the closing brace, this matches both `{password}` and `{password:url}`.
         if any(f"{{{name}" in word for name in self._missing_secrets for word in step.undo):
             return Result((f"{format_command(step.undo)} needs the password",))
         result = self._execute(step, step.undo, lambda seconds: seconds > COMMAND_TIMEOUT_SECONDS)

@@ -1,4 +1,8 @@
-"""Notices when this machine is so busy that servers on it show symptoms without any fault."""
+"""Notices when this machine is so busy that servers on it show symptoms without any fault.
+
+`splitbrain probe` uses this to decide whether the user's command had an effect. A *symptom* (observers.py) is a sign
+such as "db1 did not respond". Its `onset` is when the request began, and `seen` is when its result was known.
+"""
 
 import os
 from collections.abc import Callable, Sequence
@@ -29,7 +33,7 @@ class LoadMonitor:
         self._now = now
         self._sampled_at = self._measured_at = now()
         self._pressure = _read_pressure()
-        if os.getloadavg()[0] > 2 * (os.cpu_count() or 1):
+        if os.getloadavg()[0] > 2 * (os.cpu_count() or 1):  # Pressure needs two samples, so begin with the load.
             self.busy.append(self._sampled_at)
 
     def sample(self) -> None:
@@ -61,12 +65,14 @@ def has_symptom_beyond_load(symptoms: Sequence[Symptom], load: LoadMonitor) -> b
     present_since: dict[str, int] = {}
     last_seen: dict[str, int] = {}
     for symptom in symptoms:
+        # Load makes a poll time out. A poll that fails much sooner indicates a broken connection.
         failed_before_timeout = symptom.text == SILENT and symptom.seen - symptom.onset < RESPONSE_TIMEOUT_NS // 2
         was_calm = all(time <= symptom.onset - LOAD_EFFECT_NS for time in latest_spikes)
         if failed_before_timeout or was_calm:
             return True
 
         key = str(symptom)
+        # A lasting symptom recurs at every poll. After a longer gap than a poll can take, it counts as new.
         if key not in last_seen or symptom.seen - last_seen[key] > RESPONSE_TIMEOUT_NS + STALL_THRESHOLD_NS:
             present_since[key] = symptom.onset
         last_seen[key] = symptom.seen

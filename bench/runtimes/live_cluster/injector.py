@@ -1,7 +1,7 @@
 """Injects faults into a running cluster by commands, such as `docker pause db1`.
 
 A command may succeed without affecting the tested cluster, so a fault counts only if it has a *symptom* (observers.py),
-such as "db1 did not respond". Each fault takes these steps:
+such as "db1 did not respond". Each fault has these stages:
 
 1. Choose the targets, and let the guardian (cleanup_process.py) run the commands.
 2. Wait for symptoms, and report the fault's start. A command that never has any makes the run inconclusive.
@@ -9,6 +9,10 @@ such as "db1 did not respond". Each fault takes these steps:
 4. For random faults, wait until the cluster has recovered. Then trigger the faults that follow this one.
 
 A *probe* (`splitbrain probe`) runs a single command of the user instead, whose targets are unknown.
+
+A *step* is a command with its undo command. It `silences` its node if it is a kill or a pause. In a `Unit`, `chosen`
+holds the targets, `nodes` the killed or paused servers (none for link faults), and `grudge` the affected links.
+`test.schedule` is empty if the faults are random.
 """
 
 import threading
@@ -96,7 +100,7 @@ class CommandInjector:
         self._threads: list[threading.Thread] = []
         self._active: dict[int, Unit] = {}
         self._targets_by_fault: dict[int, tuple[str, ...]] = {}
-        self._ending: set[int] = set()
+        self._ending: set[int] = set()  # The faults that the runner has asked to end.
         self._failures: list[str] = []
         self._effective: dict[str, bool] = {}
         """Whether each command has ever had an effect. The key is the message to report if it has not."""
@@ -146,7 +150,7 @@ class CommandInjector:
             elif not self._healing:
                 self._spawn(partial(self._run, fault, trigger))
 
-    arm = inject
+    arm = inject  # `inject` already waits for a fault's trigger.
 
     def undo(self, unit: int) -> None:
         self._ending.add(unit)
@@ -185,10 +189,12 @@ class CommandInjector:
             # The servers reported a risk after the fault was planned.
             self._fire_trigger("start", fault.unit)
             self._fire_trigger("stop", fault.unit)
+        # The final margin applies neither to a fault with a fixed time nor to a handwritten schedule.
         elif not trigger or self._test.schedule or self._now() < self._test.time + self._overtime - FINAL_MARGIN_NS:
             self._inject(self._resolve(fault))
 
     def _resolve(self, fault: Fault) -> Unit:
+        """Choose the fault's targets from the servers' current roles, and mark the fault as active."""
         with self._lock:
             roles = self._observers.roles()
             stopped = {node for unit in self._active.values() for node in unit.nodes}
@@ -196,6 +202,7 @@ class CommandInjector:
             state = ClusterState(groups=self._groups, clients=(), up=up, roles=roles, hit=self._targets_by_fault)
             random = stream(self._test.seed, "nemesis", str(fault.unit))
             unit = resolve(fault, state, self._model, random, beyond_tolerance=self._test.beyond_tolerance)
+            # A remark says how this cluster's command differs from the usual meaning of the fault.
             if remark := self._cluster.remarks.get(VERBS[unit.fault.family]):
                 unit = msgspec.structs.replace(unit, downgraded="; ".join(filter(None, (unit.downgraded, remark))))
             self._active[fault.unit] = unit
@@ -264,6 +271,7 @@ class CommandInjector:
         else:
             self._wait(
                 lambda: bool(symptoms()) or self._healing,
+                # For a fault that awaits a failover, `lasts` is only a limit, and `linger` is its duration after that.
                 max(SYMPTOM_TIMEOUT_NS, unit.fault.linger or unit.fault.lasts),
             )
             command = self._cluster.commands.get(VERBS[unit.fault.family])
@@ -303,12 +311,12 @@ class CommandInjector:
             is_due = self._healing or (self._is_over(fault) and self._now() >= earliest_end)
             return is_due or 0 < len(recovered_nodes()) == len(effect.targets)
 
-        if unit.deposes:
+        if unit.deposes:  # The fault has hit a leader, and the runner waits for the failover.
             self._wait(lambda: should_end() or has_new_leader())
             if has_new_leader():
                 self._on_event(FailedOver(fault.unit))
         self._wait(should_end)
-        if fault.outage and self._test.open_ended:
+        if fault.outage and self._test.open_ended:  # Without `--time`, the wait for a failover extends the run.
             self._overtime += max(0, self._now() - seen_at - fault.linger)
 
         needs_automatic_restart = fault.family == "kill" and not self._cluster.commands["start"]

@@ -1,4 +1,7 @@
-"""The `RuntimeKind` for a cluster that is already running."""
+"""The `RuntimeKind` for a cluster that is already running.
+
+A *probe* (`splitbrain probe`) runs one command of the user instead of generated faults.
+"""
 
 import sys
 from contextlib import AbstractContextManager
@@ -42,6 +45,7 @@ def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
 
 KIND: Final = RuntimeKind(
     adapt_system=_adapt_system,
+    # The keys of `VERBS` are all fault types that a cluster can have. `families_of` checks the specific cluster.
     capabilities=lambda test: Capabilities(name="a running cluster", packet_faults=tuple(VERBS)),
     provenance=lambda system, test: provenance(system.deploy.__module__, {}),
     open=_open,
@@ -49,5 +53,5 @@ KIND: Final = RuntimeKind(
         families=lambda system, test: families_of(test, _require_cluster(system)),
         plan=lambda system, test: plan(test, _require_cluster(system), system.fault_model),
     ),
-    implied_options=("world", "servers"),
+    implied_options=("world", "servers"),  # The cluster determines them, so printed commands omit them.
 )

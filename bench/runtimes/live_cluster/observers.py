@@ -1,4 +1,8 @@
-"""Watches the servers of a running cluster and the clients' operations for symptoms of faults."""
+"""Watches the servers of a running cluster and the clients' operations for symptoms of faults.
+
+The injector needs symptoms to confirm that a fault's command had an effect. Polls reveal silence, role changes and
+replication lag. Operations reveal timeouts, refusals and slowness.
+"""
 
 import ssl
 import threading
@@ -59,7 +63,7 @@ class _Server:
     """The time of the poll before that change. Until then, the server certainly received writes."""
     behind_since: int | None = None
     """The time of the first acknowledgment of a write that began after `advanced_at`."""
-    failures: int = 0
+    failures: int = 0  # The number of failed operations since the last success.
     latencies: deque[int] = field(default_factory=lambda: deque(maxlen=WINDOW_OPERATIONS))
     usual_latency: float | None = None
     slow_since: int | None = None
@@ -132,7 +136,7 @@ class Observers:
         """Record the completion of an operation that was sent to this server or proxy."""
         with self._lock:
             now = self._now()
-            if outcome == "info":
+            if outcome == "info":  # The result is unknown, as after a timeout.
                 self._add_symptom(name, TIMED_OUT, op.time)
                 return
 
@@ -144,7 +148,7 @@ class Observers:
                 return
 
             server.failures = 0
-            if op.f in WRITES:
+            if op.f in WRITES:  # Each server's replication position must now advance. `record_poll` checks that.
                 for replica in self._servers.values():
                     if replica.behind_since is None and op.time > replica.advanced_at:
                         replica.behind_since = now
@@ -166,10 +170,11 @@ class Observers:
                 self._add_symptom(name, SILENT, polled_at)
                 return
             previous, server.responded_at = server.responded_at, polled_at
-            if status.trouble:
+            if status.trouble:  # The server's own complaint, such as "had no leader".
                 self._add_symptom(name, status.trouble, polled_at)
             elif before and before.role and status.role not in ("", before.role):
                 self._add_symptom(name, f"became {status.role}", polled_at)
+            # A position that cannot be compared counts as progress.
             if before is None or status.position is None or status.position != before.position:
                 server.up_to_date_at = previous
                 server.advanced_at = self._now()
@@ -211,6 +216,7 @@ def reason_of(error: BaseException) -> str:
 
 
 def _is_slow(server: _Server, latency: int) -> bool:
+    """Add a latency to the server's window, and compare the median with that of its first full window."""
     server.latencies.append(latency)
     if len(server.latencies) < WINDOW_OPERATIONS:
         return False

@@ -1,4 +1,9 @@
-"""The faults for a running cluster: one at a time, each after the cluster has recovered from the one before."""
+"""The faults for a running cluster: one at a time, each after the cluster has recovered from the one before.
+
+A *verb* names a command in the cluster file, such as `cut`. `cluster.refusals` explains why a verb cannot be used, and
+`kill_risk` why a kill may destroy data. `test.schedule` is a handwritten schedule. `test.probe` is the user's command
+in `splitbrain probe`, which replaces all faults.
+"""
 
 from collections.abc import Mapping
 from typing import Final
@@ -48,6 +53,7 @@ def omitted_families(test: Test, cluster: RunningCluster) -> dict[Family, str]:
     if (risk := cluster.kill_risk) and "kill" in cluster.commands and not test.disposable:
         advice = DISPOSABLE_ADVICE if risk.is_certain else "to kill anyway, list kill in --faults"
         reasons.setdefault("kill", f"{risk.reason} ({advice})")
+    # Delays are never among the default faults, so they are not reported as omitted.
     return {family: reasons[verb] for family, verb in VERBS.items() if verb in reasons and verb != "delay"}
 
 
@@ -74,7 +80,7 @@ def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault,
     if not families:
         return ()
 
-    fault_count = len(families) + test.time // SECOND // 2
+    fault_count = len(families) + test.time // SECOND // 2  # One per family, and one for every 2 s of the run.
     faults = []
     for unit in range(fault_count):
         family = families[unit % len(families)]
@@ -85,13 +91,14 @@ def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault,
         lasts = int(cluster.fault_time * random.uniform(0.75, 1.25))
         delay = int(random.uniform(*DELAY_RANGE_NS)) if family == "packets.delay" else 0
         if family != "partition":
-            shape = "servers" if delay else ""
+            shape = "servers" if delay else ""  # A delay affects the traffic between servers.
         outage = is_first and test.rules.has_outages and len(cluster.nodes) > 1 and not delay
         faults.append(
             Fault(
                 unit=unit,
                 family=family,
                 at=after_previous if unit else min(FIRST_FAULT_AT_NS, test.time // 4),
+                # For an outage, `lasts` limits the whole fault, and `linger` is its least duration after the failover.
                 lasts=max(lasts, outage_limit(model)) if outage else lasts,
                 outage=outage,
                 linger=lasts if outage else 0,

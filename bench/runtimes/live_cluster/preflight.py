@@ -1,4 +1,9 @@
-"""Looks at all servers of a running cluster before anything is written, and reports every problem at once."""
+"""Looks at all servers of a running cluster before anything is written, and reports every problem at once.
+
+Servers *advertise* (or announce) the addresses of their peers. `client.needs_announced` is true if the listed servers
+hold no data, like Redis sentinels. The advertised servers are then added to the cluster. `prefix` begins the names of
+the run's data.
+"""
 
 import time
 from collections.abc import Callable, Iterable, Sequence
@@ -109,13 +114,15 @@ def _reject_multiple_leaders(cluster: RunningCluster, statuses: dict[str, Status
 def _statuses(
     cluster: RunningCluster, client: ClusterClient, prefix: str, problems: Sequence[str], hints: Sequence[str]
 ) -> dict[str, Status]:
+    """Return each server's status. If one fails or there are earlier `problems`, raise UsageError with `hints`."""
+
     def status_or_error(site: Site) -> Status | str:
         end = time.monotonic() + RESPONSE_TIMEOUT_SECONDS
         while True:
             try:
                 with closing(client.watch(site)) as statuses:
                     status = next(statuses)
-                if not status.trouble or time.monotonic() > end:
+                if not status.trouble or time.monotonic() > end:  # Wait for trouble such as "had no leader" to pass.
                     return status
             except Exception as error:  # another kind of server can cause any error
                 if _is_login_error(error) or isinstance(error, SSLCertVerificationError) or time.monotonic() > end:
@@ -172,6 +179,7 @@ def _connection_error(address: Address) -> str:
 
 
 def _leftovers(cluster: RunningCluster) -> tuple[str, ...]:
+    """Return a warning if an earlier run on any of these servers has ended without cleaning up."""
     for undo_log in abandoned():
         with suppress(OSError, msgspec.DecodeError):
             if undo_log.run().cluster.servers & cluster.servers:

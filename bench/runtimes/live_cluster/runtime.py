@@ -1,4 +1,9 @@
-"""Performs the runner's actions (bench/runtimes/actions.py) on a cluster that is already running."""
+"""Performs the runner's actions (bench/runtimes/actions.py) on a cluster that is already running.
+
+The `CommandInjector` times the faults, and `Observers` poll the servers for their effects. The *guardian*, a separate
+process, runs the commands, records them in the `UndoLog`, and undoes them even if Splitbrain is killed. The `Locator`
+tracks the containers' addresses. `test.probe` is the user's command in `splitbrain probe`, which replaces all faults.
+"""
 
 import secrets
 import threading
@@ -72,7 +77,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
     undone and the run's data is removed. Raises UsageError if the cluster cannot be tested.
     """
 
-    restart = 0
+    restart = 0  # The time that a server's restart takes; 0 means unknown.
     _observers: Observers
     _contacts: list[str]
     """The servers or proxies to which clients connect first."""
@@ -83,7 +88,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         self._system = system
         self._cluster = system.cluster
         self._logs = logs
-        self._client = client_of(self._cluster)
+        self._client = client_of(self._cluster)  # Speaks the database's protocol. `_clients` run the workload.
         self._undo_log = UndoLog(f"splitbrain_{secrets.token_hex(6)}")
         self._prefix = self._cluster.settings.get("prefix", "") + self._undo_log.name
         self._data_description = self._client.data.format(prefix=self._prefix)
@@ -116,14 +121,14 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
             stack.enter_context(self._undo_log.created(self._survey.cluster, self._prefix, before))
             self._guardian = GuardianClient(self._undo_log, self._survey.cluster.secrets)
             stack.callback(self._guardian.close)
-            if self._guardian.request("settle").result() is GUARDIAN_EXITED:
+            if self._guardian.request("settle").result() is GUARDIAN_EXITED:  # Without steps, this is a ping.
                 self._undo_log.remove()
                 raise BenchError("the cleanup process, which undoes faults, could not be started")
 
             # Create the run's data, and test that link faults work.
             first = next(site for site in self._sites if site.name in self._client.contacts(self._survey.statuses))
             self._set_up(replace(first, timeout=DATA_TIMEOUT_SECONDS))
-            if built_in:
+            if built_in:  # Link faults between containers, which need no command of the user.
                 self._links = ContainerLinks(self._cluster, self._undo_log.name, self._guardian)
                 self._links.require(built_in)
 
@@ -157,6 +162,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
             for client in self._clients:
                 client.close()
             self._launcher.close()  # no client writes while the run's data is removed
+            # `output` is None while the probed command runs. The guardian cleans up after it has finished.
             if self._injector.output is None and self._test.probe and not self._test.probe.undo:
                 self._notes.append(
                     "the command has no --undo, so it will run to completion before the run's data is removed"
@@ -179,7 +185,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
             case Discard(thread):
                 abandoned = [number for number, (owner, _) in self._pending_operations.items() if owner == thread]
                 for operation in abandoned:
-                    self._observe(operation, "info")
+                    self._observe(operation, "info")  # A timeout: the result is unknown.
             case Heal():
                 self._healing = True
         super().perform(action)
@@ -363,6 +369,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
             )
 
     def _reconnect(self, first: int) -> None:
+        """Reconnect the clients from number `first` on."""
         self._reconnected_at = self.now
         for client in self._clients[first:]:
             client.reconnect()
@@ -370,6 +377,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
     def _restore(self) -> None:
         result = self._guardian.request("restore").result()
         if result is GUARDIAN_EXITED and self._undo_log.directory.exists():
+            # The guardian process has died, so do its work in this process.
             result = Guardian(self._undo_log, self._survey.cluster.secrets).restore()
         self._notes += [
             f"the cluster has changed: {change.text}" for change in result.differences if not change.is_fault

@@ -43,6 +43,7 @@ def execute(
     with tempfile.TemporaryFile() as output:  # not a pipe, which a server that the command starts would keep open
         try:
             process = subprocess.Popen(
+                # The lock is the shell's stdin. `exit` keeps the shell from replacing itself with the command.
                 (*SHELL, '"$@" < /dev/null; exit $?', "-", *command) if lock else command,
                 cwd=directory,
                 env=environment,

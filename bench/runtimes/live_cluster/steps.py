@@ -1,4 +1,8 @@
-"""Fills in the commands of a cluster for the targets of a fault."""
+"""Fills in the commands of a cluster for the targets of a fault.
+
+A cluster has a command template for each *verb*, as in `pause = "docker pause {node}"`. A *step* is a filled-in command
+with its undo command. Passwords in it are masked, because steps are stored on disk.
+"""
 
 import os
 from collections.abc import Iterator, Mapping
@@ -19,6 +23,7 @@ from .undo_log import UndoableCommand
 def fault_steps(cluster: RunningCluster, unit: Unit) -> list[UndoableCommand]:
     """A step for each node that the fault hits, or for each direction of each link that it cuts."""
     verb = VERBS[unit.fault.family]
+    # A template with a placeholder such as `{from}` runs once per cut link (`grudge`), and others once per target.
     links = unit.grudge if names_link(cluster.commands[verb]) else [("", node) for node in unit.chosen]
     steps = []
     for source, node in links:
@@ -33,14 +38,14 @@ def fault_steps(cluster: RunningCluster, unit: Unit) -> list[UndoableCommand]:
                 command=_command(cluster, verb, node, values),
                 undo=_command(cluster, UNDO[verb], node, values),
                 directory=cluster.directory,
-                silences=verb != "cut",
+                silences=verb != "cut",  # A killed or paused node stops responding.
             )
         )
     return steps
 
 
 def probe_step(probe: Probe) -> UndoableCommand:
-    """The probed command, which runs in the user's directory."""
+    """The command of `splitbrain probe`, which runs in the user's directory."""
     undo = (*SHELL, probe.undo) if probe.undo else ()
     return UndoableCommand(name="probe", node="", command=probe.command, undo=undo, directory=os.getcwd())
 
@@ -70,7 +75,7 @@ def _command(cluster: RunningCluster, verb: str, node: str, extra_values: Mappin
     address = cluster.nodes[node]
     values = {"node": node, "host": address.host, "port": address.port, **extra_values}
     template = cluster.commands[verb]
-    if placement := cluster.placements.get(node):
+    if placement := cluster.placements.get(node):  # The node's container, if it is known.
         # A `start` of the user's may make a new container under the same name.
         may_be_recreated = "start" in cluster.commands and CONTAINER not in cluster.commands["start"]
         values[CONTAINER] = placement.name if may_be_recreated else placement.id

@@ -4,6 +4,9 @@ $XDG_STATE_HOME/splitbrain/
     runs/<id>/run.json      the cluster as it was found, its engines and contexts, and the run's prefix
     runs/<id>/keys          the run's keys, each written before its first operation
     undo/<id>.json          the faults in force, each written before its command runs
+
+File locks show which processes of the run are alive: `bench` is Splitbrain's main process, `guardian` is its cleanup
+process (cleanup_process.py), and `commands` are the running fault commands.
 """
 
 import fcntl
@@ -48,9 +51,9 @@ class Run(msgspec.Struct, frozen=True, kw_only=True):
 
     format: int = 1
     cluster: RunningCluster
-    prefix: str
+    prefix: str  # Begins the names of the run's data in the cluster.
     secrets: tuple[str, ...]
-    environment: dict[str, str | None]
+    environment: dict[str, str | None]  # The `PINNED_VARIABLES`; None for one that was unset.
     contexts: Contexts = Contexts()
     before: Snapshot = msgspec.field(default_factory=Snapshot)
 
@@ -111,7 +114,7 @@ class UndoLog:
         return msgspec.json.decode((self.directory / "run.json").read_bytes(), type=Run)
 
     def keys(self) -> list[str]:
-        lines = (self.directory / "keys").read_bytes().split(b"\n")[:-1]
+        lines = (self.directory / "keys").read_bytes().split(b"\n")[:-1]  # The last part is empty or incomplete.
         return [msgspec.json.decode(line, type=str) for line in lines]
 
     def add_key(self, key: str) -> None:

@@ -30,7 +30,7 @@ class Boot(msgspec.Struct, frozen=True, kw_only=True, tag=True):
     epoch: int
     seed: int
     links: LinkGuarantees
-    disk: str
+    disk: str  # The path of the file that backs its disk.
     killed_by: Family | None
     secret: bytes
 
@@ -38,5 +38,6 @@ class Boot(msgspec.Struct, frozen=True, kw_only=True, tag=True):
 def codec_of(deployment: Deployment) -> Codec:
     """The codec for all messages of a deployment."""
     admin = () if deployment.admin is None else (deployment.admin,)
+    # Each creates a node. The codec finds the message types from the classes of these nodes and their nested nodes.
     makers = (*deployment.servers.values(), deployment.client, *admin)
     return Codec({type(node) for make in makers for _, node in nested_nodes("", make())})

@@ -9,7 +9,7 @@ from .node import LocalNode
 class Client:
     """A client node. The runtime sets `local` and `port` at startup."""
 
-    up = True
+    up = True  # Clients are never killed. Link faults treat clients and servers alike, and read this.
 
     def __init__(self, name: str, address: str) -> None:
         self.name = name
@@ -26,6 +26,7 @@ class Client:
         self.local.invoke(op)
 
     def discard(self) -> None:
+        """Abandon the pending operation, by restarting the node without its state."""
         self.local.restart_empty()
 
     def send(self, command: ToNode) -> None:

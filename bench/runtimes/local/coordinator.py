@@ -1,4 +1,9 @@
-"""Sends commands to the nodes of the local runtime, and handles their events on the event loop."""
+"""Sends commands to the nodes of the local runtime, and handles their events on the event loop.
+
+Servers exchange *frames* (frames.py) with this process. A fault is *armed* while it waits for a trigger event, such as
+a sync. The nodes are told to `Watch` for that event, and report it with `Reached`. `states`, from the base class, holds
+the servers by name.
+"""
 
 import asyncio
 import time
@@ -58,7 +63,7 @@ class Coordinator(Supervisor[Server]):
         self._loop = loop
         self._machines = machines
         self._network = machines.network
-        self._fetches_memory = memory
+        self._fetches_memory = memory  # Whether the fault model inspects the nodes before it allows a fault.
         self._is_frozen = False
         self._deferred_frames: list[tuple[Server, Port | Reached | RoleChanged]] = []
         """Frames that servers sent before they froze. They are handled after the thaw."""
@@ -68,8 +73,8 @@ class Coordinator(Supervisor[Server]):
         """Each change of a role: the time, the server, and the new role."""
         self._watched: tuple[Watched, ...] = ()
         self._starting: set[str] = set()
-        self._ready: list[Server] = []
-        self._begun = False
+        self._ready: list[Server] = []  # Servers that have sent their port, and wait for `Start`.
+        self._begun = False  # True once all servers have sent their first port.
 
     @property
     def now(self) -> int:
@@ -296,7 +301,9 @@ class Coordinator(Supervisor[Server]):
 def _watched(armed: ArmedFault, effects: Mapping[int, Effect]) -> Watched | None:
     """Return the event that nodes must report for an armed fault, or None if there is currently none."""
     trigger = armed.trigger
+    # The injector itself sees other faults start and stop. A trigger that `follows` a fault is idle until that begins.
     if trigger.moment in ("start", "stop") or (trigger.follows is not None and trigger.follows not in effects):
         return None
+    # Nodes cannot evaluate a selector such as `unit:3`, so all of them ("") report, and the injector filters.
     injector_selects = ":" in trigger.node or trigger.node == "followers"
     return Watched(trigger.moment, trigger.type, trigger.after, "" if injector_selects else trigger.node)

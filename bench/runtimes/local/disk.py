@@ -50,6 +50,7 @@ class FileDisk(Disk):
         self._append_record((key,))
 
     def mark(self, keys: Collection[str] | None = None) -> int:
+        """Begin a sync. Return its position in the sequence of writes, which `finish` takes to complete it."""
         self._append_record(_SYNC_BEGINS)
         return super().mark(keys)
 
@@ -104,6 +105,7 @@ def save(path: Path, disk: Disk) -> None:
 
 
 def _replay(path: Path, disk: Disk) -> None:
+    """Apply the file's records through the methods of `Disk`, so that a `FileDisk` does not log them again."""
     data = path.read_bytes() if path.exists() else b""
     offset = 0
     while len(data) - offset >= _LENGTH.size:
@@ -114,7 +116,7 @@ def _replay(path: Path, disk: Disk) -> None:
         if record is _SYNC_BEGINS:
             Disk.mark(disk)
         elif isinstance(record, int):
-            Disk.finish(disk, disk.writes - disk.unsynced + record)
+            Disk.finish(disk, disk.writes - disk.unsynced + record)  # The last write that is now durable.
         elif len(record) == 2:
             Disk.put(disk, *record)
         else:

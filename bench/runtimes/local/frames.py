@@ -27,7 +27,7 @@ class SetPeers(Frame, frozen=True):
 
 
 class Cut(Frame, frozen=True):
-    """Drop the messages from `src` to `dst`. The receiving node is one of the two."""
+    """Drop the messages from `src` to `dst`. Both nodes get this frame. `unit` is the fault's id."""
 
     src: str
     dst: str

@@ -4,6 +4,8 @@
 
 The first frame is a `Boot`. The process replies with its port, receives its peers' addresses, and starts the node on
 `Start`. It is suspended from a `Freeze` or a watched trigger event until a `Thaw`. It dies with its parent.
+
+A `Host` holds the node's state, and a `LocalNode` runs its handlers. The frames are defined in frames.py.
 """
 
 import asyncio
@@ -52,15 +54,16 @@ class NodeProcess:
     def __init__(self, channel: Channel[Command], boot: Boot, loop: asyncio.AbstractEventLoop) -> None:
         self._channel = channel
         self._loop = loop
-        self._freeze_depth = 0
+        self._freeze_depth = 0  # A `Freeze` can arrive during a trigger event, and each needs its own `Thaw`.
         self._reported_role = ""
         system = system_called(boot.system)
         self._model = system.fault_model
         deployment = system.deploy(boot.servers, boot.bug)
-        clock = self._clock = MonotonicClock(0)
+        clock = self._clock = MonotonicClock(0)  # `Start` sets the origin.
         host = LoggingHost(boot.name, deployment.servers[boot.name], boot.seed, clock, is_client=False)
-        host.epoch = boot.epoch - 1
-        if boot.killed_by is not None:
+        host.epoch = boot.epoch - 1  # Starting the node increments it.
+        if boot.killed_by is not None:  # A real kill loses no writes, so apply the fault's data loss now.
+            # Random numbers that depend only on the node, the epoch that was killed, and the seed.
             draw = partial(chance, zlib.crc32(boot.name.encode()), boot.epoch - 1, boot.links.root)
             surviving_disk = after_kill(read(Path(boot.disk)), boot.killed_by, draw)
             save(Path(boot.disk), surviving_disk)

@@ -27,6 +27,7 @@ def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
 
 
 KIND: Final = RuntimeKind(
+    # `processes` is an equivalent system that consists of programs, if there is one.
     adapt_system=lambda system, test: system.processes or system,
     capabilities=process_capabilities,
     provenance=lambda system, test: provenance(system.deploy.__module__, {}),

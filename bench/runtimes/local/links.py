@@ -21,7 +21,7 @@ class LocalLinks:
 
     def cut(self, src: str, dst: str, effect: Effect) -> None:
         if "partition" in self._network.packet_faults and self._network.carries(src, dst):
-            effect.packets = True
+            effect.packets = True  # The effect counts packets instead of messages.
             self._network.cut(src, dst, effect.unit)
         else:
             command = self._rules[src, dst, effect.unit] = Cut(src, dst, effect.unit)
@@ -36,7 +36,7 @@ class LocalLinks:
             self._send_to_both_ends(src, dst, command)
 
     def restore(self, src: str, dst: str, unit: int) -> None:
-        if self._rules.pop((src, dst, unit), None) is None:
+        if self._rules.pop((src, dst, unit), None) is None:  # Without a command, the network has the fault.
             self._network.restore(src, dst, unit)
         else:
             self._send_to_both_ends(src, dst, Restore(src, dst, unit))

@@ -162,6 +162,7 @@ class ChildProcess:
 
     def pause(self) -> None:
         self._process.send_signal(signal.SIGSTOP)
+        # WNOWAIT leaves an exit status for `wait` to collect.
         os.waitid(os.P_PID, self._process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def resume(self) -> None:

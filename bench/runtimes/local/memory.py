@@ -2,6 +2,9 @@
 
 For example, before a server is killed, a fault model may check whether the system survives the loss of that server's
 memory (systems/system.py).
+
+Three callbacks read memory: `spare` and `spare_disk` decide whether a server may lose its memory or its disk now, and
+`admin` generates administrative operations. They receive the whole node, or the part that `model.excerpt` extracts.
 """
 
 import pickle

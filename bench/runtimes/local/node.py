@@ -2,6 +2,10 @@
 
 Servers run in separate processes (host.py), and clients in Splitbrain's process. When a node reaches a watched trigger
 event, it calls `on_trigger`, which blocks until the node may continue.
+
+The `Host` holds the node's state. Its `parts` are the node (path "") and its nested nodes, and are empty while it is
+down. A handler performs no I/O: it appends sends, timers and completions to `host.outputs`, and requests a sync by
+setting `host.mark`, a position in the disk's sequence of writes. `_finish_handler` then carries these out.
 """
 
 import asyncio
@@ -145,7 +149,7 @@ class LocalNode:
         """Boot the node in its next epoch, with fresh memory. Results of earlier operations are dropped."""
         host = self.host
         host.stop()
-        host.open = None
+        host.open = None  # The number of a client's pending operation.
         self._held.clear()
         self._syncing = False
         parts = host.boot()
@@ -164,7 +168,7 @@ class LocalNode:
         host.open = op.operation
         node = host.node
         assert isinstance(node, ClientNode)
-        if op.operation >= 0:
+        if op.operation >= 0:  # Administrative operations have negative numbers, and trigger no faults.
             self._fire("invoke", op.f)
         self._handle(type(node).on_invoke, node, host.parts[""].context, op)
         self._finish_handler(op)
@@ -203,11 +207,12 @@ class LocalNode:
             self._incoming[src].restore(unit)
             return
         link = self.host.links[dst]
+        # A rule begins with its fault, which may limit the rate at which held messages are released.
         bandwidth = link.rules[unit][0].bandwidth if unit in link.rules else 0
         sent_bytes = 0
         for parcel in link.restore(unit):
             if link.cuts and link.reliable:
-                link.drop(parcel)
+                link.drop(parcel)  # Another fault still cuts the link. On a reliable link, this holds the message.
             else:
                 _, message, path, _ = parcel
                 data = self._codec.encode(message, path)
@@ -225,6 +230,7 @@ class LocalNode:
     def watch(self, watched: Sequence[Watched]) -> None:
         """Replace the set of trigger events to report."""
         watched_roles_before = any(trigger.event == "role" for trigger in self.watched)
+        # `host.role` may be stale, and only a change from now on must fire the trigger.
         if not watched_roles_before and any(trigger.event == "role" for trigger in watched):
             self.host.role = self.host.believes() if self.host.up else ""
         self.watched = tuple(watched)
@@ -234,6 +240,7 @@ class LocalNode:
         host = self.host
         clock = host.use_faulty_clock()
         now = self._clock.now
+        # `passes` converts a real duration to the node's clock, and `takes` converts it back.
         left = {ticket: clock.passes(due - now) for ticket, (_, _, due) in self._timers.items()}
         clock.set_drift(gain)
         for ticket, time_left in left.items():
@@ -256,7 +263,7 @@ class LocalNode:
             path, message = self._codec.decode(data)
             link = self._incoming[src]
             if link.cuts:
-                link.drop((0, message, path, 0))
+                link.drop((0, message, path, 0))  # Only counts it, so the sequence number and send time are unused.
                 return
             if self.watched:
                 self._fire("deliver", type(message).__name__)
@@ -276,7 +283,7 @@ class LocalNode:
     def _expire(self, ticket: int) -> None:
         _, name, _ = self._timers.pop(ticket)
         timer = self.host.timers.get(name)
-        if timer is None or timer[0] != ticket:
+        if timer is None or timer[0] != ticket:  # It was canceled, or set again with a new ticket.
             return
         del self.host.timers[name]
         _, part, function, arguments = timer
@@ -362,12 +369,13 @@ class LocalNode:
                     self._fire("after_send", type(message).__name__)
             elif kind == SET_TIMER:
                 _, name, ticket, delay = output
+                # `host.wrong` is the node's faulty clock, once a clock fault has hit it.
                 self._set_timer(name, ticket, delay if self.host.wrong is None else self.host.wrong.takes(delay))
             else:
                 self._complete_operation(*output[1:])
 
     def _send(self, link: Link, message: Message, path: str, key: list[int]) -> None:
-        identity, n = key
+        identity, n = key  # Identifies and counts this message class on this link. Both seed its random faults.
         key[1] = n + 1
         try:
             data = self._codec.encode(message, path)
@@ -395,7 +403,7 @@ class LocalNode:
         if link.ordered:
             now = self._clock.now
             delay = link.in_order(now + delay) - now
-        if delay > 1:
+        if delay > 1:  # `in_order` may add a nanosecond just to break a tie.
             self._loop.call_later(delay / SECOND, send, data)
         else:
             send(data)

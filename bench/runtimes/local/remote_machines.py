@@ -1,4 +1,8 @@
-"""Implements `Machines` (machines.py) for remote hosts."""
+"""Implements `Machines` (machines.py) for remote hosts.
+
+An *agent* is Splitbrain's process on a host, which starts and signals the servers there. `agent.address` is where this
+machine reaches the host, and `agent.local_address` is this machine's address on that route.
+"""
 
 import shutil
 import tempfile
@@ -105,6 +109,7 @@ class RemoteMachines:
         addresses = [agent.address for agent in self.agents]
         for number, agent in enumerate(self.agents):
             here = agent.address == agent.local_address
+            # Round-robin gives the surplus servers to the first hosts. Two host names may also share an address.
             has_several_servers = number < surplus or addresses.count(agent.address) > 1
             if agent.address and (here or has_several_servers):
                 why = "Splitbrain runs there too" if here else "it has several servers"
@@ -130,7 +135,7 @@ class RemoteProcess:
     def __init__(self, agent: RemoteAgent, name: str, log: str) -> None:
         self._agent = agent
         self._name = name
-        self.line: SocketLike = agent.line(name)
+        self.line: SocketLike = agent.line(name)  # A socket to the process, which the agent forwards.
         agent.send("spawn", id=name, module=SERVER_MODULE, log=log, directory=agent.project)
         if agent.lost:
             raise HostLostError(agent.lost)

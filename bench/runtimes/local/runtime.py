@@ -1,4 +1,8 @@
-"""Performs the runner's actions (bench/runtimes/actions.py) on Python nodes, in real time."""
+"""Performs the runner's actions (bench/runtimes/actions.py) on Python nodes, in real time.
+
+This module starts and stops the nodes, and runs the event loop during `advance`. The `Coordinator` talks to the nodes.
+Its `standstill` freezes all servers and awaits their replies, so an empty `with` block is a barrier.
+"""
 
 import asyncio
 import os
@@ -84,6 +88,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         self._machines = new_machines(servers, others)
         self._loop = asyncio.new_event_loop()
         self._secret = secrets.token_bytes(32)
+        # A fault model may inspect the servers' memory, or an `excerpt` of it, to decide whether a kill is allowed.
         read = reader_of(model, is_remote=self._machines.is_remote)
         self._is_memory_unreadable = read is None and reads_memory(model)
         # The server processes have already applied `excerpt`.
@@ -209,7 +214,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         for server in self._servers.values():
             server.kill()
         for client in self._in_process_nodes.values():
-            if hasattr(client, "local"):
+            if hasattr(client, "local"):  # It is unset if the startup failed early.
                 client.local.close()
         self._coordinator.closed = True
         self._run_once()  # Closing a connection takes one loop iteration, and ending its protocol takes another.
@@ -302,7 +307,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
 
     def _interrupt(self, number: int, frame: FrameType | None) -> None:
         """Handle Ctrl-C: stop between two events the first time, and immediately the second time."""
-        if not INTERRUPTS.is_new():
+        if not INTERRUPTS.is_new():  # A duplicate signal for the same key press.
             return
         if self._interrupted:
             raise KeyboardInterrupt

@@ -35,6 +35,7 @@ def clients_of(count: int, nodes: Sequence[str], send_request: Callable[[Client,
     """Create clients c0, c1, … and assign them nodes round-robin. With too few clients, each gets several nodes."""
     clients = []
     for number in range(count):
+        # With 2 clients and 5 nodes, c0 gets the nodes 0, 2 and 4, and c1 gets 1 and 3.
         servers = nodes[number::count] if count < len(nodes) else (nodes[number % len(nodes)],)
         clients.append(Client(f"c{number}", servers, send_request))
     return clients
@@ -48,7 +49,8 @@ class ResponseTracker:
         self.ok = 0
         self.servers: dict[int, str] = {}
         """The node that replied to each operation, by operation ID."""
-        self.warnings: dict[str, str] = {}
+        self.warnings: dict[str, str] = {}  # Keyed by the text without its node, so that each appears once.
+        # Measures how long an item takes to become visible to reads.
         self.propagation = PropagationLatency(ITEM_NAMES[workload]) if workload in ITEM_NAMES else None
         self._workload = workload
         self._problems: set[tuple[str, str]] = set()

@@ -19,7 +19,7 @@ def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
 
     The executable and any arguments that name existing files or paths, even after a `=`, become absolute.
     """
-    if set(chosen) != {program}:
+    if set(chosen) != {program}:  # `chosen` maps program names to the user's commands.
         raise UsageError(f"maelstrom needs a program to test: {HINT}")
     words = _words_of(chosen[program])
     if not words:
@@ -65,6 +65,7 @@ def _words_of(command: str) -> list[str]:
 
 def _names_its_sources(words: Sequence[str]) -> bool:
     """Whether a command that builds a program works in any directory."""
+    # Examples: `go run main.go`, `go run example.com/node@v1`, `dotnet run --project node.csproj`.
     return any(word.endswith((".go", ".toml", "proj")) or "@" in word or word in ("-C", "--project") for word in words)
 
 
@@ -79,9 +80,9 @@ def _with_absolute_path(word: str) -> str:
 def folders_of(command: Sequence[str]) -> list[Path]:
     """Return the entries of the working directory, such as folders and Python modules, that bare arguments name.
 
-    A bare name could mean something else, so it is not rewritten. Each node finds the entry in its own directory.
+    A bare name could mean something else, so it is not rewritten. The runtime links it into each node's directory.
     """
     names = [word.rpartition("=")[2] for word in command[1:]]
-    bare_names = [name for name in names if name.strip(".") and "/" not in name]
+    bare_names = [name for name in names if name.strip(".") and "/" not in name]  # Excludes "." and "..".
     candidates = (Path(name + suffix) for name in bare_names for suffix in ("", ".py"))
     return sorted({path.absolute() for path in candidates if path.exists()})

@@ -34,11 +34,11 @@ def begin(name: str, delay: float, jitter: float, sources: "set[bytes]") -> None
         tap.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER_BYTES)
     sender = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
     control = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-    control.bind(f"\0{name}")
+    control.bind(f"\0{name}")  # An abstract socket, through which `end` stops the process.
     if os.fork():
         return
 
-    for descriptor in range(3):
+    for descriptor in range(3):  # Release the standard streams of the command that started this process.
         os.dup2(os.open(os.devnull, os.O_RDWR), descriptor)
     waiting: collections.deque[tuple[float, bytes]] = collections.deque()  # (due time, packet)
     while True:
@@ -64,9 +64,9 @@ def end(name: str) -> None:
 
 def with_checksum(packet: bytes) -> bytes:
     """Return the packet with its TCP or UDP checksum (RFC 1071), which virtual interfaces leave incomplete."""
-    header_length = 4 * (packet[0] & 15)
+    header_length = 4 * (packet[0] & 15)  # The low four bits count 32-bit words.
     total_length = int.from_bytes(packet[2:4], "big")
-    is_fragment = int.from_bytes(packet[6:8], "big") & 0x3FFF
+    is_fragment = int.from_bytes(packet[6:8], "big") & 0x3FFF  # The "more fragments" flag and the offset.
     protocol = packet[9]
     if protocol not in CHECKSUM_OFFSETS or is_fragment:
         return packet
@@ -85,6 +85,7 @@ def with_checksum(packet: bytes) -> bytes:
 def _is_connected(sources: "set[bytes]") -> bool:
     """Whether there is still a route to the sources. A container that has ended has none."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        # Connecting a UDP socket only looks up the route. Nothing is sent, so the port is arbitrary.
         return any(probe.connect_ex((socket.inet_ntoa(source), 9)) == 0 for source in sources)
 
 

@@ -6,7 +6,7 @@ import msgspec
 
 
 class ContainerState(msgspec.Struct, frozen=True, kw_only=True):
-    """A container at one time. `addresses` include published ports. `rules` is None if they cannot be seen.
+    """A container at one time. `addresses` include published ports. Firewall `rules` are None if unreadable.
 
     A pause or a start leaves a container's `health` stale until its next check. It `fails` only if a check has failed.
     """

@@ -1,4 +1,8 @@
-"""The image of helper containers, which has `python3` and `nft`. It is made of this machine's own programs."""
+"""The image of helper containers, which has `python3` and `nft`. It is made of this machine's own programs.
+
+A *helper* runs in the network of the user's containers, to cut, delay or tunnel traffic. `engine.ask(...)` runs a
+command of the container engine, such as `docker images`, and returns its output.
+"""
 
 import hashlib
 import io
@@ -55,6 +59,7 @@ def import_programs(engine: Engine, name: str, programs: Mapping[str, str], file
     linked = subprocess.run(
         ["ldd", *programs.values(), *(path for path in paths if path.endswith(".so"))], capture_output=True, text=True
     )
+    # ldd prints each library's path before its load address, as in `/lib/libc.so.6 (0x00007f...)`.
     libraries = {os.path.normpath(path) for path in re.findall(r"(/\S+) \(0x", linked.stdout)}
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w", dereference=True) as archive:

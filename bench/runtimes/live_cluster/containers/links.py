@@ -1,6 +1,10 @@
 """Builds the commands that cut and delay links between containers, inside each server's network namespace.
 
 Root enters a namespace with `nsenter`. Other users start a helper container in it, which stays until the run ends.
+
+A *step* is a command with its undo command, which the guardian (cleanup_process.py) runs. A cut adds firewall rules
+that drop packets at the receiver. A delay adds them too, and starts delay_line.py, which resends the dropped packets
+later. `unit.grudge` lists a fault's links as (source, destination).
 """
 
 import shlex
@@ -52,6 +56,7 @@ class ContainerLinks:
             ]
             if "packets.delay" in families:
                 steps += [
+                    # No delay or jitter, and a source address that is reserved for documentation.
                     self._delay_step(node, server, self._run_name, ("0", "0", "192.0.2.0"))
                     for node, server in servers.items()
                 ]
@@ -73,6 +78,7 @@ class ContainerLinks:
         table = f"{self._run_name}_{fault.unit}"
         is_cut = fault.family == "partition"
         minority = minority_nodes(unit, list(self._containers.servers)) if is_cut else ()
+        # Other containers that have client ports may be proxies.
         auxiliaries = [name for name, member in self._containers.others.items() if not member.ports]
         targets = {node: running[node] for _, node in unit.grudge if node in running}
         self._start_helpers(targets)

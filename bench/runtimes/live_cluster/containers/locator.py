@@ -23,6 +23,7 @@ class Locator:
         self._cluster = cluster
         self._engine = Engine(cluster.containers.engine if cluster.containers else (), environment)
         servers = cluster.containers.servers if cluster.containers else {}
+        # A member without `ports` has its address in the cluster file: see `_configured_addresses`.
         self._servers = {node: member for node, member in servers.items() if member.ports}
         self._tunnels: dict[str, Tunnel] = {}
         self._closed_port: socket.socket | None = None
@@ -38,6 +39,7 @@ class Locator:
             container.name: container
             for container in self._engine.inspect({member.name for member in members.values()})
         }
+        # A container that shares another's network (`network_mode: container:…`) is reached at that owner's address.
         owners = self._engine.inspect({container.network_owner for container in found.values()} - {""})
         for name, container in found.items():
             if container.runs and container.network_owner:
@@ -71,7 +73,7 @@ class Locator:
         if container is None or not container.runs:
             return self._refusing_address()
         networks = {name: settings for name, settings in container.networks.items() if settings.get("IPAddress")}
-        if self._is_local:
+        if self._is_local:  # The container engine runs on this machine.
             if container.on_host or port in container.published:
                 return container.published.get(port) or Address("127.0.0.1", port)
             # Without the network's bridge, its addresses would lead to other machines, as with Docker Desktop.
@@ -93,7 +95,7 @@ class Locator:
         """Return an address that refuses connections. A stopped container's old address may have been reassigned."""
         if self._closed_port is None:
             self._closed_port = socket.socket()
-            self._closed_port.bind(("127.0.0.1", 0))
+            self._closed_port.bind(("127.0.0.1", 0))  # Reserves the port, but never listens.
         return Address(*self._closed_port.getsockname())
 
 

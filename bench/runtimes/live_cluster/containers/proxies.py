@@ -22,7 +22,7 @@ def proxies_of(cluster: RunningCluster, client: ClusterClient, locator: Locator)
 
     A port that balances over replicas is skipped, because their stale reads are not a bug in the cluster.
     """
-    others = cluster.containers.others if cluster.containers else {}
+    others = cluster.containers.others if cluster.containers else {}  # The running containers that are not servers.
     candidates = {
         f"{name}:{port}": Member(member.id, member.name, (port,))
         for name, member in others.items()
@@ -47,7 +47,7 @@ def _roles(cluster: RunningCluster, client: ClusterClient, address: Address) -> 
     )
     roles = set()
     try:
-        for _ in range(2 * len(cluster.nodes)):
+        for _ in range(2 * len(cluster.nodes)):  # Enough for a round-robin proxy to reach each server twice.
             with closing(client.watch(site)) as statuses:
                 roles.add(next(statuses).role)
     except Exception:  # another kind of server can cause any error

@@ -40,7 +40,7 @@ class Relay:
             while len(header := self._source.read(HEADER.size)) == HEADER.size:
                 number, length = HEADER.unpack(header)
                 data = self._source.read(length)
-                if number > self._last_number:
+                if number > self._last_number:  # A new connection: `data` is its destination.
                     self._last_number = number
                     self._queues[number] = queue.SimpleQueue()
                     threading.Thread(target=self._serve, args=(number, socket.socket(), data), daemon=True).start()

@@ -1,4 +1,7 @@
-"""Builds and parses nftables rules for a container's network namespace. Each fault has one table."""
+"""Builds and parses nftables rules for a container's network namespace. Each fault has one table.
+
+For a delay, the rules drop the original packets, and delay_line.py later resends copies through the loopback interface.
+"""
 
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
@@ -35,7 +38,7 @@ def parse_rules(listing: str) -> tuple[str, ...]:
     table = ""
     in_chain = False
     for line in listing.splitlines():
-        depth = len(line) - len(line.lstrip("\t"))
+        depth = len(line) - len(line.lstrip("\t"))  # nft indents chains by one tab, and their rules by two.
         text = line.strip()
         if text.startswith("table ") and depth == 0:
             table = text.removesuffix(" {")
@@ -48,6 +51,7 @@ def parse_rules(listing: str) -> tuple[str, ...]:
 
 def minority_nodes(unit: Unit, nodes: Sequence[str]) -> list[str]:
     """Return the nodes that cannot receive from a majority in a partition. In a tie, return the fault's targets."""
+    # `grudge` holds the cut links as (source, destination). Each node counts itself as a sender.
     sender_counts = {node: sum((other, node) not in unit.grudge for other in nodes) for node in nodes}
     half = len(nodes) / 2
     return [node for node, count in sender_counts.items() if count < half or (count == half and node in unit.chosen)]

@@ -1,4 +1,9 @@
-"""Inspects a cluster's containers before and after a run, without changing them."""
+"""Inspects a cluster's containers before and after a run, without changing them.
+
+An `Engine` is a command such as `docker` or `ssh db1 docker`. `cluster.placements` gives each server's container and
+engine, which can differ between servers. `cluster.containers`, if set, describes a cluster on one engine, including the
+containers that are not servers. *Rules* are a container's firewall rules.
+"""
 
 import time
 from collections import defaultdict
@@ -41,7 +46,7 @@ class Inspector:
         self._engine = Engine(cluster.containers.engine, environment) if cluster.containers else None
         self._names: dict[Engine, dict[str, str]] = defaultdict(dict)
         """For each engine, the names of its containers by their names in the cluster."""
-        self._identities: dict[Engine, str] = {}
+        self._identities: dict[Engine, str] = {}  # The daemon that each command reached at the start.
         for node, placement in cluster.placements.items():
             engine = Engine((cluster.unmasked(placement.engine),), environment, shell_in=cluster.directory)
             if self._engine and self._engine.line == placement.engine:
