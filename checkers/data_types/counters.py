@@ -120,17 +120,25 @@ def is_possible(read: Operation, operations: Sequence[Operation]) -> bool:
     return read.output >= min_sum and bool(sums >> (read.output - min_sum) & 1)
 
 
-def _updates_returning_sums(changes: Sequence[Operation]) -> set[str]:
-    """Return the names of the updates if they return sums. A constant result or an echoed input is not a sum."""
-    with_output = [update for update in changes if update.outcome == "ok" and update.output is not None]
+def _updates_returning_sums(updates: Sequence[Operation]) -> set[str]:
+    """Return the names of the updates that return sums. A constant result or an echoed input is not a sum.
+
+    Names may differ: `inc` may return the sum while `add` echoes its input. A name's only result does not show that it
+    is constant, so it is checked if the results of all updates together vary.
+    """
+    with_output = [update for update in updates if update.outcome == "ok" and update.output is not None]
     outputs = {update.output for update in with_output}
-    if (
-        len(outputs) < 2
-        or int not in map(type, outputs)
-        or all(update.output == update.input for update in with_output)
-    ):
+    if len(outputs) < 2 or int not in map(type, outputs):
         return set()
-    return {update.f for update in with_output}
+
+    names = set()
+    for name in {update.f for update in with_output}:
+        named = [update for update in with_output if update.f == name]
+        echoes_input = all(update.output == update.input for update in named)
+        is_constant = len(named) > 1 and len({update.output for update in named}) == 1
+        if not echoes_input and not is_constant:
+            names.add(name)
+    return names
 
 
 def _amount(operation: Operation) -> int:
