@@ -28,7 +28,7 @@ def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
         raise UsageError(f"--bin: each node runs in its own directory, without your sources: {advice}")
 
     path = shutil.which(words[0]) or shutil.which(f"./{words[0]}")
-    if path is None and Path(words[0]).is_file():
+    if path is None and os.path.isfile(words[0]):
         raise UsageError(
             f"--bin: {words[0]} is not executable: run chmod +x {shlex.quote(words[0])}, or prefix it with its "
             "interpreter"
@@ -72,7 +72,8 @@ def _names_its_sources(words: Sequence[str]) -> bool:
 def _with_absolute_path(word: str) -> str:
     before, sign, value = word.rpartition("=")
     path = Path(value)
-    if path.is_file() or ("/" in value and path.exists()):
+    # Unlike the methods of Path, these accept an argument that is too long for a file name.
+    if os.path.isfile(path) or ("/" in value and os.path.exists(path)):
         return f"{before}{sign}{path.absolute()}"
     return word
 
@@ -85,4 +86,4 @@ def folders_of(command: Sequence[str]) -> list[Path]:
     names = [word.rpartition("=")[2] for word in command[1:]]
     bare_names = [name for name in names if name.strip(".") and "/" not in name]  # Excludes "." and "..".
     candidates = (Path(name + suffix) for name in bare_names for suffix in ("", ".py"))
-    return sorted({path.absolute() for path in candidates if path.exists()})
+    return sorted({path.absolute() for path in candidates if os.path.exists(path)})

@@ -455,3 +455,10 @@ def test_the_line_with_the_cause_is_found(log: str, cause: str, tmp_path: Path) 
     file = tmp_path / "n0.log"
     file.write_text(log)
     assert error_or_tail_of(file) == cause
+
+
+def test_an_argument_may_be_longer_than_a_file_name() -> None:
+    argument = f"--config={'x' * 300}"
+    command = command_of("node", {"node": f"python3 {argument}"})
+    assert command[1:] == [argument]
+    assert folders_of(command) == []
