@@ -49,7 +49,7 @@ def chosen_programs(
     if name in chosen:
         raise UsageError(f"--upgrade already selects {name}: remove --binary {name}={chosen[name]}")
     for colon in re.finditer(":", both):  # OLD and NEW may contain colons too.
-        with suppress(UsageError, ImportError, ValueError):
+        with suppress(UsageError):
             old = _find_program(name, programs[name], both[: colon.start()])
             new = _find_program(name, programs[name], both[colon.end() :])
             return {**chosen, name: old}, {name: new}
@@ -82,7 +82,7 @@ def _find_program(name: str, program: Program, chosen: str | None) -> str:
 
 
 def _resolve_choice(name: str, program: Program, chosen: str) -> str:
-    path = _find_in_package(chosen) if ":" in chosen else shutil.which(chosen)
+    path = (_find_in_package(chosen) if ":" in chosen else None) or shutil.which(chosen)
     # Some programs are not executables, such as .jar files.
     file_suffixes = {Path(location).suffix for location in (name, *program.places)} - {""}
     if path is None and Path(chosen).suffix in file_suffixes and Path(chosen).is_file():
@@ -114,7 +114,10 @@ def _find_in_package(location: str) -> str | None:
     module, _, path = location.partition(":")
     if module == "scripts":
         return shutil.which(path, path=sysconfig.get_path("scripts")) or _find_installed_script(path)
-    spec = importlib.util.find_spec(module)
+    try:
+        spec = importlib.util.find_spec(module)
+    except (ImportError, ValueError):  # It is not a module name, or its parent package is missing.
+        return None
     if spec is None:
         return None
     for folder in spec.submodule_search_locations or ():

@@ -88,3 +88,15 @@ def test_what_is_missing_is_named() -> None:
 def test_what_names_no_program_is_refused(programs: Any) -> None:
     with pytest.raises(ContractError, match=r"Adapter\.programs is .*: expected names, such as \('redis-server',\)"):
         programs_of(database(programs))
+
+
+@pytest.mark.parametrize("choice", ["no_such_package.tools:served", "./v1:2/served", ":served"])
+def test_a_missing_program_with_a_colon_is_a_usage_error(choice: str) -> None:
+    with pytest.raises(UsageError, match="is not an executable"):
+        find({"served": Program(install="it")}, {"served": choice})
+
+
+def test_the_path_of_a_program_may_contain_a_colon(tmp_path: Path) -> None:
+    program = tmp_path / "served-1.2:3"
+    program.touch(0o755)
+    assert find({"served": Program(install="it")}, {"served": str(program)}) == {"served": str(program)}
