@@ -168,8 +168,9 @@ def _parse_options(words: list[str], overrides: Mapping[str, Any]) -> RunOptions
 
 
 def _name_in(pair: str) -> str:
-    """The name in `name=value`; "" for a value alone."""
-    return pair.partition("=")[0] if "=" in pair else ""
+    """The name in `name=value`; "" for a value alone, such as the command `python3 node.py --id=1`."""
+    name, sign, _ = pair.partition("=")
+    return name if sign and " " not in name else ""
 
 
 def _as_list(value: object) -> Sequence[object]:

@@ -170,7 +170,7 @@ def _merged_faults(values: Sequence[str]) -> str:
 def _pair(text: str, name: str = "") -> tuple[str, str]:
     """Split `name=value`. If a default `name` is passed, a bare value is accepted too."""
     before, sign, after = text.partition("=")
-    if not sign and name:
+    if name and (not sign or " " in before):  # In `python3 node.py --id=1`, the sign belongs to an argument.
         return name, text
     if not before or not after:
         raise UsageError(f"{text!r}: expected name=value")
