@@ -1,4 +1,10 @@
-"""The adapter that starts the services of a compose file, and runs its test programs."""
+"""The adapter that starts the services of a compose file, and runs its test programs.
+
+declare.py builds it, and its hooks run inside the simulator. A `Site` is one replica of a service. The prefix of a test
+program's name says when it runs: `first_` in `set_up`, drivers and `anytime_` as client operations, and `eventually_`
+and `finally_` in `checks`. Tests next to the compose file belong to the pseudo-service `HOST_SERVICE`.
+During startup, raising `Unknown` means "not ready, try again", whereas `ContractError` ends the run.
+"""
 
 import fcntl
 import random
@@ -75,7 +81,7 @@ class Application(Adapter):
     groups: Mapping[str, Group] = field(default_factory=dict)
     programs: Mapping[str, Program] = field(default_factory=dict)
     starts_within: Duration = Adapter.starts_within
-    follows_antithesis: bool = True
+    follows_antithesis: bool = True  # False only in replays of release 0.6.
 
     @property
     def has_containers(self) -> bool:
@@ -92,7 +98,7 @@ class Application(Adapter):
         return replace(self, services=parts, groups=groups, follows_antithesis=False)
 
     def prepare(self, site: Site) -> None:
-        if site.first:
+        if site.first:  # Create the containers of all services once, including those of jobs and tests.
             for service in self.services.values():
                 for name in service.names:
                     service.container.create(name, self.disks)
@@ -142,6 +148,7 @@ class Application(Adapter):
             is_retried = name.startswith(EVENTUALLY) and not self._is_for_antithesis(name)
             within = f"{self.check_timeout if is_retried else 0}s"
             timeout = f"{self.check_timeout}s"
+            # The last argument skips a `finally_` test if a driver was interrupted.
             return Check(name, partial(self._check, name), within, timeout, name.startswith(FINALLY))
 
         return [check(name) for name in names_with_prefix(self.template, EVENTUALLY, FINALLY)]
@@ -265,7 +272,7 @@ def _wait_for_setup() -> None:
     """Wait until a service reports `setup_complete`, as Antithesis tests expect, or until the timeout."""
     end = time.monotonic() + SETUP_TIMEOUT_SECONDS
     while time.monotonic() < end:
-        files = WORKSPACE.glob(f"{folder_of('', WORKSPACE).name}*/*")
+        files = WORKSPACE.glob(f"{folder_of('', WORKSPACE).name}*/*")  # the assertion files of all servers
         if any(SETUP_KEY.encode() in file.read_bytes() for file in files):
             return
         time.sleep(POLL_INTERVAL_SECONDS)

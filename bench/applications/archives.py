@@ -43,7 +43,7 @@ def entries_of(archive: tarfile.TarFile) -> dict[str, ImageEntry]:
     """Return the images by config digest. Archives from Docker 25 and later list them in both formats."""
     listed: list[ImageEntry] = []
     has_index = _has_member(archive, "index.json")
-    if _has_member(archive, "manifest.json") or not has_index:
+    if _has_member(archive, "manifest.json") or not has_index:  # If both files are missing, this raises KeyError.
         listed += _read_json(archive, "manifest.json", list[ImageEntry])
     if has_index:
         listed += _read_oci_index(archive, "index.json", [])
@@ -59,7 +59,7 @@ def entries_of(archive: tarfile.TarFile) -> dict[str, ImageEntry]:
 def normalized_names(name: str) -> list[str]:
     """Return the normalized digest and tag of an image name: `docker.io/library/redis` gives `["redis:latest"]`."""
     name, sign, digest = re.sub(r"^(docker\.io/|localhost/)?(library/)?", "", name).partition("@")
-    tagged = [name] if ":" in name.rpartition("/")[2] else []
+    tagged = [name] if ":" in name.rpartition("/")[2] else []  # An earlier colon precedes a registry's port.
     return [sign + digest, *tagged] if digest else tagged or [f"{name}:latest"]
 
 
@@ -86,6 +86,7 @@ def _read_oci_index(archive: tarfile.TarFile, path: str, names: list[str]) -> It
         yield ImageEntry(manifest.config.path, [descriptor.path for descriptor in manifest.layers], names)
     present = [descriptor for descriptor in manifest.manifests if _has_member(archive, descriptor.path)]
     runnable = [descriptor for descriptor in present if descriptor.platform.get("architecture", "amd64") == "amd64"]
+    # Another platform's image is listed, so that image_store.py can say why it cannot run.
     for descriptor in runnable or present[:1]:
         annotated_name = [descriptor.annotations[key] for key in NAME_ANNOTATIONS if key in descriptor.annotations][:1]
         yield from _read_oci_index(archive, descriptor.path, [*names, *annotated_name, f"@{descriptor.digest}"])

@@ -1,4 +1,8 @@
-"""Tests the database services of a compose file with a bundled database client."""
+"""Tests the database services of a compose file with a bundled database client.
+
+For example, `--workload register` finds the service with a Redis image, and sends the workload's operations to it. The
+test programs do not run.
+"""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -37,6 +41,7 @@ class WithBundledClient(Application):
         return client_named(self.client).database.translated(error)
 
     def _for_client(self, site: Site) -> Site:
+        """Return the server as the client must see it: in a cluster of only the database services, with their login."""
         client = client_named(self.client)
         targets = [server for server in site.servers() if self.groups[server.group].clients]
         parts = {server.name: self._service_of(server) for server in targets}
@@ -57,7 +62,7 @@ def client_for(workload: str, services: Mapping[str, Service], choice: str) -> t
         if client and workload in client_named(client).system.workloads:
             candidates.setdefault(client, []).append(name)
 
-    if choice in services:
+    if choice in services:  # `compose.yaml#CHOICE` names one service, or a client and thereby all its services.
         candidates = {client: [choice] for client, names in candidates.items() if choice in names}
     elif choice:
         candidates = {client: names for client, names in candidates.items() if client == choice}
@@ -87,6 +92,7 @@ def _client_for_image(image: str) -> str | None:
 
 def _login(client: ClusterClient, container: Container) -> dict[str, str]:
     """Extract the user, password and database from the server's flags and environment."""
+    # For each setting, `image_logins` lists the flags and variables that can set it. The first one present wins.
     configured = {**container.environment, **flags_of(container.command)}
     candidates = {
         setting: [configured[key] for key in names.split() if key in configured]

@@ -1,4 +1,7 @@
-"""Reads a compose file, using Docker Compose if it is installed and a built-in parser otherwise."""
+"""Reads a compose file, using Docker Compose if it is installed and a built-in parser otherwise.
+
+A *job* is a service that runs once and exits, such as a migration.
+"""
 
 import os
 import re
@@ -69,6 +72,7 @@ def read(path: Path, options: Mapping[str, str]) -> Project:
     files = files_of(path, _variables(path.absolute().parent, {}))
     folder = files[0].parent
     texts = tuple((file, read_text(file)) for file in files)
+    # Parse the files even if Compose is installed: they declare the options whose values it needs as variables.
     data = merged(_documents(texts, path))
 
     declared = _settings_of(data).options
@@ -108,12 +112,14 @@ def _check_top_level_keys(data: Mapping[str, Any]) -> None:
 
 
 def _variables(folder: Path, chosen: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables to interpolate. Chosen options override the environment, which overrides `.env`."""
     overrides = {**os.environ, **chosen}
     return read_env_file(folder / ".env", overrides) | overrides if (folder / ".env").is_file() else overrides
 
 
 def _documents(texts: Sequence[tuple[Path, str]], named: Path) -> Iterator[dict[str, Any]]:
     for file, text in texts:
+        # The caller already prefixes errors with the file that the user named.
         with nullcontext() if file == named.absolute() else at_key(file.name):
             yield from documents_in(text)
 
@@ -123,7 +129,7 @@ def _settings_of(data: Mapping[str, Any]) -> Settings:
     with at_key(EXTENSION):
         own, others = split_extension(converted(data.get(EXTENSION) or {}, dict[str, Any]))
         unknown = others.keys() - resolve(CLUSTER_KEYS)() if others else ()
-        return converted(own | dict.fromkeys(sorted(unknown)), Settings)
+        return converted(own | dict.fromkeys(sorted(unknown)), Settings)  # `Settings` raises for the unknown keys.
 
 
 @lru_cache
@@ -160,6 +166,8 @@ def _services(
         )
 
     services = {}
+    # In the end, this holds the services that the user excluded or that could not be parsed. Dependencies on them are
+    # dropped, whereas a dependency on a disabled service is an error.
     excluded = set(definitions)
     for name in sorted(definitions.keys() - errors.excluded):
         with errors.collecting(name):

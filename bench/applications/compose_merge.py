@@ -19,7 +19,7 @@ OVERRIDE_FILE_NAMES: Final = (
 """Compose adds the first of these that exists to a file with a usual name."""
 REPLACED_LISTS: Final = ("command", "entrypoint", "test")
 """A later file replaces these lists. It adds to all others."""
-RESET, OVERRIDE = "!reset", "!override"
+RESET, OVERRIDE = "!reset", "!override"  # YAML tags that remove an earlier value, or replace it without merging
 
 
 class _Tagged(NamedTuple):
@@ -86,6 +86,7 @@ def _merge(old: Any, new: Any, path: tuple[str, ...]) -> Any:
     if isinstance(new, _Tagged):
         return _merge(None, new.value, path)
     if new is None:
+        # Null keeps the earlier value, except where it has a meaning: use the image's command, or the host's variable.
         is_variable = path[-2:-1] == ("environment",)
         return None if path[-1] in REPLACED_LISTS or is_variable else old
 

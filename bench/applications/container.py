@@ -42,18 +42,18 @@ class Container:
 
     def create(self, name: str, disks: Mapping[str, str]) -> None:
         """Create a container's files and mount list. `disks` maps each named volume to the server that stores it."""
-        fields: list[str] = []
-        created: dict[str, Path] = {}
+        fields: list[str] = []  # four per mount, for the tracer: kind, name, source and target
+        created: dict[str, Path] = {}  # the workspace path of each mount created here, by target
         for mount in self.mounts:
             path = _storage_path(name, mount, disks)
-            if mount.kind == "link":
+            if mount.kind == "link":  # Create it in the innermost of those mounts that contains it.
                 home = max(
                     (target for target in created if PurePosixPath(mount.target).is_relative_to(target)), key=len
                 )
                 link = created[home] / os.path.relpath(mount.target, home)
                 link.parent.mkdir(parents=True, exist_ok=True)
                 link.symlink_to(mount.source)
-            elif mount.kind in ("bind", "readonly", "copy", "folder"):
+            elif mount.kind in ("bind", "readonly", "copy", "folder"):  # The tracer implements these kinds itself.
                 fields += (mount.kind, mount.name or f"{name} {mount.source}", mount.source, mount.target)
             else:
                 _create_files(mount, path)
@@ -76,6 +76,7 @@ class Container:
 
     def wrap_command(self, name: str, command: Sequence[str]) -> list[str]:
         """Wrap `command` so that it runs in the container."""
+        # The root is a file, not a folder: the tracer intercepts `chroot`, and sets up the mounts that the file lists.
         return [*self.entry, f"--root={_home(name) / 'mounts'}", "--", *command]
 
     def server_command(self, name: str) -> list[str]:
@@ -99,9 +100,11 @@ def container_of(service: Service, image: Image, shared: Sequence[Mount] = ()) -
     Raises UsageError for an unknown user or an unreadable volume.
     """
     entrypoint = image.entrypoint if service.entrypoint is None else service.entrypoint
+    # As in Docker, overriding the entry point also discards the image's command.
     default_command = image.command if service.entrypoint is None else ()
     working_dir = os.path.normpath(os.path.join("/", service.working_dir or image.working_dir))
     user, group, home = _account(image, service.user or image.user)
+    # An image without `root` is a fallback that runs the host's programs.
     base = {**IMAGE_ENVIRONMENT, "HOME": home} if image.root else program_environment(os.environ, ["sh"])
     environment = {**base, **image.environment, **service.environment}
 
@@ -144,7 +147,7 @@ def _create_files(mount: Mount, path: Path) -> None:
             path.write_text(mount.source)
         elif mount.kind == "file":
             shutil.copy2(mount.source, path)
-        elif mount.source and not (path.exists() and any(path.iterdir())):
+        elif mount.source and not (path.exists() and any(path.iterdir())):  # A shared volume is filled only once.
             shutil.copytree(mount.source, path, symlinks=True, dirs_exist_ok=True)
         else:
             path.mkdir(exist_ok=True)

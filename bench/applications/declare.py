@@ -1,4 +1,9 @@
-"""Builds a `System` from a compose file and its test programs."""
+"""Builds a `System` from a compose file and its test programs.
+
+`_load` finds the image and container of each service, and the *templates*, which are folders of test programs. A
+long-running service then becomes a server group, with one server per replica. A service that runs once is a *job*. The
+workload is either one template or, with `--workload`, a bundled client for one of the databases.
+"""
 
 import hashlib
 import re
@@ -59,10 +64,11 @@ class _LoadedProject:
 
 def system_of(name: str, options: Mapping[str, str], workload: str | None) -> System:
     """Return the system of a compose file for these options and this workload. Raises UsageError."""
+    # `compose.yaml#cache` chooses the database for a bundled client.
     path, _, choice = name.partition("#")
     with at_key(path):
         found = _load(Path(path), options)
-        if workload in (None, TESTS) or ":" in workload:
+        if workload in (None, TESTS) or ":" in workload:  # A name with a colon is a user's `module:attribute`.
             return _with_tests(found, options.get(TEMPLATE_OPTION, ""))
         return _with_bundled_client(found, workload, choice)
 
@@ -98,6 +104,7 @@ def _load(path: Path, options: Mapping[str, str]) -> _LoadedProject:
         raise UsageError(f"x-splitbrain.tests: {project.settings.tests} is not a directory")
     templates = templates_of(project.tests, containers)
 
+    # The tests next to the compose file get a container too, with host programs and a copy of the project.
     home = str(project.folder)
     mounts = [mount for container in containers.values() for mount in container.mounts]
     here = Image(origin="", working_dir=home, copies={home: home})
@@ -112,11 +119,13 @@ def _image_of(service: Service, project: Project) -> Image:
     names = _names_of_image(service, project)
     if image := next(filter(None, (find_image(name, archives) for name in names)), None):
         return image
+    # A service without `build` may name the image that another service builds.
     builders = (other for other in project.services.values() if other.build and _share_image(other, service, project))
     return fallback_image(replace(service, build=service.build or next(builders, service).build))
 
 
 def _names_of_image(service: Service, project: Project) -> list[str]:
+    """Compose names a built image `project-service`, or `project_service` in version 1."""
     return [service.image] if service.image else [f"{project.name}{sign}{service.name}".lower() for sign in "-_"]
 
 
@@ -144,6 +153,7 @@ def _with_tests(found: _LoadedProject, chosen: str) -> System:
 
 
 def _with_bundled_client(found: _LoadedProject, workload: str, choice: str) -> System:
+    # A client for `register` also supports `read_write`, for example, which uses a subset of its operations.
     served = next((name for name, included in INCLUDED.items() if workload in included), workload)
     client, targets = client_for(served, found.project.services, choice)
     plain = _application(found, {})
@@ -171,7 +181,7 @@ def _system(found: _LoadedProject, application: Application, notes: Iterable[str
         application,
         note="; ".join((*_limitation_notes(found), *notes)),
         liveness=f"{application.check_timeout}s",
-        failover=0,
+        failover=0,  # no failover is expected
         **rest,
     )
 
@@ -204,7 +214,7 @@ def _deploy(found: _LoadedProject, name: str) -> DeployedService:
     container = found.containers[name]
     numbers = range(1, service.replicas + 1)
     if service.runs_once:
-        names = [f"{name}+{number}" for number in numbers]
+        names = [f"{name}+{number}" for number in numbers]  # No server's name contains a `+`.
         return DeployedService(
             container, names, is_retried=service.restart != "no", may_be_killed="kill" in service.faults
         )

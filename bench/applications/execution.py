@@ -1,4 +1,8 @@
-"""Runs a container program to completion in a worker, and forwards its assertions to the bench."""
+"""Runs a container program to completion in a worker, and forwards its assertions to the bench.
+
+The worker is the simulated process that runs the adapter. Assertions are JSON lines in the format of the Antithesis
+SDK. The program writes them to its own folder, from which they are appended to the worker's assertion file.
+"""
 
 import json
 import os
@@ -44,7 +48,7 @@ class ProgramResult:
         """The error message if a program could not be started, or ""."""
         if found := _NOT_FOUND.search(self.output):
             return found[0]
-        return self.summary if self.code in (126, 127) else ""
+        return self.summary if self.code in (126, 127) else ""  # not executable, not found
 
     @property
     def summary(self) -> str:
@@ -103,7 +107,7 @@ def _run(
     )
     assert process.stdout is not None
     pipe = process.stdout.fileno()
-    pidfd = pidfd_open(process.pid)
+    pidfd = pidfd_open(process.pid)  # readable once the program exits, even if a child keeps the pipe open
 
     output = bytearray()
     deadline = time.monotonic() + seconds

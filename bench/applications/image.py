@@ -25,5 +25,5 @@ class Image:
     volumes: tuple[str, ...] = ()
     copies: Mapping[str, str] = field(default_factory=dict)
     server: str = ""
-    stop_signal: int = 0
-    starts_within: float = 0
+    stop_signal: int = 0  # 0 if the image sets none
+    starts_within: float = 0  # the start period of its health check, in seconds

@@ -45,7 +45,7 @@ def fallback_image(service: Service) -> Image:
     if name in SERVERS and _PUBLISHERS.fullmatch(publisher + slash):
         program, port, volume = SERVERS[name]
         return Image(
-            origin=f"the installed {program} instead of the image {service.image}",
+            origin=f"the installed {program} instead of the image {service.image}",  # completes "the service runs …"
             entrypoint=("/bin/sh", str(ENTRY_POINTS / ("postgres.sh" if name == "postgres" else "server.sh")), program),
             working_dir=volume,
             user="nobody",
@@ -85,6 +85,7 @@ def _from_dockerfile(build: Build, working_dir: str) -> Image:
         if instruction == "FROM":
             if stage and stage == build.target:
                 break
+            # `FROM [--flags] PARENT [AS STAGE]`. Only an earlier stage's settings can be inherited, not an image's.
             parent, *others = [word for word in argument.split() if not word.startswith("--")] or [""]
             image = stages.get(parent, base)
             stage = "".join(others[1:])
@@ -92,18 +93,20 @@ def _from_dockerfile(build: Build, working_dir: str) -> Image:
             image = stages[stage] = _apply_instruction(image, instruction, argument, build.context)
 
     home = next((folder for folder in (image.working_dir, working_dir) if folder not in ("", "/")), build.context)
+    # Container paths to host paths. The context is in the working directory unless a COPY puts something else there.
     copies = {home: build.context, **image.copies, build.context: build.context}
     return replace(image, working_dir=home, copies=copies)
 
 
 def _instructions(text: str) -> Iterator[tuple[str, str]]:
+    """Yield each instruction with its argument, after removing comments and joining continued lines."""
     lines = re.sub(r"\\[ \t]*\r?\n", "", re.sub(r"(?m)^\s*#.*\n", "", text))
     for instruction, argument in re.findall(r"(?m)^[ \t]*(\w+)[ \t]+(.*\S)", lines):
         yield instruction.upper(), argument
 
 
 def _apply_instruction(image: Image, instruction: str, argument: str, context: str) -> Image:
-    known = {**LINKED_PATHS, **image.environment}
+    known = {**LINKED_PATHS, **image.environment}  # The simulator's defaults, as needed by `ENV PATH=/app:$PATH`.
     try:
         match instruction:
             case "CMD":
@@ -147,6 +150,7 @@ def _copies(image: Image, argument: str, context: str) -> Iterator[tuple[str, st
             for name in sorted(os.listdir(source)):
                 yield from placed(os.path.join(source, name), os.path.join(target, name))
 
+    # Accept both `a b dir/` and `["a", "b", "dir/"]`, and drop flags such as `--chown=app`.
     *sources, destination = re.findall(r'[^\s",\[\]]+', re.sub(r"(?<!\S)--\S+", "", argument)) or ["."]
     target = os.path.normpath(os.path.join("/", image.working_dir, destination))
     for source in (os.path.normpath(f"{context}/{relative}") for relative in sources):

@@ -1,4 +1,7 @@
-"""Finds images in archives of `docker save` and in the local engine, and keeps their files in the user's cache."""
+"""Finds images in archives of `docker save` and in the local engine, and keeps their files in the user's cache.
+
+The engine is Docker or Podman. The cache has a folder per digest, with `config.json` and the root file system `files/`.
+"""
 
 import os
 import re
@@ -37,7 +40,7 @@ _ARCHIVE_ERRORS: Final = (
 
 class _Health(msgspec.Struct, rename="pascal"):
     test: list[str] | None = None
-    start_period: int = 0
+    start_period: int = 0  # nanoseconds
 
 
 class _Config(msgspec.Struct, rename="pascal"):
@@ -108,7 +111,7 @@ def _unpack_to_cache(path: Path, digest: str, has_single_image: bool = False) ->
             (new / "config.json").write_bytes(open_member(archive, entry.config).read())
             for layer in entry.layers:
                 unpack(open_member(archive, layer), new / "files")
-            with suppress(OSError):
+            with suppress(OSError):  # Another process may have finished first.
                 new.rename(folder)
     return folder
 

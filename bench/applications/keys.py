@@ -118,9 +118,12 @@ class Secret(Struct, frozen=True):
 
 
 class Extension(Struct, frozen=True, forbid_unknown_fields=True):
+    """The key `x-splitbrain` of a service."""
+
+    # The faults that may hit the service. `kill` implies `deploy`.
     faults: list[Fault] = field(default_factory=lambda: ["kill", "pause", "partition", "power"])
-    once: bool = False
-    zeros: bool = True
+    once: bool = False  # whether it is a one-off job
+    zeros: bool = True  # whether a power failure may leave trailing zeros in its files
 
 
 class ServiceKeys(Struct, frozen=True):
@@ -158,7 +161,7 @@ class ServiceKeys(Struct, frozen=True):
 def converted(data: Any, form: type[T]) -> T:
     """Convert `data` to the type `form`. Raises UsageError that names the invalid key."""
     try:
-        return msgspec.convert(data, form, strict=False)
+        return msgspec.convert(data, form, strict=False)  # The YAML loader leaves numbers and booleans as strings.
     except msgspec.ValidationError as error:
         problem, _, location = str(error).partition(" - at `$")
         raise UsageError(f"{location.strip('.`')}: {problem}" if location else problem) from None
@@ -177,6 +180,7 @@ def keys_of(definition: Mapping[str, Any]) -> tuple[ServiceKeys, list[str], list
             not_applied.append(key)
         else:
             reason = REJECTION_REASONS.get(key, "is not a known key: check its spelling, or remove it")
+            # A reason with a colon already ends with advice.
             refusals.append(f"{key} {reason}" if ":" in reason else f"{key} {reason}: remove it for this test")
     return keys, not_applied, refusals
 

@@ -13,8 +13,8 @@ from typing import IO, Final
 
 from splitbrain.errors import UsageError
 
-WHITEOUT: Final = ".wh."
-OPAQUE: Final = ".wh..wh..opq"
+WHITEOUT: Final = ".wh."  # The entry `.wh.NAME` deletes NAME of an earlier layer.
+OPAQUE: Final = ".wh..wh..opq"  # This entry deletes all earlier content of its folder.
 ZSTD_MAGIC: Final = b"\x28\xb5\x2f\xfd"
 MAX_SYMLINKS: Final = 40
 """Linux's limit on symbolic links in one path."""
@@ -94,7 +94,7 @@ def _extract(archive: tarfile.TarFile, member: tarfile.TarInfo, root: Path, targ
         _remove(target)
     if member.isdir():
         target.mkdir(exist_ok=True)
-        target.chmod(member.mode & 0o1777 | 0o700)
+        target.chmod(member.mode & 0o1777 | 0o700)  # We are not root, and must still be able to add files.
     elif member.issym():
         target.symlink_to(member.linkname)
     elif member.islnk():

@@ -1,4 +1,8 @@
-"""Computes a container's mounts. Its writes never modify an image or the user's folders."""
+"""Computes a container's mounts. Its writes never modify an image or the user's folders.
+
+An image without `root` is a fallback: the container sees the host's folders, and `image.copies` adds project files. A
+mount's `name` is the name of a volume or the host path of a bind mount.
+"""
 
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -94,6 +98,8 @@ def _mount_of(volume: Volume, image: Image) -> Mount:
     content = source if volume.kind == "bind" else _content(image, target)
     if not _has_files(content):
         return Mount("disk", "", target, source)
+    # Only data goes to the simulated disk, where power failures affect it. A bind mount with files, such as source
+    # code, counts as data only if the image declares a volume there.
     is_data = volume.kind == "volume" or target in image.volumes
     is_small = is_data and not any(islice(Path(content).rglob("*"), MAX_DISK_FILES, None))
     return Mount("disk" if is_small else "copy", content, target, source)
@@ -116,6 +122,7 @@ def _is_below(path: str, folder: str) -> bool:
 
 
 def _kernel_mounts() -> Iterator[Mount]:
+    # /sys/nodes is the simulator's workspace.
     yield from (Mount("bind", path, path) for path in ("/proc", "/sys", "/sys/nodes"))
     yield Mount("empty", "", "/dev")
     yield from (Mount("bind", f"/dev/{name}", f"/dev/{name}") for name in DEVICES if os.path.exists(f"/dev/{name}"))
@@ -130,9 +137,11 @@ def _host_mounts(requested: Sequence[Mount]) -> Iterator[Mount]:
     temporary = [
         folder for folder in ("/tmp", "/var/tmp") if os.path.realpath(folder) == folder and os.path.isdir(folder)
     ]
+    # host folders that `entries` skips, because they get their own mounts
     covered = [*KERNEL_FOLDERS, "/run", *temporary]
     covers = [*covered, *(mount.target for mount in requested if mount.kind != "folder")]
     missing = [os.path.realpath(mount.target) for mount in requested if not _has_mount_point(mount)]
+    # A mount point inside another mount is created there, so the host need not have it.
     missing = [path for path in missing if not any(path.startswith(f"{cover}/") for cover in covers)]
     systems = _file_systems()
 
@@ -176,6 +185,7 @@ def _protected_mount(folder: str, systems: Mapping[str, str]) -> Mount:
 def _file_systems() -> dict[str, str]:
     """Map each mount point to its file system type."""
     rows = (line.split() for line in Path("/proc/self/mounts").read_text(errors="replace").splitlines())
+    # The kernel escapes spaces in octal.
     return {mount_point.replace(r"\040", " "): kind for _, mount_point, kind, *_ in rows}
 
 

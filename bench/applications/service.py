@@ -1,4 +1,8 @@
-"""Normalizes the different syntaxes of a compose service into a `Service`."""
+"""Normalizes the different syntaxes of a compose service into a `Service`.
+
+For example, `command: serve -v` and `command: [serve, -v]` give the same tuple. `definition` is the YAML of one
+service, `keys` its validated form, and `document` or `top` the whole file. `variables` come from the host and `.env`.
+"""
 
 import os
 import posixpath
@@ -78,16 +82,16 @@ class Service:
     ports: tuple[int, ...] = ()
     hosts: tuple[str, ...] = ()
     networks: tuple[str, ...] = ()
-    zeros: bool = True
-    faults: tuple[str, ...] = ()
+    zeros: bool = True  # whether a power failure may leave trailing zeros in its files
+    faults: tuple[str, ...] = ()  # the fault types that may hit it
     runs_once: bool = False
     not_applied: tuple[str, ...] = ()
     """The keys that the simulator ignores."""
     setup_errors: tuple[str, ...] = ()
     """The reasons why it cannot be simulated."""
     hostname: str = ""
-    stop_signal: int = 0
-    grace: float = 10
+    stop_signal: int = 0  # 0 to use the image's
+    grace: float = 10  # seconds between the stop signal and SIGKILL
     starts_within: float = 0
     """The seconds after which Docker would call it unhealthy."""
 
@@ -194,7 +198,7 @@ def tcp_ports(entry: str | Port) -> list[int]:
 
 def signal_of(text: str) -> int:
     """The number of a signal such as `SIGQUIT`, `QUIT` or `3`; 0 for none."""
-    name, _, above = text.upper().removeprefix("SIG").partition("+")
+    name, _, above = text.upper().removeprefix("SIG").partition("+")  # as in `SIGRTMIN+3`
     try:
         if text.isdecimal() or not text:
             return int(text or 0)
@@ -268,6 +272,7 @@ def _unsupported_reason(volume: Volume) -> str:
 
 
 def _parse_volume(text: str) -> VolumeMount:
+    """Parse `[SOURCE:]TARGET[:MODES]`, such as `./conf:/etc/app:ro` (a bind mount) or `data:/data` (a volume)."""
     source, _, rest = text.partition(":")
     if not rest.startswith("/") and source.startswith("/"):  # a target alone, perhaps with a mode
         return VolumeMount(source)
@@ -294,6 +299,7 @@ def _secrets(keys: ServiceKeys, top: Mapping[str, Any], folder: Path, variables:
 
 
 def _aliases(name: str, networks: Sequence[Network], top: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the service's other DNS names: its network aliases, and those from any `links: [SERVICE:ALIAS]`."""
     for network in networks:
         yield from network.aliases
     for other in top["services"].values():

@@ -1,4 +1,8 @@
-"""Finds the test programs of an application. A template is a folder of them, with the prefixes of Antithesis."""
+"""Finds the test programs of an application. A template is a folder of them, with the prefixes of Antithesis.
+
+`first_` programs run before the faults. Drivers and `anytime_` programs run during them, `eventually_` and `finally_`
+programs afterwards, and `helper_` files never. docs/reference/applications.md has the rules.
+"""
 
 import os
 from collections.abc import Iterator, Mapping
@@ -85,6 +89,7 @@ def _is_test(template: str, name: str, file: Path) -> bool:
 
 
 def _names_in(container: Container, folder: str) -> list[str]:
+    """List a folder as the container will see it, including mount points, without starting the container."""
     host_path = _host_path(container, folder)
     targets = (PurePosixPath(mount.target) for mount in container.mounts)
     mounted = {target.relative_to(folder).parts[0] for target in targets if PurePosixPath(folder) in target.parents}
@@ -93,6 +98,7 @@ def _names_in(container: Container, folder: str) -> list[str]:
 
 def _host_path(container: Container, path: str) -> Path | None:
     """Return the host path of a container file that comes from the image or a bind mount."""
+    # Parents are listed first, so this finds the innermost mount. A `folder` entry mounts nothing.
     mounts = (mount for mount in reversed(container.mounts) if mount.kind != "folder")
     mount = next(mount for mount in mounts if PurePosixPath(path).is_relative_to(mount.target))
     if mount.kind not in ("copy", "disk", "file") or not mount.source:

@@ -14,6 +14,7 @@ _DEFINITION: Final = re.compile(
     (?:[=:][ \t]*(?:'(?P<literal>(?:\\.|[^'\\])*)'|"(?P<quoted>(?:\\.|[^"\\])*)"|(?P<plain>.*))|$)""",
     re.MULTILINE | re.VERBOSE,
 )
+# `\$` becomes `$$`, which `interpolate` then turns into a literal dollar sign.
 _ESCAPES: Final = {"n": "\n", "r": "\r", "t": "\t", "$": "$$", '"': '"', "\\": "\\"}
 
 
@@ -74,6 +75,11 @@ def _up_to_closing_brace(text: str) -> tuple[str, str]:
 
 
 def _value_of(inner: str, variables: Mapping[str, str]) -> str:
+    """Evaluate the inside of `${…}`.
+
+    `A-word` gives the word if A is unset, `A+word` gives it if A is set, and `A?` raises if A is unset. With a colon,
+    as in `A:-word`, an empty value counts as unset.
+    """
     parts = _BRACED.fullmatch(inner)
     if parts is None:
         raise UsageError(f"${{{inner}}} is not a valid variable: write $$ for a dollar sign")

@@ -1,4 +1,8 @@
-"""The workload whose operations are the test programs of an application."""
+"""The workload whose operations are the test programs of an application.
+
+An operation's `f` is the program's name, and its input is `$ID`. The flags in `test.rules` are false only in replays of
+earlier releases.
+"""
 
 import random
 from collections import Counter
@@ -48,7 +52,7 @@ class SuccessChecker:
 def workload_of(template: Template) -> Workload:
     """A run has either one singleton driver, or parallel and serial drivers. `anytime_` programs run beside both."""
     # Only `eventually_` tests wait for recovery. Some runs must end normally, for the `finally_` tests.
-    sudden_ends: float = 0
+    sudden_ends: float = 0  # the fraction of runs that may go from the faults straight to the checks
     if names_with_prefix(template, EVENTUALLY):
         sudden_ends = 1 / 2 if names_with_prefix(template, FINALLY) else 1
     return Workload(
@@ -62,6 +66,7 @@ def workload_of(template: Template) -> Workload:
 
 
 def _calls(template: Template, test: Test, rng: random.Random) -> Calls:
+    # A shrunk test has fixed requests, whose ids the recovery checks must not reuse.
     used_ids = (request.input for request in test.requests if isinstance(request.input, int))
     ids = count(1 + max(used_ids, default=ID_OFFSET if test.rules.has_large_ids else 0))
     anytime = names_with_prefix(template, ANYTIME)
@@ -70,7 +75,8 @@ def _calls(template: Template, test: Test, rng: random.Random) -> Calls:
     requests: Generator = Repeat(lambda: _request(rng.choice(repeated), ids))
     if singleton:
         once = Each([_request(singleton, ids)])
-        requests = Reserve((1, once), rest=requests) if anytime else once
+        requests = Reserve((1, once), rest=requests) if anytime else once  # One client runs the singleton.
+    # After the faults, each probe must succeed on every client.
     probes = tuple(partial(_request, name, ids) for name in repeated)
     final_requests = Each(probe() for probe in probes) if test.rules.tests_after_recovery else ()
     return Calls(requests, probes, final_requests, warms_up=not singleton)
@@ -84,7 +90,8 @@ def _choose_singleton(template: Template, rng: random.Random) -> str:
 
 
 def _baseline_test(template: Template, test: Test) -> Test | None:
-    """See `Workload.measure_suite`. All seeds share one run without faults."""
+    """Return a test that times the singleton driver without faults, or None if none is needed. All seeds share it."""
+    # `_calls` gets the same random stream, so it chooses the same driver.
     name = _choose_singleton(template, stream(test.seed, "workload", "calls"))
     if not name or test.faults == NONE or test.schedule or test.requests or not test.rules.runs_as_docker:
         return None

@@ -1,4 +1,9 @@
-"""Runs a campaign from start to finish: load its history, run the tests, triage the failures, and write the report."""
+"""Runs a campaign from start to finish: load its history, run the tests, triage the failures, and write the report.
+
+A named campaign runs repeatedly, for example every night. Each *campaign run* has a directory, and passes a failure
+database to the next. A *session* is one invocation, so `--resume` adds a session to the latest campaign run. *Triage*
+marks each failure group as new, still there, resolved, and so on. A *bundle* is an archive of the code under test.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -48,11 +53,11 @@ class CampaignSettings:
     name: str
     plan: CampaignPlan
     has_seed: bool
-    known: tuple[str, ...]
+    known: tuple[str, ...]  # names or glob patterns of failures that do not fail the campaign
     runs_dir: Path
     resume: bool
     limits: Limits
-    jobs: int
+    jobs: int  # the number of local worker processes
     cluster: str | None
     worker_wait_seconds: float
     keep_bundle: bool
@@ -98,7 +103,7 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
     runs_dir = settings.runs_dir
     keep = settings.examples_per_group
 
-    early = EarlyVerdicts()
+    early = EarlyVerdicts()  # the failures of jobs that are still running
     bundler = Bundler(plan.tests, settings.limits, console.note) if settings.keep_bundle else None
     executor, concurrency = _create_executor(settings, plan, bundler, early, console)
     directory = resumed or create(runs_dir, metadata)
@@ -124,7 +129,7 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
         triage = triage_of(campaign_run, interrupted=interrupted)
         if console.write_file(directory / FAILURE_DB, lambda: as_text(triage.failure_db)):
             prune(runs_dir, triage.failure_db)
-        if bundler is not None and tally.buckets:
+        if bundler is not None and tally.buckets:  # Some run did not pass.
             _update_bundle(runs_dir, bundler, session.inputs, console)
         prune_bundles(runs_dir)
 

@@ -1,4 +1,8 @@
-"""Runs one test with many seeds: first in this process, and in workers once they would save time."""
+"""Runs one test with many seeds: first in this process, and in workers once they would save time.
+
+This implements `run --seeds` and `run --until-failure`. Only the latter uses the search to choose faults. An *early*
+row reports a failure that its job is still analyzing. A mode `is_expensive` if it simulates external programs.
+"""
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
@@ -37,8 +41,8 @@ class SeriesReporter(Protocol):
     runs: Path
     seeds: int | None
     until_failure: bool
-    has_failed: bool
-    failure: ResultRow | None
+    has_failed: bool  # With `until_failure`, true as soon as any seed fails.
+    failure: ResultRow | None  # The failure with the lowest seed, set once all earlier seeds have finished.
     tally: Tally
 
     @property
@@ -119,6 +123,7 @@ class SeriesRunner:
         if min(self._processes, left) < 2:
             return False
         seconds_per_seed = (processor_time() - self._start_cpu - IMPORT_CPU_SECONDS) / done
+        # With 4 workers, 20 seeds take the time of 5, which saves 15.
         saved_seeds = left - left / min(self._processes, left)
         return saved_seeds * seconds_per_seed > IMPORT_CPU_SECONDS
 
@@ -150,7 +155,7 @@ class SeriesRunner:
                         run_jobs(jobs, pool, on_result, self._may_start, search.planned, search.is_ready, look_ahead=0)
                 except KeyboardInterrupt:
                     pool.interrupt()
-                    run_jobs((), pool, on_result, self._may_start)
+                    run_jobs((), pool, on_result, self._may_start)  # Collect the results of the running jobs.
         finally:
             self._remove_surplus(unpassed, earlier_runs)
 

@@ -2,6 +2,9 @@
 
 Each `--resume` starts another session of the same campaign run. Planned jobs are numbered from 0, and reruns have
 negative numbers. An *example* is one of the simplest runs with a failure signature.
+
+The tally has one *bucket* of runs per signature. An *early* row reports a failure that its job is still analyzing. A
+*secondary failure* (`row.others`) is a different failure that appeared while a failed run was rerun or shrunk.
 """
 
 import time
@@ -80,7 +83,7 @@ class CampaignSession:
         self._tally = tally = campaign_run.tally
         self._reruns = RerunJobs(campaign_run)
         self._done = set[int]()
-        self.inputs: dict[str, str] = {}
+        self.inputs: dict[str, str] = {}  # the hashes of the project files that runs have read
         for row in read_rows(campaign_run.directory):
             self.inputs |= row.inputs or {}
             search.on_result(row)
@@ -159,6 +162,8 @@ class CampaignSession:
     def _with_storage(self, job: Job) -> Job:
         """Choose the job's storage. A real-time run cannot be reproduced, so it is saved as it runs."""
         if not job.is_real_time:
+            # Simulated runs are saved later, by rerunning them. That is slow for external programs, so their failures
+            # are also held in a temporary directory, in case the campaign ends first.
             is_held = runtime_kind_for(job.test).is_expensive and job.number >= 0
             return (
                 replace(job, holding_dir=str(holding_path(self._campaign_run.directory, job.number)))
@@ -211,12 +216,13 @@ class CampaignSession:
         rerun = self._reruns.as_rerun_row(row)
         self._count_rerun(rerun)
         self._count_secondary_failures(row.others or ())
-        if rerun.purpose == "measure":
+        if rerun.purpose == "measure":  # It measures the failure rate of the example whose job number is `of`.
             self._handle_secondary_failures(int(rerun.of), [rerun])
 
     def _on_result(self, row: ResultRow) -> None:
         self._done.add(row.number)
         self._search.on_result(row)
+        # To keep the results file small, a row stores only the inputs and coverage that no earlier row has.
         new_inputs = {path: digest for path, digest in (row.inputs or {}).items() if path not in self.inputs}
         self.inputs |= new_inputs
         row = replace(row, inputs=new_inputs or UNSET)
@@ -270,12 +276,13 @@ class CampaignSession:
         """Always save one run per anomaly. Shrink it and save more examples as time allows."""
         directory = self._campaign_run.directory
         saver = self._saver
-        first, further = saver.pending_jobs()
+        first, further = saver.pending_jobs()  # one job per anomaly, and the optional jobs
         had_results = {row.number for bucket in self._tally.buckets.values() for row in bucket.examples if row.tested}
         durations: list[float] = []
         targets = {job.number: Path(str(job.directory)) for job in (*first, *further)}
         tests = {job.number: job.test for job in (*first, *further)}
         waiting = {job.number for job in (*first, *further) if job.shrink_seconds}
+        # Each note is replaced when its job ends or time runs out, so this one remains only after an interruption.
         self._shrink_notes = dict.fromkeys(waiting, "the campaign was interrupted")
 
         def on_result(row: ResultRow) -> None:
@@ -286,7 +293,7 @@ class CampaignSession:
                 waiting.remove(row.number)
                 self._shrink_notes[row.number] = row.shrinking if isinstance(row.shrinking, str) else row.sentence
             durations.append(row.seconds)
-            if row.tested is None and row.number in had_results:
+            if row.tested is None and row.number in had_results:  # Unlike the original run, the rerun has no result.
                 self._screen.show(
                     [Line(printable(f"note: seed {row.seed} of {row.system}, rerun: {row.sentence}"), "unsure")]
                 )

@@ -7,6 +7,8 @@ its verdict and its command-line options.
 Each `Ambiguity` has several choices, of which the first is the default. An *interpretation* is the file as it is read
 with some explicit choices, and defaults for the rest. A choice can reveal further ambiguities, so the interpretations
 form a tree, whose root has only defaults.
+
+`Options` are command-line options as data: `--fields key=term` is `{("fields", "key"): "term"}`.
 """
 
 from collections import deque
@@ -73,6 +75,7 @@ class _Interpretation(Struct, frozen=True):
     has_only_writes: bool = False
 
     def contradicts(self, grade: str) -> bool:
+        # It is inconclusive, but it still shows that a violation depends on the interpretation.
         if self.has_only_writes:
             return grade == "invalid"
         # Ignore an interpretation in which nothing succeeded, because some word in the file must mean success.
@@ -110,7 +113,7 @@ def compare_interpretations(
         return Comparison(agreement if default.grade else "")
     ambiguity = decisive.ambiguity
     alternatives = [search.alternative(label, options) for label, options in ambiguity.choices.items()]
-    if ambiguity.doubt:
+    if ambiguity.doubt:  # a further choice, which cannot be checked
         alternatives.append(Alternative(ambiguity.doubt.label, "unknown", "", ambiguity.doubt.advice))
     beginning = "There are too many interpretations to check. Specify" if decisive.is_cut_short else "It depends on"
     return Comparison(f"{beginning} {ambiguity.subject}:", tuple(alternatives))
@@ -119,9 +122,9 @@ def compare_interpretations(
 def _can_change(ambiguity: Ambiguity, grade: str) -> bool:
     """Return False if the other choices can only confirm this verdict."""
     if grade == "valid":
-        return not ambiguity.only_excuses
+        return not ambiguity.only_excuses  # Such choices can only remove violations.
     if grade == "invalid":
-        return not ambiguity.only_adds
+        return not ambiguity.only_adds  # Such choices can only add violations.
     return True
 
 
@@ -180,7 +183,7 @@ class _InterpretationSearch:
             decisive = self.find_decisive_ambiguity(interpretation)
         except OutOfTimeError:
             return Alternative(label, "unknown", command_line(options))
-        command = command_line(interpretation.options_with_defaults(0))
+        command = command_line(interpretation.options_with_defaults(0))  # no defaults; this only drops unused options
         if decisive is not None:
             return Alternative(label, "unknown", command, next_question=decisive.ambiguity.subject)
         return Alternative(label, interpretation.grade or "unknown", command)
@@ -204,6 +207,7 @@ class _InterpretationSearch:
         except HistoryError:  # The file does not allow this interpretation.
             if options or not self._history.reading:
                 return _Interpretation(options, (), grade="")
+            # The defaults do not work, but other choices may, so keep the root's ambiguities.
             return _Interpretation(options, self._history.reading.questions, grade="")
         except UsageError:  # The level or model that the user named does not fit this interpretation.
             if not options:

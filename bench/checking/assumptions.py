@@ -2,6 +2,8 @@
 
 For example, keys are assumed to start empty. If transactions read 0 from keys that were never written, the history is
 checked again with `--initial 0`, and the user sees both verdicts.
+
+A `Store` is the metadata that Jepsen or Maelstrom saved beside a history, such as the name of its workload.
 """
 
 from collections.abc import Iterator
@@ -65,6 +67,7 @@ class Assumption(Struct, frozen=True):
 
 def doubtful_assumption(choice: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | None:
     """Return a doubtful assumption behind an invalid verdict, or None."""
+    # Operations marked as final suggest an eventually consistent counter, whose earlier reads may be stale.
     if choice.is_inferred and store.final and choice.model is not None and choice.model.name == "counter":
         return Assumption(
             "which reads must return the total",
@@ -74,6 +77,7 @@ def doubtful_assumption(choice: CheckerChoice, verdict: Verdict, store: Store) -
         )
     findings: Any = verdict.details.get("findings", ())
     has_unwritten_value = any(finding["anomaly"] == "value nobody wrote" for finding in findings)
+    # `EVERY` has the isolation levels, whose checkers are named after them.
     if has_unwritten_value and verdict.checker in transactions.EVERY and choice.history.initial is None:
         return _assumption_about_initial_values(choice.history, store)
     return None
@@ -83,7 +87,7 @@ def assumption_about_deletes(choice: CheckerChoice, history: History, store: Sto
     """Question the value of deleted keys. If missing keys read as 0 initially, they may do so after a delete too."""
     if not choice.is_inferred or not choice.model:
         return None
-    kind, _, initial = choice.model.name.partition(":")
+    kind, _, initial = choice.model.name.partition(":")  # as in "register:0"
     if kind not in SINGLE_VALUE_MODELS or initial not in ("0", '""', "false") or "delete" not in functions(history):
         return None
     name = f"{kind}:{initial}"
@@ -94,7 +98,7 @@ def assumption_about_deletes(choice: CheckerChoice, history: History, store: Sto
 
 def _assumption_about_initial_values(history: History, store: Store) -> Assumption | None:
     """Propose the values that were read but never written as initial values, unless a key has several of them."""
-    reads = {canonical(read): read for read in _unwritten_reads(history)}.values()
+    reads = {canonical(read): read for read in _unwritten_reads(history)}.values()  # distinct (key, value) pairs
     values = {canonical(value): value for _, value in reads}
     values_by_key = {str(key): value for key, value in reads}
     is_uniform = len(values) == 1
@@ -109,7 +113,7 @@ def _assumption_about_initial_values(history: History, store: Store) -> Assumpti
         other=(format_model_value(initial), f"--initial {quote(argument)}"),
         store=store,
         initial=as_json(initial),
-        asks_if=("valid", "unknown") if is_default(initial) else (),
+        asks_if=("valid", "unknown") if is_default(initial) else (),  # Only 0, "" and false are usual initial values.
     )
 
 

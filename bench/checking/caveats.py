@@ -1,4 +1,8 @@
-"""The caveats of a run that passes: the things that it should have tested, and did not."""
+"""The caveats of a run that passes: the things that it should have tested, and did not.
+
+Each private function returns the text of one caveat, or "" if it does not apply. The user may write the faults
+(`test.schedule`), or a search or rerun may supply them (`test.plan`). Otherwise they come from the seed.
+"""
 
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.model.caveat import Caveat
@@ -14,6 +18,7 @@ from .unread_keys import unread_keys
 def caveats_of(run: RunMetrics) -> tuple[Caveat, ...]:
     """Return the caveats of a run that has passed. Runs store their codes, so do not reword those."""
     texts = {}
+    # These apply only to a generated workload that reached the end of fault injection.
     if not run.has_fixed_requests and run.finished.summary.healed_at is not None:
         texts = {
             "fewer-operations": _operations_left(run),
@@ -45,6 +50,8 @@ def _operations_left(run: RunMetrics) -> str:
     share = f"{run.invoked_count:,} of {test.operations:,} operations"
     successes = (op.completed or 0 for op in run.operations if op.outcome == "ok" and op.invoked < run.faults_end)
     started_at = run.finished.summary.started_at
+    # `open_ended` means that --time was omitted. If the test `is_counted`, --operations also lifts the default time
+    # limit, and `time` only limits how long the run may go without a success.
     if test.is_counted and run.faults_end - max(successes, default=started_at) >= test.time:
         return f"the run ended after {share}, because none succeeded for {duration(test.time)}: pass --time"
     if not test.is_counted and run.faults_end - started_at >= test.time:
@@ -68,17 +75,19 @@ def _no_failover(run: RunMetrics) -> str:
     test = run.test
     model = run.system.fault_model
     tested = run.tested
-    if test.probe is not None and tested.failovers == 0:
+    if test.probe is not None and tested.failovers == 0:  # `splitbrain probe`, whose only fault is the user's command
         leader = ", ".join(run.leaders.at(run.faults_end))
         advice = (
             f"to test a failover, make the command keep {leader} down for longer than the cluster takes to replace it"
         )
         return f"no failover was tested: {advice}"
-    if _lacks_roles(run) and tested.episodes:
+    if _lacks_roles(run) and tested.episodes:  # `episodes` counts the faults that had an effect.
         advice = "define `role` in the adapter (`leads` in a service), or set `failover` to 0 if there is no leader"
         if isinstance(run.system.database, StoreAdapter):
             advice = "pass `status` and `leader` to the client, or `failover=0` to store() if there is no leader"
         return f"no fault targeted a leader: {advice}"
+    # A failover is missed if faults hit a leader and none took over. `model.failover` is the time that one takes: 0 if
+    # the system has no failover, and None if the time is unknown.
     if not tested.failover_missed or model.failover == 0:
         return ""
     if test.schedule:
@@ -87,7 +96,7 @@ def _no_failover(run: RunMetrics) -> str:
         advice = "raise fault_time in the cluster file, and --time"
     elif model.failover is None and not bundled(test.system):
         advice = "set the system's `failover` time, and try other seeds (--seeds 20)"
-    elif test.open_ended or not model.foreign:
+    elif test.open_ended or not model.foreign:  # `foreign` servers are external programs.
         advice = "try more seeds for longer faults (--seeds 20)"
     else:
         advice = "omit --time so that the run waits for a failover"

@@ -54,6 +54,7 @@ def check(
     if model is not None:
         chosen = model_named(model) if isinstance(model, str) else model_of(model)
     options = CheckOptions(chosen, level=level, initial=None if initial is None else _as_json(initial))
+    # Each result refines the previous one: first the verdict, then a counterexample, then weaker guarantees.
     for checked in check_history(_history_or_path(history, options), options, budget_of(budget)):
         if checked.stage.interrupted:
             raise KeyboardInterrupt
@@ -102,9 +103,9 @@ def _merged_verdict(checked: CheckResult) -> Verdict:
     validity = _VALIDITY.get(checked.grade, Validity.UNKNOWN)
     reason = checked.sentence
     reason = with_client_names(reason, names_in_file(checked.history.labels))
-    if checked.grade == "vacuous" and not all(checked.verdicts):
+    if checked.grade == "vacuous" and not all(checked.verdicts):  # A verdict is truthy if it is valid.
         reason = f"there was nothing to check: {reason}"
-    if checked.alternatives:
+    if checked.alternatives:  # The file is ambiguous, so list the verdict of each interpretation.
         reason += "".join(
             f"\n  {choice.label} → {'ambiguous' if choice.next_question else verdict_name(choice.grade)}: "
             f"{choice.advice or choice.options}"
@@ -119,7 +120,7 @@ def _merged_verdict(checked: CheckResult) -> Verdict:
         worst = _GradedVerdict(
             worst.checker, validity, reason, worst.evidence, worst.details, worst.judged, checked.grade
         )
-    return worst.of(checked.history)
+    return worst.of(checked.history)  # Notebooks display the attached history.
 
 
 _VALIDITY = {"valid": Validity.VALID, "invalid": Validity.INVALID, "crashed": Validity.INVALID}

@@ -4,6 +4,10 @@
 2. If the file is ambiguous, check each interpretation of it (ambiguous_input.py).
 3. Choose the checkers (checker_choice.py), and run them in stages.
 4. If the history is invalid, test whether an assumption is the only reason (assumptions.py).
+
+`history.reading` is the `FieldMapping` with which a file was read, if it needed one. Its `questions` are the
+ambiguities, and its `answers` the meanings of responses. `history.reread` reads the file again with further options.
+`options.chosen` is the model or checker that the user named, and `own_model` is a model that the user wrote.
 """
 
 import os
@@ -92,7 +96,7 @@ def check_history(
         return
     # A short history gets the full budget, because its loading time was spent on imports.
     budget = clock.left() if len(history) >= RECORDS_PER_CHECK else budget
-    if history.reading is not None and not options.is_shared:
+    if history.reading is not None and not options.is_shared:  # Shared options may be meant for another file.
         require_effect(history.reading.unused, options.read_options)
     if history.reading and not (history.reading.questions or history.reading.answers or options.own_model):
         history = history.with_source(file=None)  # its bytes need not be kept
@@ -115,6 +119,7 @@ def _load(file: str, options: CheckOptions) -> History:
     except NoTimesError:
         if options.level not in WITHOUT_TIMES:
             raise
+    # Declare that no field holds the invocation time.
     return load_with(file, options.format, {**options.read_options, **field_option("call")})
 
 
@@ -162,6 +167,7 @@ class _Check(Struct, frozen=True):
             if self._is_misread(read, history):
                 return InterpretationGrade("unknown", has_model=False, interrupted=False)
             result = next(replace(self, budget=budget)._stages(read))
+            # Only `_unknown` sets the model to None. Checkers that need no model omit the key.
             has_model = result.verdicts[0].details.get("model", "") is not None
             return InterpretationGrade(result.grade, has_model, result.stage.interrupted, result.has_only_writes)
 
@@ -229,6 +235,7 @@ class _Check(Struct, frozen=True):
             return
         if options.initial is not None and history.initial is not None:
             choice = with_initial_values(choice, history, options.engine)
+        # `COUNT` marks the operations whose responses are counts, such as the number of deleted keys.
         if mapping is not None and choice.model is not None and options.own_model is None:
             choice = with_counts(choice, history, mapping.with_meaning(COUNT), options.level, options.engine)
             mapping = with_ignored_responses(mapping, history, choice)
@@ -337,6 +344,7 @@ def _implied_choices(
     mapping: FieldMapping, initial_tokens: set[str], model_functions: set[str]
 ) -> dict[tuple[str, str], str]:
     """Return the --answers and --f options that follow from the initial values and from the model's operations."""
+    # Each is ((option, key), meaning), such as (("answers", "get:0"), "value") for `--answers get:0=value`.
     candidates = [
         entry for ambiguity in mapping.questions for choice in ambiguity.choices.values() for entry in choice.items()
     ]
@@ -380,7 +388,7 @@ def _verdicts_of(choice: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
         advice = "" if "--f " in error.reason else f": {ADVICE}"
         what = f"the model {choice.model.name}" if choice.model else "any known model"
         yield _unknown(f"the history does not fit {what}: {error.reason}{advice}")
-    except (AttributeError, TypeError, ValueError) as error:
+    except (AttributeError, TypeError, ValueError) as error:  # A model's step may have returned the wrong shape.
         from splitbrain.checkers.models.contract import diagnose_step
 
         models = filter(None, map(model_in, choice.checkers))

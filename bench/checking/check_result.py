@@ -1,4 +1,8 @@
-"""The result of checking one history: the checkers' verdicts, the overall verdict, and warnings."""
+"""The result of checking one history: the checkers' verdicts, the overall verdict, and warnings.
+
+`verdicts` has one result per checker. `grade` is the overall verdict, which also reflects a run's crashes and invariant
+violations (its *findings*). It is "vacuous" if the history has no violation but tested too little.
+"""
 
 from collections.abc import Sequence
 from functools import cached_property
@@ -35,7 +39,7 @@ class CheckResult(Struct, frozen=True, dict=True):
     path: str
     history: History
     choice: CheckerChoice
-    stage: Verdicts
+    stage: Verdicts  # the verdicts so far; later stages add a counterexample and weaker guarantees
     budget: Budget
     record: "RunRecord | None" = None
     field_mapping: FieldMapping | None = None
@@ -123,6 +127,7 @@ class CheckResult(Struct, frozen=True, dict=True):
     @cached_property
     def warnings(self) -> tuple[str, ...]:
         """The remarks on how the history was read, followed by the signs of a bad recording."""
+        # The loader warns of each ambiguity, but `alternatives` or `agreement` already reports on them.
         ambiguities = {*map(str, self.field_mapping.questions)} if self.field_mapping else ()
         return (*(warning for warning in self.history.warnings if warning not in ambiguities), *self.notes, *self.lints)
 

@@ -1,4 +1,9 @@
-"""Chooses the checkers for a recorded history: from the user's options, from its workload, or by inferring a model."""
+"""Chooses the checkers for a recorded history: from the user's options, from its workload, or by inferring a model.
+
+check_history.py gets a `CheckerChoice` from a `checkers_*` function, and refines it with `with_initial_values`,
+`with_counts` and `at_level`. If a choice has a `model`, its first checker is the one for that model. `engine` names a
+linearizability algorithm, and `functions(history)` is the set of operation names.
+"""
 
 import os
 from collections.abc import Sequence, Set
@@ -76,6 +81,7 @@ def checkers_for(
 def model_named(name: str) -> Model | Checker:
     """A bundled model or checker, or the user's model at `module:NAME` or `file.py:NAME`. Raises UsageError."""
     kind, _, attribute = name.partition(":")
+    # In "register:0" or "register:null", the colon introduces an initial value.
     if not attribute.isidentifier() or attribute in ("null", "true", "false"):
         return named(name)
     if kind in (*NAMES, *ALIASES):
@@ -109,6 +115,7 @@ def checkers_at_level(
 
     Raises UsageError if the level does not apply to this type of operation, and NoModelError if no model fits.
     """
+    # Some names, such as "causal", are both an isolation level and a consistency level. The operations then decide.
     is_of_transactions = level in transactions.EVERY
     if chosen is None and is_of_transactions:
         if (
@@ -142,19 +149,19 @@ def at_level(choice: CheckerChoice, level: str) -> CheckerChoice:
 
 def maelstrom_workload(history: History, store: Store, chosen: "Workload | None") -> str | None:
     """Return the Maelstrom workload for a file: the chosen one, the store's, or one inferred from the operations."""
-    name = store.workload
+    name = store.workload  # from the files that Maelstrom saved beside the history
     if chosen is not None:
         from ..definition.catalogue import workload
 
         name = _MAELSTROM_NAMES.get(chosen.name)
-        if name is None or chosen is not workload(chosen.name):
+        if name is None or chosen is not workload(chosen.name):  # A user's workload may reuse a bundled name.
             return None
     if name in (None, "kafka") and _is_kafka(history):
         return "kafka"
     if name == "kafka" or (history.reading is None and not store.consistency_models and not store.workload):
         return None  # The operations already have Splitbrain's format.
     if name is None and store.consistency_models and transactions.are_transactions(history):
-        return "txn-list-append"
+        return "txn-list-append"  # This selects the isolation checkers, for any type of transaction.
     return name or next((f for f in ("echo", "broadcast") if functions(history) - {"read"} == {f}), None)
 
 
@@ -172,6 +179,7 @@ def with_initial_values(choice: CheckerChoice, history: History, engine: str | N
     from splitbrain.checkers.models.initial_values import model_with_initial_values
 
     if choice.model is not None:
+        # Drop what was inferred beyond the type of model: "register:0" becomes "register".
         model = by_name(choice.model.name.partition(" ")[0].partition(":")[0]) if choice.is_inferred else choice.model
         updated = checkers_for(history, model_with_initial_values(model, history), engine)
         return replace(
@@ -256,6 +264,7 @@ def checkers_of_run(history: History, run: "Path", engine: str | None = None) ->
     if name in WORKLOADS:
         # A user's system is not imported, but the checker of an isolation level has the name of that level.
         levels = [level for level in read_checkers(run) if level in workload(name).weaker]
+        # `weaker` has the workload's checkers by level. If the run stored none, use the level that the system promises.
         if not levels and workload(name).weaker and bundled(test.system):
             levels = [system(test.system).level(dict(test.options))]
         return checkers_of_workload(history, workload(name).of(test, *levels[:1]), engine, run)

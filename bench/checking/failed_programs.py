@@ -1,4 +1,7 @@
-"""Finds the test programs of an application that have failed although no fault explains it."""
+"""Finds the test programs of an application that have failed although no fault explains it.
+
+Each operation runs one program, named by `op.f`. Programs may fail between the first fault and the recovery.
+"""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -13,7 +16,7 @@ from splitbrain.reports.model.record import Finding
 
 from .finished_run import FinishedRun
 
-_FAILED: Final = re.compile(r"(?:\w+: )?exit code (?!12[67]\b)")
+_FAILED: Final = re.compile(r"(?:\w+: )?exit code (?!12[67]\b)")  # 126 and 127 mean not executable and not found.
 """Matches the error of a program that exited with a failure. One that could not start, or was cut short, has no
 verdict.
 """
@@ -28,6 +31,7 @@ def with_failed_programs(run: FinishedRun) -> FinishedRun:
 
 def _findings(run: FinishedRun) -> tuple[Finding, ...]:
     """The first failure of each program before the first fault, or after the recovery."""
+    # A request delay or loss that hit no request explains nothing.
     effective_faults = [effect for effect in run.effects if effect.count or effect.family not in REQUESTS]
     first_fault = min((effect.started for effect in effective_faults if effect.started is not None), default=inf)
     recovered = _recovered_at(run)
@@ -39,7 +43,7 @@ def _findings(run: FinishedRun) -> tuple[Finding, ...]:
             when = "before any fault" if ended < first_fault else "after the recovery"
             sentence = f"{when}, with $ID {op.input}: {op.error}"
             finding = Finding(
-                monitor=op.f,
+                monitor=op.f,  # the name of the check that failed
                 sentence=sentence,
                 node=op.node or "",
                 time=ended,
@@ -73,7 +77,7 @@ def _is_too_early(failed: Operation, run: FinishedRun) -> bool:
 
 def _recovered_at(run: FinishedRun) -> float:
     """Return the time by which each program had succeeded for each client that ran it after the last fault, or inf."""
-    healed = run.summary.healed_at
+    healed = run.summary.healed_at  # the end of fault injection, or None if the run did not get that far
     if healed is None:
         return inf
     faults_end = max((healed, *(effect.stopped or inf for effect in run.effects if effect.started is not None)))

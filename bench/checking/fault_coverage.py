@@ -24,6 +24,7 @@ def is_any_tested(
     a write and as a read.
     """
     completion_times = sorted(map(_completion_time, succeeded))
+    # Did an operation complete in (start, end]?
     if any(bisect_right(completion_times, start) < bisect_right(completion_times, end) for start, end in spans):
         return True
     return any(written <= end < read for written, read in _reads_of_writes(succeeded, writes) for _, end in spans)
@@ -42,15 +43,17 @@ def _reads_of_writes(succeeded: Sequence[Operation], writes: Sequence[Operation]
         for value in values:
             first_written_at[write.key].setdefault(value, _completion_time(write))
     blind_writes = {write.index for write in writes if _returns_nothing(write)}
-    for read in succeeded:
+    for read in succeeded:  # A write that returns data, such as `swap`, is a read too.
         if read.index in blind_writes:
             continue
+        # An operation without a key may touch any key.
         keys = first_written_at if read.key is None else (read.key, None)
         for written in (first_written_at.get(key, {}) for key in keys):
             yield from ((written[value], read.invoked) for value in (None, *_atoms(read.output)) if value in written)
 
 
 def _returns_nothing(write: Operation) -> bool:
+    """Return whether the response is a mere acknowledgement, which reveals no earlier write."""
     return write.output is None or write.output is True or write.output == write.input
 
 

@@ -1,4 +1,8 @@
-"""The data of a finished run, which is the input for checking it."""
+"""The data of a finished run, which is the input for checking it.
+
+Times are in nanoseconds. A `Fault` is planned, a `Unit` is a fault as injected with its targets, and an `Effect` is its
+observed result. A field named `unit` is a fault id. A *declared store* is a system defined with `store()`.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -20,12 +24,12 @@ class RunnerSummary:
     """The runner's observations, apart from the history."""
 
     operations: int
-    healed_at: int | None
+    healed_at: int | None  # the end of fault injection; None if the run did not get that far
     ended_at: int
     units: tuple[Unit, ...]
-    findings: tuple[Finding, ...]
+    findings: tuple[Finding, ...]  # violated invariants, assertions and final checks
     liveness: Liveness
-    lost: tuple[str, ...] = ()
+    lost: tuple[str, ...] = ()  # a message for each server whose host was lost
     crashes: tuple[Crash, ...] = ()
     waited: int = 0
     """For how long faults waited until clients were served again (nanoseconds)."""
@@ -70,7 +74,7 @@ class FinishedRun:
     faults: Sequence[Fault]
     runtime: RuntimeRecord
     interrupted: str = ""
-    is_overloaded: bool = False
+    is_overloaded: bool = False  # whether overload ended the run, which makes it unknown instead of interrupted
     ambiguous_response: AmbiguousResponse | None = None
     is_revised: bool = False
     """Whether `history` has unknown outcomes where the journal has guessed ones (responses/review.py)."""
@@ -84,6 +88,7 @@ class FinishedRun:
     def effects(self) -> tuple[Effect, ...]:
         """The effect of each scheduled fault, including faults that never fired."""
         by_unit = {effect.unit: effect for effect in self.runtime.effects}
+        # The runner extends client timeouts itself (`patient-clients`), so the runtime cannot count that effect.
         by_unit |= {unit: replace(by_unit[unit], count=count) for unit, count in self.summary.overdue_counts.items()}
         return tuple(by_unit.get(fault.unit) or Effect(unit=fault.unit, family=fault.family) for fault in self.faults)
 

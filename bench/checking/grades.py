@@ -1,4 +1,9 @@
-"""Computes the verdict (*grade*) of a history or run, and the weaker guarantees of a nonlinearizable history."""
+"""Computes the verdict (*grade*) of a history or run, and the weaker guarantees of a nonlinearizable history.
+
+Each checker's `Verdict` is valid, invalid or unknown. The grade may also be "crashed", "interrupted", "vacuous" (too
+few operations succeeded) or "inert" (the faults tested nothing). A *finding* is a violated invariant, assertion or
+check.
+"""
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
@@ -63,13 +68,14 @@ def grade_of(history: History, verdicts: Sequence[Verdict], run: RuntimeFindings
         return run.runtime_reason
     if run.inconclusive_reason is None:
         return grade, sentence
+    # The reason has the grade "invalid" only if `findings_in` took it from a stored run's own checkers.
     is_overruled = grade == "valid" or run.inconclusive_reason[0] in ("invalid", "interrupted")
     return run.inconclusive_reason if is_overruled else (grade, sentence)
 
 
 def findings_in(record: "RunRecord", *, has_other_checkers: bool) -> RuntimeFindings:
     """The findings of a stored run. If the run's own checkers are not loaded, their stored grade counts too."""
-    reason = record.objection
+    reason = record.objection  # the stored `inconclusive_reason`
     if is_cut_short(record):
         reason = "interrupted", f"no violation before the run was cut short ({record.sentence})"
     elif record.grade in ("vacuous", "inert") or "overloaded" in record.doubts:
@@ -90,6 +96,7 @@ def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade
         return "invalid", "; ".join(violations)
     vacuous_reason = inconclusive_reason(history)
     undecided = [verdict for verdict in verdicts if verdict.validity is Validity.UNKNOWN]
+    # If the checkers are undecided only because they had no operation to check, "vacuous" is more precise.
     if undecided and (vacuous_reason is None or any(verdict.judged != 0 for verdict in undecided)):
         return "unknown", "; ".join(verdict.reason for verdict in undecided)
     if vacuous_reason is not None:
@@ -102,6 +109,7 @@ def _grade_failure(verdicts: Sequence[Verdict], run: RuntimeFindings) -> "tuple[
 
     Crashes, invariant violations and liveness failures are observed during the run. The history does not show them.
     """
+    # A crash with an `excuse` is ignored, for example after a fault outside the fault model.
     crashed = [crash.sentence for crash in run.crashes if not crash.excuse]
     violations = crashed + [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]
     for finding in run.findings:

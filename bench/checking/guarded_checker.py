@@ -36,7 +36,7 @@ class GuardedChecker:
             raise UsageError(self._describe_error(error)) from error
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        *_, verdict = self.stages(history, budget)
+        *_, verdict = self.stages(history, budget)  # Each stage refines the previous verdict.
         return verdict
 
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:

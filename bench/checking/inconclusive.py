@@ -1,6 +1,10 @@
 """Finds the reason why a run without violations is inconclusive (`vacuous` or `inert`). README.md lists the rules.
 
 The *heal* is the end of fault injection.
+
+A run is vacuous if the clients achieved too little, and inert if the faults did. `run.operations` excludes the warm-up,
+`run.faults_end` is the time of the heal, and `run.active` holds the intervals in which faults were active. An
+*application* is a set of interdependent services, such as those of a compose file.
 """
 
 from collections import defaultdict
@@ -68,11 +72,12 @@ def _first_reason(run: RunMetrics) -> InconclusiveReason | None:
     finished = run.finished
     healed_at = finished.summary.healed_at
     is_application = run.system.fault_model.application
-    must_serve_until = None if is_application else healed_at
+    must_serve_until = None if is_application else healed_at  # None disables the rule on success under faults.
     if fault_reason := ineffective_faults_reason(finished.history, finished.faults, finished.effects, must_serve_until):
         return fault_reason
     if healed_at is None or run.has_fixed_requests:
         return None
+    # The test asked for thread suspensions ("stalls"), but none occurred.
     if not finished.faults and (run.test.faults == "stall" or (run.test.plan and run.test.plan.stalls)):
         return InconclusiveReason("inert", "no-thread-suspended", NO_STALL)
     rules = APPLICATION_RULES if is_application else RULES
@@ -91,6 +96,7 @@ def ineffective_faults_reason(
     """
     if none_had_effect(plan, effects):
         planned = "1 fault was planned, but it" if len(plan) == 1 else f"{len(plan)} faults were planned, but none"
+        # `downgraded` says how a fault was weakened to stay within the fault model.
         reason = next((f": {format_fault_detail(effect.downgraded)}" for effect in effects if effect.downgraded), "")
         reason = reason or next(map(_unreached_point_advice, filter(_waits_for_point, plan)), "")
         return InconclusiveReason(
@@ -120,6 +126,8 @@ def _unreached_point_advice(fault: Fault) -> str:
 
 def no_write(run: RunMetrics) -> str:
     """No write was acknowledged in the whole run."""
+    # `tested.writes` counts the writes before the heal, and `run.writes` lists later ones too. Both are None if the
+    # workload's writes cannot be identified.
     if run.tested.writes != 0 or run.writes:
         return ""
     return "no write was acknowledged: check that the system accepts writes, with --faults none"
@@ -174,6 +182,7 @@ def stopped_serving_one_kind(run: RunMetrics) -> str:
 
     Other operations would hide this: a store whose disk is full keeps serving reads.
     """
+    # The unserved operations since the last served one, under keys such as ("write", "") and ("write", " on key x").
     unserved: defaultdict[tuple[str, str], list[Operation]] = defaultdict(list)
     for op in run.operations:
         is_served = op.outcome == "ok" or (op.outcome == "fail" and op.f not in NEVER_REFUSED)
@@ -219,6 +228,7 @@ def no_fault_tested(run: RunMetrics) -> str:
     starts = [start for start, _ in spans] if run.system.fault_model.application else []
     if any(op.invoked < start < (op.completed or 0) for start in starts for op in succeeded):
         return ""  # One operation of an application may be a whole test.
+    # A fault during the first startup precedes the history, so any success shows that the server recovered from it.
     if succeeded and any(unit.fault.in_first_start for unit in run.finished.summary.units):
         return ""
     if is_any_tested(spans, succeeded, acknowledged_writes(operations, run.workload.checkers)):
@@ -228,6 +238,7 @@ def no_fault_tested(run: RunMetrics) -> str:
 
 def no_chance_of_split_brain(run: RunMetrics) -> str:
     """Several servers were partitioned, and clients tried but never succeeded during the faults."""
+    # `episodes` has the fault types that had an effect.
     could_split = "partition" in run.tested.episodes and run.test.servers > 1
     has_served = run.tested.succeeded_during_faults or run.tested.succeeded_after_crashes
     if could_split and not has_served and run.active.has_unsuccessful(run.operations):

@@ -1,4 +1,8 @@
-"""Chooses the checkers for a history that Maelstrom or Jepsen recorded, and converts its operations for them."""
+"""Chooses the checkers for a history that Maelstrom or Jepsen recorded, and converts its operations for them.
+
+Jepsen calls its results folder a *store*, and `Store` holds the test options found there. The outcome "info" means
+unknown. Eventually consistent workloads are checked by their *final reads*, which must have converged.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -58,7 +62,7 @@ def _workload_checkers(history: History, workload: str, store: Store, engine: st
             model = by_name("cas-register")
             adapted = model.adapt(model, history)
             return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), model, adapted.notes)
-    if not store.consistency_models:
+    if not store.consistency_models:  # All other workloads are transactional.
         note = "no jepsen.log or test.jepsen names the consistency model; choose another one with --level"
         return CheckerChoice(history, (transactions.isolation(),), notes=(note,))
     return CheckerChoice(history, tuple(map(_isolation, store.consistency_models)))
@@ -95,15 +99,17 @@ def _as_ping(operation: Operation) -> Operation:
     """Maelstrom records the whole body of the reply, which has the text in its field `echo`."""
     if operation.f != "echo":
         return operation
-    body = operation.output if isinstance(operation.output, tuple) else ()
+    body = operation.output if isinstance(operation.output, tuple) else ()  # A map is a tuple of (key, value) pairs.
     echoes = (field[1] for field in body if isinstance(field, tuple) and len(field) == 2 and field[0] == "echo")
     return replace(operation, f="ping", output=next(echoes, operation.output))
 
 
 def _with_final_reads(history: History, store: Store) -> History:
     """Mark each final read by setting its input to its process. In a Splitbrain run, that input is the server."""
+    # An aborted test has no final reads, and reads with an input are already marked.
     if store.is_cut_short or any(op.f == "read" and op.input is not None for op in history):
         return history
+    # `store.final` is the number of operations at the end that the file marks with `:final?`.
     finals = history.operations[-store.final :] if store.final else _last_reads(history.operations)
     reads = {op.index for op in finals if op.f == "read"}
     return map_operations(history, lambda op: replace(op, input=f"process {op.process}") if op.index in reads else op)
@@ -129,7 +135,7 @@ class _Availability(Struct, frozen=True):
     name: str = "availability"
 
     def signatures(self, history: History) -> Signatures:
-        return {}
+        return {}  # This checker places no demands on the types of operations.
 
     def check(self, history: History, budget: Budget) -> Verdict:
         ok = sum(count for (_, outcome), count in history.counts.items() if outcome == "ok")

@@ -17,7 +17,7 @@ SMOOTHING: Final = 0.2
 @dataclass
 class Batch:
     jobs: list[Job] = field(default_factory=list)
-    seconds: float = 0.0
+    seconds: float = 0.0  # the estimated duration; inf keeps other jobs out
     lost_workers: int = 0
     """The number of workers that have died while they ran these jobs."""
 
@@ -48,7 +48,7 @@ class BatchQueue:
 
     def record_duration(self, job: Job, row: ResultRow) -> None:
         """Update the estimated duration of the job's test."""
-        if job.directory is None:
+        if job.directory is None:  # Saving a run takes extra time, which would distort the estimate.
             test = job.number % self._test_count
             self._durations[test] = SMOOTHING * row.seconds + (1 - SMOOTHING) * self._durations.get(test, row.seconds)
 

@@ -1,4 +1,8 @@
-"""Bundles the system of a campaign, with the files that its servers read."""
+"""Bundles the system of a campaign, with the files that its servers read.
+
+A *bundle* is an archive of the user's code, which is sent to Dask workers or stored with the results. A *probe* is a
+short run without faults. Its *inputs* are the files that the simulator saw its servers read.
+"""
 
 import os
 from collections.abc import Callable, Iterable, Sequence
@@ -55,6 +59,8 @@ class Bundler:
         return bundle_of(self._tests, filter(None, map(file_at, self._inputs)))
 
     def _report_omissions(self) -> None:
+        # Files are `needed` if they are code or were read, `requested` by --include, and `mentioned` if code names
+        # them.
         needed = {Path(os.path.abspath(path)) for path in self._inputs}
         needed |= {file.path for test in self._tests for file in project_files_of(test)}
         requested = {file.path for test in self._tests for file in included(test.include)}
@@ -71,11 +77,12 @@ class Bundler:
 
 
 def _runs_project_programs(test: Test) -> bool:
+    """Return whether the test needs a probe: its servers are traceable programs that may read project files."""
     is_installed = catalogue.bundled(test.system) and not test.binaries
     if is_installed or test.remote or catalogue.is_simulated_compose_file(test.system, test.world):
         return False
     kind = runtime_kind_for(test)
-    is_traced = kind.is_deterministic and kind.inspect is None
+    is_traced = kind.is_deterministic and kind.inspect is None  # Only in-process Python nodes have `inspect`.
     return is_traced or kind.can_be_simulated
 
 

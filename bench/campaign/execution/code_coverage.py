@@ -42,7 +42,7 @@ def require_traceable(test: Test) -> None:
 @contextmanager
 def traced(test: Test, arcs: Arcs) -> Iterator[None]:
     """Record in `arcs` the line transitions that the system's own code executes inside this block."""
-    include, omit = _patterns(replace(test, seed=0))
+    include, omit = _patterns(replace(test, seed=0))  # All seeds share one cache entry.
     coverage = Coverage(
         data_file=None, config_file=False, branch=True, concurrency=["greenlet", "thread"], include=include, omit=omit
     )
@@ -57,7 +57,7 @@ def traced(test: Test, arcs: Arcs) -> Iterator[None]:
 @cache
 def _patterns(test: Test) -> tuple[list[str], list[str]]:
     """Return the include and omit patterns. A user's system spans the packages of its declaration and its servers."""
-    declared = test.system if ":" in test.system else catalogue.system_names()[test.system]
+    declared = test.system if ":" in test.system else catalogue.system_names()[test.system]  # "module:attribute"
     if declared.startswith(f"{SPLITBRAIN_PACKAGE}."):
         return [f"{BUNDLED_SYSTEMS_DIR}/{pattern}" for pattern in ALGORITHMS], [
             f"{BUNDLED_SYSTEMS_DIR}/{pattern}" for pattern in SCAFFOLDING

@@ -1,4 +1,7 @@
-"""Identifies the code under test, so that a campaign never mixes the results of two versions."""
+"""Identifies the code under test, so that a campaign never mixes the results of two versions.
+
+A `Provenance` holds the versions, commits and file hashes that a run depends on.
+"""
 
 from collections.abc import Iterable, Iterator, Mapping
 

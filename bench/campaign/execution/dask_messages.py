@@ -1,4 +1,8 @@
-"""The messages between a campaign and its Dask workers, encoded as MessagePack. Jobs and rows stay JSON."""
+"""The messages between a campaign and its Dask workers, encoded as MessagePack. Jobs and rows stay JSON.
+
+The *coordinator* is the machine that runs the campaign command. The *bundle* is an archive of the user's code. A
+*checkout* is a copy of the project that a worker already has in its working directory.
+"""
 
 import io
 import os
@@ -32,11 +36,11 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     """Everything that a worker needs for a campaign, except the bundle itself."""
 
     campaign: str
-    bundle: str
+    bundle: str  # its digest
     project_root: str
     """The coordinator's folder that corresponds to the top of the bundle."""
-    tests: bytes
-    inventory: Inventory
+    tests: bytes  # a JSON list of jobs
+    inventory: Inventory  # the coordinator's code versions, which the worker must match
     limits: Limits
     exports_import_path: bool
     """Whether the user has set PYTHONPATH, which servers inherit."""
@@ -52,14 +56,15 @@ class Reply(msgspec.Struct, frozen=True, kw_only=True):
     worker: str
     rows: list[bytes] = []
     directories: Directories = {}
-    needs_bundle: bool = False
-    needs_setup: bool = False
-    refusal: str = ""
+    needs_bundle: bool = False  # The bundle is not in the worker's cache.
+    needs_setup: bool = False  # The worker has restarted, and no longer knows the campaign.
+    refusal: str = ""  # why the worker cannot run the tests, if it cannot
 
 
 def setup_of(campaign: str, tests: Sequence[Job], bundle: Bundle, limits: Limits) -> Setup:
     manifest = bundle.manifest
     to_root = os.path.relpath(".", manifest.working_directory)
+    # The user's code names these files, but the bundle lacks them.
     data = {os.path.relpath(path): file_hash(path) for job in tests for path in unbundled_data(job.test)}
     bundled = {os.path.relpath(name, manifest.working_directory): digest for name, digest in manifest.files.items()}
     return Setup(

@@ -12,6 +12,8 @@ the worker for each task itself, and tracks the state of every worker:
 A worker that cannot run the tests is *excluded* for the rest of the campaign. If a worker is lost or frozen, its jobs
 are submitted again, and a late reply is ignored. Dask's callbacks only fill queues, so all other state belongs to the
 thread that calls `wait`.
+
+The *bundle* is an archive of the user's code. An *early row* reports a failure while its job still analyzes it.
 """
 
 import time
@@ -110,6 +112,7 @@ class Cluster:
         self._warn = warn
         self._campaign = uuid.uuid4().hex
         self._setup = msgspec.msgpack.encode(setup_of(self._campaign, tests, bundle, limits))
+        # Jobs are sent with their paths in the bundle. This translates the paths in result rows back.
         self._original_paths = {new: old for old, new in bundle.manifest.relocations.items()}
         self._workers: dict[str, _Worker] = {}
         self._queue = BatchQueue(len(tests))
@@ -316,6 +319,7 @@ class Cluster:
         return self._bundle_future
 
     def _submit_setup(self, worker: _Worker, archive: Any = None) -> None:
+        """Without `archive`, the worker uses its cached bundle, or replies that it needs one."""
         worker.state = "setting up"
         self._submit(_Task(worker), dask_worker.set_up, self._setup, archive)
 
@@ -381,7 +385,7 @@ class Cluster:
             self._queue.record_duration(job, row)
             self._early_rows.pop(job.number, None)
             self._rows.append(row)
-        for job in jobs[len(reply.rows) :]:
+        for job in jobs[len(reply.rows) :]:  # The worker has ended the batch early.
             self._queue.add(job)
 
     def _retry(self, future: Any, reason: str) -> None:

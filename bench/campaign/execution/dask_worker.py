@@ -1,6 +1,8 @@
 """A campaign's tasks on a Dask worker: `set_up` unpacks and checks the bundle, and `run_batch` runs jobs with it.
 
 Dask's process outlives many versions of an adapter, so only child processes import the user's code.
+
+The *bundle* is an archive of that code, sent by the *coordinator*, which runs the campaign command (dask_pool.py).
 """
 
 import os
@@ -61,7 +63,7 @@ def run_batch(campaign: str, jobs: bytes) -> bytes:
     """Run a JSON list of jobs in order."""
     if (session := _sessions.get(campaign)) is None:  # The worker has restarted under the same address.
         return _reply(needs_setup=True)
-    with without_loading():
+    with without_loading():  # Decoding a test would otherwise import its system.
         return session.run(msgspec.json.decode(jobs, type=list[Job]))
 
 
@@ -82,6 +84,7 @@ class _Session:
         self._setup = setup
         self._folder = Path(tempfile.mkdtemp(prefix="splitbrain-", dir=_worker().local_directory)).resolve()
         try:
+            # If the bundle may lack files, `checkout` has hashes that identify a full copy in our working directory.
             has_checkout = setup.checkout and all(file_hash(path) == each for path, each in setup.checkout.items())
             directory = Path.cwd() if has_checkout or setup.needs_checkout else bundle.unpack(self._folder / "bundle")
             self._project = Project(directory, bundle.manifest.import_path, setup.exports_import_path)
@@ -135,6 +138,7 @@ class _Session:
 
     def _run_job(self, job: Job, pool: Pool) -> tuple[ResultRow | None, Directories]:
         """There is no row if the campaign is interrupted, but the job may have stored a failure by then."""
+        # The job's paths are the coordinator's. Write to local folders instead, and send them back as archives.
         staging = self._folder / str(threading.get_ident())
         directory, held_in = (path and staged_path(staging, path) for path in (job.directory, job.holding_dir))
         row = None
@@ -154,7 +158,9 @@ class _Session:
     def _encoded(self, row: ResultRow) -> bytes:
         """Encode the row, with the coordinator's paths in its coverage data and error messages."""
         worker_root, coordinator_root = (
-            as_json(str(folder))[1:-1] for folder in (self._folder / "bundle", self._setup.project_root)
+            # Escaped as in JSON, but without the quotes.
+            as_json(str(folder))[1:-1]
+            for folder in (self._folder / "bundle", self._setup.project_root)
         )
         return as_json(replace(row, worker=_worker_name())).replace(worker_root, coordinator_root)
 

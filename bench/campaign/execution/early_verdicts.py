@@ -1,4 +1,8 @@
-"""Tracks the failures of running jobs. They are reported immediately, and count even if the job never finishes."""
+"""Tracks the failures of running jobs. They are reported immediately, and count even if the job never finishes.
+
+A job keeps running after its failure, to locate and trace it. A search may have skipped time or enlarged values, which
+can break a correct system. A *control run* without those settings then decides whether the failure counts.
+"""
 
 from collections.abc import Callable
 
@@ -14,7 +18,7 @@ class EarlyVerdicts:
 
     def __call__(self, row: ResultRow) -> None:
         self._rows[row.number] = row
-        if row.found_by:
+        if row.found_by:  # the checks that failed
             self.show(row)
 
     def discard(self, row: ResultRow) -> None:

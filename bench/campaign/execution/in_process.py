@@ -15,7 +15,7 @@ class InProcessExecutor:
     def __init__(
         self, progress: Callable[[Progress], None] | None = None, early: Callable[[ResultRow], None] = lambda _: None
     ) -> None:
-        self._early = early
+        self._early = early  # receives a failure's row before its job ends
         self.interrupted = False
         self.last_failure: RunResult | None = None
         self._progress = progress

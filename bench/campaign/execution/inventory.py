@@ -64,7 +64,7 @@ def require_runnable(tests: Sequence[Job]) -> None:
     """Raises UsageError if this machine lacks the platform or the simulator that a test needs."""
     for job in tests:
         require_platform(runtime_kind_for(job.test).capabilities(job.test), job.test)
-        if resolve(job.test)[0].fault_model.traced:
+        if resolve(job.test)[0].fault_model.traced:  # Its servers are external programs in the simulator.
             load("splitbrain.bench.runtimes.tracer.simulation:require_tracer")()
 
 
@@ -78,7 +78,7 @@ def _programs(test: Test) -> dict[str, str]:
     """The path of each program that the test starts on this machine."""
     if test.remote is not None:
         return {}
-    database = resolve(test)[0].database
+    database = resolve(test)[0].database  # the system's adapter, if it has one
     declared = {} if database is None else programs_of(database)
     if not declared:
         return programs_on_path(test)

@@ -1,4 +1,10 @@
-"""Defines a job, the unit of work of a worker process, and runs it."""
+"""Defines a job, the unit of work of a worker process, and runs it.
+
+A job runs its test, localizes and shrinks a failure if asked to, and returns a `ResultRow`. A *search run* has faults
+that a search chose (`test.plan`). To *localize* its failure is to rerun it with fewer of them, to find the crash point
+or race that it needs. These reruns go through one `Investigation`, which also collects any different failures. A run
+has failed if `found_by` names a check.
+"""
 
 import time
 from collections.abc import Callable
@@ -206,6 +212,7 @@ class _JobRunner:
         had_failed = self._has_failed()
         self._result = result
         try:
+            # `next` names the analysis that is still in progress, if any.
             if (held := self._job.holding_dir) and result.found_by and not result.next:
                 rmtree(held, ignore_errors=True)
                 store(result, Path(held))
@@ -248,6 +255,7 @@ def _shrink(job: Job, result: RunResult, elapsed_seconds: float, investigation: 
 
     if not result.found_by or result.directory is None or result.unwritten:
         return "the run could not be saved"
+    # Subtract the time already spent, and reserve half as much again.
     seconds_left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * elapsed_seconds
     if seconds_left <= 0:
         return OUT_OF_TIME
@@ -272,6 +280,7 @@ def row_without_result(job: Job, grade: str, sentence: str) -> ResultRow:
         servers=test.servers,
         seed=test.seed,
         grade=grade,
+        # Stored campaigns and `known` patterns match this text, so it keeps the wording of earlier releases.
         cause=f"{grade}: {normalize_message(released_wording(sentence))}",
         sentence=sentence,
         command=command(test),

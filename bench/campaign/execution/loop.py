@@ -47,11 +47,11 @@ def run_jobs(
     may overtake it.
     """
     remaining = iter(jobs)
-    waiting = list(islice(remaining, 1))
+    waiting = list(islice(remaining, 1))  # `jobs` may be endless, so they are fetched one at a time.
     while waiting or executor.busy:
         if not may_start():
             waiting.clear()
-        skipped = 0
+        skipped = 0  # the number of jobs at the front of `waiting` that are not ready
         while skipped < len(waiting) and executor.can_start(waiting[skipped]):
             if is_ready(waiting[skipped]) or not executor.busy:
                 executor.begin(adjust(waiting.pop(skipped)))

@@ -73,6 +73,8 @@ def with_early_heal(test: Test) -> Test:
     """Enable `heal_on_violation` if the test simulates external servers and has a streaming checker.
 
     Continuing after a violation would waste seconds, in the run and in every rerun.
+
+    That option ends fault injection at the first violation, which only a checker that runs during the test can see.
     """
     kind = runtime_kind_for(test)
     if not (kind.is_expensive and kind.is_deterministic) or test.stop_on_violation or test.requests:
@@ -92,6 +94,7 @@ def _differences(test: Test, tests: Sequence[Test]) -> Iterator[str]:
     similar = [each for each in tests if all(getattr(each, name) == getattr(test, name) for name in TABLE_FIELDS)]
     for name, option in OPTIONS.items():
         value = getattr(test, name)
+        # Fields without help text are not command-line options.
         if option.help and value and any(getattr(each, name) != value for each in similar):
             if option.convert is arguments.pairs:
                 yield variant(None, value)

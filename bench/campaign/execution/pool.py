@@ -1,4 +1,8 @@
-"""Runs tests in worker processes. A test that crashes its worker or exceeds a limit does not affect other tests."""
+"""Runs tests in worker processes. A test that crashes its worker or exceeds a limit does not affect other tests.
+
+A worker (worker.py) reads one job per line, and responds with one JSON row. Before that it may send *early rows*,
+prefixed with `EARLY`, which report a failure that the job is still analyzing.
+"""
 
 import os
 import selectors
@@ -64,7 +68,7 @@ class Project:
 
     directory: Path = Path()
     import_path: Sequence[str] = ()
-    exports_import_path: bool = False
+    exports_import_path: bool = False  # whether the servers get these folders too
 
     def search_path(self) -> str:
         """Return the workers' PYTHONPATH."""
@@ -99,6 +103,7 @@ class Pool:
     ) -> None:
         self.early = early
         self._project = project or Project()
+        # A fork inherits our hash seed, and deterministic runs need a fixed one.
         self._forking = forking if sys.platform == "linux" and not sys.flags.hash_randomization else None
         self._limits = limits or Limits()
         self._free: list[_Worker] = []
@@ -155,7 +160,7 @@ class Pool:
     def interrupt(self) -> None:
         """Send Ctrl-C to all running jobs, so that they finish soon with partial results."""
         for worker in self._working:
-            worker.attempts_left = 1
+            worker.attempts_left = 1  # This includes the current attempt, so the job is not retried.
             worker.interrupt()
 
     def _handle_output(self, worker: "_Worker") -> ResultRow | None:
@@ -168,7 +173,7 @@ class Pool:
             if not line.startswith(EARLY):
                 self._working.remove(worker)
                 self._free.append(worker)
-                return row if row.tested else worker.last_row(row)
+                return row if row.tested else worker.last_row(row)  # Without `tested`, the job ended with an error.
             worker.early_row = row
             self.early(row)
         return None
@@ -221,7 +226,7 @@ class Pool:
         self._selector.unregister(worker.output)
         code, error_text = worker.end(grace_seconds)
         if alone:
-            clean()
+            clean()  # Remove what the real servers of the killed worker have left behind.
         return code, error_text
 
 
@@ -231,7 +236,7 @@ class _Worker:
     job: Job
     started_at: float
     attempts_left: int
-    is_abandoned = False
+    is_abandoned = False  # True if it was killed in place of Ctrl-C, on Windows.
     early_row: ResultRow | None = None
     """The latest early row of its job."""
     _unread = b""

@@ -158,6 +158,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         """
         if self.sites is None or self.sites.needs_earlier_faults:
             return ""
+        # `blamed` are the locations to which reruns have traced the failure.
         return ", then ".join(site for site in self.sites.blamed if kind_of(site) != STALL)
 
     @property
@@ -173,6 +174,8 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def is_doubted(self) -> bool:
         """Whether the run had a failure that may not be a bug. Even one such run prevents a campaign from passing."""
+        # Either a search's own time jump or large values caused it, or it depends on a response whose meaning is
+        # unknown.
         return "risky-move" in self.doubts or "unclear-response" in self.doubts
 
     @property

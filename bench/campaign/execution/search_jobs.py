@@ -1,4 +1,9 @@
-"""Connects jobs to the search scheduler (bench/search/scheduler.py), which plans them and learns from results."""
+"""Connects jobs to the search scheduler (bench/search/scheduler.py), which plans them and learns from results.
+
+A scheduler chooses the *kind* of each run, such as random faults ("drawn") or crash-point injection. For a *traced*
+test, which simulates external programs, a *coverage table* records the crash points tried so far, across commands. Each
+scheduler numbers its own runs: with 3 tests, job 7 is run `number` 2 of the test at `index` 1.
+"""
 
 from collections.abc import Collection, Sequence
 from math import inf
@@ -65,7 +70,7 @@ class SearchJobs:
         if index not in self._schedulers:
             return job
         turn = self._schedulers[index].next_test(number, job.test)
-        localizes = turn.test.plan is not None
+        localizes = turn.test.plan is not None  # Only faults that the search chose are narrowed down after a failure.
         return replace(
             _with_test(job, turn.test),
             effort=turn.effort,
@@ -82,11 +87,13 @@ class SearchJobs:
     def save(self, last: float = inf) -> None:
         """Store the coverage of the jobs up to number `last`. Raises RunDirectoryError on failure."""
         keys = self._table_keys.items()
+        # Convert the job number `last` to each test's run number.
         tables = {key: self._schedulers[index].final_table((last - index) / self._test_count) for index, key in keys}
         if tables:
             write_tables(self._runs_dir, tables)
 
 
 def _with_test(job: Job, test: Test) -> Job:
+    """Replace the job's test, and rename its directory, whose name derives from the test."""
     directory = job.directory and str(Path(job.directory).with_name(run_id(test)))
     return replace(job, test=test, directory=directory)

@@ -49,8 +49,8 @@ class Labels(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     name: str = ""
-    names: dict[str, str] = {}
-    known: tuple[str, ...] = ()
+    names: dict[str, str] = {}  # such as {"tested:system": "store"}
+    known: tuple[str, ...] = ()  # names or glob patterns of failures that do not fail the campaign
 
 
 class CampaignMetadata(Labels, frozen=True, kw_only=True):
@@ -174,6 +174,7 @@ def read_reruns(directory: Path) -> Iterator[RerunRow]:
 
 
 def _with_legacy_doubts(row: R) -> R:
+    """Recover `doubts` and `ignored` from the messages of a row that was stored before those fields existed."""
     if row.doubts or row.ignored:
         return row
     return msgspec.structs.replace(row, **stored_text.states_of(row.sentence, row.run_warnings))
@@ -200,7 +201,7 @@ def _read(path: Path, kind: type[R]) -> Iterator[R]:
 
 def _directories_by_number(runs: Path, name: str) -> dict[int, Path]:
     """Map run numbers to the directories of this campaign. `etcd-3` may instead be the name of another campaign."""
-    pattern = re.compile(rf"{re.escape(name)}(?:-([2-9]|[1-9]\d+))?")
+    pattern = re.compile(rf"{re.escape(name)}(?:-([2-9]|[1-9]\d+))?")  # The first run has no suffix.
     candidates = ((pattern.fullmatch(path.parent.name), path.parent) for path in runs.glob(f"*/{CAMPAIGN}"))
     return {int(match[1] or 1): path for match, path in candidates if match and read_labels(path).name in ("", name)}
 

@@ -1,4 +1,7 @@
-"""Finds the branches of a system's code that no run has reached, from the arcs that the runs took."""
+"""Finds the branches of a system's code that no run has reached, from the arcs that the runs took.
+
+An *arc* is a jump between two lines, as recorded by coverage.py. A negative target means leaving the function.
+"""
 
 import ast
 import json
@@ -24,7 +27,7 @@ def branches(arcs: Mapping[str, Collection[tuple[int, int]]]) -> Branches:
     for file, report in reports.items():
         source = _Source(file)
         for name, function in report["functions"].items():
-            if name:
+            if name:  # coverage.py lists module-level code under "".
                 total += function["summary"]["num_branches"]
                 missing += function["summary"]["missing_branches"]
                 unreached += source.unreached(name, function)
@@ -72,7 +75,7 @@ class _Source:
         if missing and not executed:
             functions = (node for node in self._nodes if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))
             around = (node.lineno for node in functions if node.lineno <= min(missing) <= (node.end_lineno or 0))
-            yield self._at(max(around, default=min(missing)), name, NEVER_CALLED)
+            yield self._at(max(around, default=min(missing)), name, NEVER_CALLED)  # the innermost `def`
         for line, target in function["missing_branches"]:
             if line in executed:
                 yield self._at(line, name, self._describe_missed_branch(line, target))

@@ -1,4 +1,7 @@
-"""Counts the caveats of passed runs, by system and by code."""
+"""Counts the caveats of passed runs, by system and by code.
+
+A caveat names something that a run should have tested but did not. Its code is an identifier such as `no-failover`.
+"""
 
 from collections import Counter
 

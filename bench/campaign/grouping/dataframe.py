@@ -44,6 +44,7 @@ def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
     del names["version"], names["tested"], names["arcs"], names["sites"], names["shrinking"]
     for columns, test in zip(tests, planned, strict=True):
         columns.update(mode=test.mode, fail_on=test.fail_on)
+    # The plan runs its tests round-robin, so a row's number identifies its test.
     records = [tests[row.number % len(tests)] | _outcome(row) for row in rows]
     return pd.DataFrame(records, columns=list(names))
 
@@ -58,5 +59,6 @@ def _columns_of(test: Test) -> dict[str, object]:
     """Options that the test leaves out have their defaults, unless a user's code would have to be loaded for that."""
     fields = {RENAMED.get(name, name): value for name, value in asdict(test).items() if name != "options"}
     known = catalogue.system(test.system).options if catalogue.bundled(test.system) else {}
+    # The first value is the default.
     options = {name: values[0] for name, values in known.items()} | dict(test.options)
     return fields | {f"options.{name}": value for name, value in options.items()}

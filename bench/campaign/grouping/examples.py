@@ -1,4 +1,8 @@
-"""Saves the simplest runs of each failure signature, and shrinks one. A simulated run is saved by rerunning it."""
+"""Saves the simplest runs of each failure signature, and shrinks one. A simulated run is saved by rerunning it.
+
+The tally has one *bucket* of runs per signature, whose `examples` are sorted with the simplest first. Runs without a
+verdict have buckets too (`failed` is false). They are saved, but not shrunk. A run is fully saved once it has a report.
+"""
 
 import shutil
 from collections.abc import Iterator, Sequence
@@ -49,6 +53,7 @@ class ExampleSaver:
                 shrinking = min(SHRINK_COST_FACTOR * row.seconds, self.shrink_seconds) if bucket.failed else 0.0
                 measuring = MEASURE_COST_FACTOR * row.seconds if bucket.failed else 0.0
                 needed.append(shrinking + measuring + SAVE_COST_FACTOR * row.seconds * len(bucket.examples))
+        # The workers share the work, but cannot finish sooner than its longest part.
         in_parallel = max(sum(needed) / max(1, self.concurrency), max(needed, default=0.0))
         return min(in_parallel, MAX_RESERVED_FRACTION * (self.plan.seconds or 0))
 
@@ -82,6 +87,7 @@ class ExampleSaver:
         if left is None or not job.shrink_seconds:
             return job
         waiting = sum(each.shrink_seconds > 0 for each in jobs[jobs.index(job) :])
+        # For example, 5 jobs on 2 workers take 3 rounds, so this job gets a third of the time.
         return replace(job, wall_seconds=left / ceil(waiting / max(1, self.concurrency)))
 
     def _job(self, row: ResultRow, *, shrink: bool) -> Iterator[Job]:

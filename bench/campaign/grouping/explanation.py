@@ -87,6 +87,7 @@ class Explanation:
         if finding is not None and finding.location:
             return f"{finding.function} ({finding.location})" if finding.function else finding.location
         last = self._last_event()
+        # `handler` has the form "raft/election.py:64 on_Vote".
         location, _, name = last.handler.rpartition(" ") if last else ("", "", "")
         return f"{name} ({location})" if name else ""
 
@@ -97,6 +98,10 @@ class Explanation:
         return re.sub(r" \d+(?:-\d+)?", "", last.code) if last else ""
 
     def _last_event(self) -> Event | None:
+        """Return the event that produced the failure: the first one in `look_at`.
+
+        Releases up to 0.7 listed other events before it, and recorded those in `raised`.
+        """
         trace = self.trace_summary
         if trace is None or not trace.look_at:
             return None
@@ -114,6 +119,7 @@ def required_faults(results: Results, *, is_shrunk: bool) -> tuple[Effect, ...] 
         return ()
     if trace is None or not is_shrunk:
         return None
+    # `needs` has the ids of the required faults. If it is empty, that does not prove that none is required.
     return tuple(effect for effect in record.effects if effect.unit in trace.needs) or None
 
 
@@ -133,6 +139,7 @@ def explanation_of(row: ResultRow, directory: Path | None) -> Explanation:
 
 
 def _differs(recorded: Results, row: ResultRow) -> bool:
+    """Return whether the saved run failed differently from the row. Older data has no origin, only the `cause` text."""
     if recorded.origin is not None and row.origin is not None:
         return recorded.origin != row.origin
     return recorded.cause not in ("", row.cause)

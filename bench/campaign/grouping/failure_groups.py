@@ -3,6 +3,10 @@
 The tally has one bucket of runs per signature, but one bug often has several signatures: a stale value may be seen by a
 `get` in one run and by a `cas` in another. Each bucket becomes a `Part`, and `belongs_to` decides which parts form a
 `FailureGroup`. In doubt they stay separate, so that no bug is hidden.
+
+A signature's `Origin` has a `finder`, such as the checker "linearizable", and a `reason`, such as "stale read". A
+failure is `known` if it matches a pattern in the campaign file. Runs without a verdict form groups too, for which
+`failed` is false.
 """
 
 from collections import Counter
@@ -94,6 +98,7 @@ class FailureGroup:
 
     @property
     def tests(self) -> Counter[int]:
+        """The number of runs in the group, by the test's index in the plan."""
         return _sum(part.bucket.tests for part in self.parts)
 
     @property
@@ -171,10 +176,12 @@ def anomaly_of(bucket: SignatureBucket) -> Origin:
     origin = bucket.signature.origin
     if not (bucket.failed or bucket.examples[0].reason_code):
         return Origin(origin.finder, bucket.name)
+    # Which operation a stuck system fails to serve first is a matter of chance.
     return Origin(LIVENESS) if origin.finder == LIVENESS else origin
 
 
 def _merge_key(bucket: SignatureBucket) -> tuple[object, ...]:
+    """Return the properties that all parts of a group must share."""
     return bucket.signature.system, bucket.signature.bug, bucket.signature.crash_points, bucket.known, bucket.failed
 
 

@@ -20,7 +20,7 @@ def inconclusive_reason_of(tally: Tally, *, has_reruns: bool = False) -> str:
     if not tally.count:
         return "no new test was run" if has_reruns else "nothing was tested"
     buckets = (bucket for bucket in tally.buckets.values() if bucket.is_inconclusive and not bucket.known)
-    inconclusive = sum((bucket.tests for bucket in buckets), Counter[int]())
+    inconclusive = sum((bucket.tests for bucket in buckets), Counter[int]())  # run counts, by test index
     for index, configuration in sorted(tally.runs.items(), key=lambda item: item[1].configuration):
         kind = configuration.configuration
         grades = configuration.grades
@@ -29,7 +29,7 @@ def inconclusive_reason_of(tally: Tally, *, has_reruns: bool = False) -> str:
             if _has_unclear_responses(tally, index):
                 return f"no verdict in {runs}: some responses need a declaration"
             return f"nothing was tested in {runs}"
-        if inconclusive[index] > max(1, grades.total() / RUNS_PER_INCONCLUSIVE):
+        if inconclusive[index] > max(1, grades.total() / RUNS_PER_INCONCLUSIVE):  # One is allowed even among few runs.
             return f"too many runs are inconclusive ({inconclusive[index]:,} of {runs})"
     if inconclusive.total() > tally.count / RUNS_PER_INCONCLUSIVE:
         return f"too many runs are inconclusive ({inconclusive.total():,} of {tally.count:,})"
@@ -37,6 +37,7 @@ def inconclusive_reason_of(tally: Tally, *, has_reruns: bool = False) -> str:
 
 
 def _has_unclear_responses(tally: Tally, test_index: int) -> bool:
+    """Return whether a run's verdict depended on a response whose meaning the user has not declared."""
     buckets = (bucket for bucket in tally.buckets.values() if bucket.tests[test_index])
     return any("unclear-response" in bucket.examples[0].doubts for bucket in buckets)
 

@@ -27,14 +27,15 @@ class FailureSignature:
 
     system: str
     bug: str | None
-    origin: Origin
+    origin: Origin  # the check that failed and its reason, such as Origin("linearizable", "stale read")
     operation: str = ""
     crash_points: str = ""
-    cause: str = field(default="", compare=False)
-    formerly: str = field(default="", compare=False)
+    cause: str = field(default="", compare=False)  # the same as text, such as "linearizable: stale read, of get"
+    formerly: str = field(default="", compare=False)  # the `cause` in earlier releases, if the anomaly was renamed
 
     @classmethod
     def of(cls, row: ResultRow) -> "FailureSignature":
+        # Rows of releases up to 0.7 have no origin, so it is parsed from their text.
         origin = row.group_origin or legacy.origin_of(row.cause, row.sentence, row.found_by)
         operation = row.failed_operation if row.group_origin else stored_text.operation_of(row.cause)
         return cls(row.system, row.bug, origin, operation, row.crash_points, row.cause, row.formerly)
@@ -76,7 +77,11 @@ def is_known(signature: FailureSignature, name: str, systems: Iterable[str], pat
 
 
 def _missed_write_names(signature: FailureSignature, name: str) -> list[str]:
-    """Return the other names and causes of a read that missed a write. Release 0.8 chose one without a witness."""
+    """Return the other names and causes of a read that missed a write. Release 0.8 chose one without a witness.
+
+    Such a read is STALE or LOST if a later read, the *witness*, shows whether the write survived. Otherwise it is
+    UNDECIDED, and a pattern for either name matches it.
+    """
     operations = [signature.operation] if signature.operation and name != LOST else ["read", "get", signature.operation]
     anomalies = {STALE: MAYBE_STALE, UNDECIDED: (*MAYBE_STALE, LOST), LOST: (LOST,)}.get(name, ())
     stored_texts = [f"{signature.origin.finder}: {anomaly}, of {f}" for anomaly in anomalies for f in operations]

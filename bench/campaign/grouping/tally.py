@@ -1,4 +1,9 @@
-"""Counts verdicts, and sorts the runs that did not pass into buckets by failure signature."""
+"""Counts verdicts, and sorts the runs that did not pass into buckets by failure signature.
+
+A signature says how a run failed, such as "raft, stale read, of get". failure_groups.py later merges buckets that seem
+to have one cause. A *test* is an entry of the campaign plan, which runs with many seeds. A *configuration* is a row of
+the summary table. They correspond one to one, unless a search varies a test's workload.
+"""
 
 from bisect import insort
 from collections import Counter
@@ -85,6 +90,7 @@ class SignatureBucket:
 
     @property
     def is_inconclusive(self) -> bool:
+        """Whether these runs merely tested too little. A suspected but unproven failure (`is_doubted`) is worse."""
         return self.examples[0].grade in INCONCLUSIVE and not self.examples[0].is_doubted
 
     @property
@@ -126,7 +132,7 @@ class Tally:
         """By signature and by whether a `known` pattern matches, so that a pattern covers only matching runs."""
         self.runs: dict[int, ConfigurationRuns] = {}
         """By the test's index in the plan."""
-        self.exit_codes: Counter[int] = Counter()
+        self.exit_codes: Counter[int] = Counter()  # of the runs that did not pass; known failures count under 0
         self.count = 0
         self.rerun_counts: Counter[str] = Counter()
         """Rerun counts, with the keys `passed`, `failed` and `inconclusive`."""
@@ -289,7 +295,7 @@ class Tally:
 
     def _configuration_of(self, row: ResultRow) -> tuple[int, ConfigurationKey]:
         """Return the plan index and the configuration of a row's test."""
-        index = row.number % (len(self._variants) or 1)
+        index = row.number % (len(self._variants) or 1)  # The plan runs its tests round-robin.
         options = self._variants[index] if self._variants else variant(row.bug, row.options)
         return index, ConfigurationKey(row.system, row.workload, row.faults, options)
 
@@ -297,7 +303,7 @@ class Tally:
         """Add a run that did not pass. `is_test` is false for a rerun. Return the bucket if it is new."""
         signature = FailureSignature.of(row)
         index, configuration = self._configuration_of(row)
-        families = frozenset(row.tested.episodes if row.tested else ())
+        families = frozenset(row.tested.episodes if row.tested else ())  # the fault types that had an effect
         known = is_known(signature, row.name, (row.system, self._names.get(row.system, row.system)), self._known)
         is_first = (signature, known) not in self.buckets
         if is_first:
@@ -314,6 +320,7 @@ class Tally:
         bucket.configurations[configuration] += planned_runs
         bucket.tests[index] += planned_runs
         bucket.common_fault_types &= families
+        # A rerun may repeat a run that already is an example.
         if not row.command or all(_run_of(row) != _run_of(each) for each in bucket.examples):
             insort(bucket.examples, row, key=lambda each: each.cost)
         del bucket.examples[self._max_examples :]

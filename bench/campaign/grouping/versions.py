@@ -18,7 +18,7 @@ class VersionTally:
     """The run counts of one version. `others` counts, by outcome, runs that neither passed nor had the failure."""
 
     label: str
-    found: int = 0
+    found: int = 0  # the runs that reproduced the failure
     passed: int = 0
     others: Counter[str] = field(default_factory=Counter)
     example: Path | None = None
@@ -50,7 +50,7 @@ def comparisons(tallies: Sequence[VersionTally]) -> Iterator[str]:
         p = min(1.0, len(pairs) * fisher(one, other))
         both = f"{one.label} and {other.label}"
         if p <= SIGNIFICANCE_LEVEL:
-            confidence = min(999, floor(1000 * (1 - p))) / 10
+            confidence = min(999, floor(1000 * (1 - p))) / 10  # a percentage, rounded down and never 100
             yield f"{both} differ, with {confidence:g}% confidence (Fisher's exact test, p = {p:.2g})."
         else:
             yield f"These runs do not show that {both} differ (Fisher's exact test, p = {p:.2g})."
@@ -59,5 +59,7 @@ def comparisons(tallies: Sequence[VersionTally]) -> Iterator[str]:
 def fisher(one: VersionTally, other: VersionTally) -> float:
     """Return the two-sided p-value of Fisher's exact test for equal failure rates."""
     failures = one.found + other.found
+    # `weights[k]` counts the ways in which k of all failures can fall into the runs of `one`. The p-value is the share
+    # of the splits that are at most as likely as the observed one.
     weights = [comb(one.runs, share) * comb(other.runs, failures - share) for share in range(failures + 1)]
     return sum(weight for weight in weights if weight <= weights[one.found]) / sum(weights)

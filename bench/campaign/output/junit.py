@@ -27,7 +27,7 @@ def junit(name: str, triage: Triage, *, interrupted: bool = False, seconds: floa
     failed_configurations = {
         configuration
         for group in triage.failure_groups
-        if not is_tolerated(triage, group)
+        if not is_tolerated(triage, group)  # A few inconclusive runs are tolerated.
         for configuration in group.configurations
     }
     cases = [
@@ -93,7 +93,7 @@ def _failure_group_cases(triage: Triage) -> Iterator[Element]:
         options = group.options and f"with {group.options}"
         tag = "skipped" if is_tolerated(triage, group) else TAGS.get(triage.status(group), "failure")
         yield case(group, tag, message, (title, options, rerun_sentence(group), *_example(group)))
-    for unseen in triage.absent:
+    for unseen in triage.absent:  # failures of earlier campaign runs that did not recur
         status = status_name(unseen.status)
         message = f"{status}: {sanitize_text(unseen.tracked.examples[0].sentence)}"
         tag = TAGS.get(unseen.status, "failure")

@@ -30,7 +30,8 @@ def markdown(name: str, triage: Triage) -> str:
     """Return the summary table, and each failure group with its reproduction command."""
     tally = triage.tally
     head, *rows = table(tally)
-    alignment = ["---"] * len(tally.headings) + ["---:"] * len(tally.columns)
+    alignment = ["---"] * len(tally.headings) + ["---:"] * len(tally.columns)  # Counts are right-aligned.
+    # Such as "1 new failure group; interrupted after 5 of 10 runs". Without a group, it starts with the run counts.
     heading = "; ".join(filter(None, (triage.headline or tally.outcome, _escaped(triage.caveat))))
     outcome = [f"{tally.outcome}.", ""] if triage.headline else []
     lines = [f"## {_cell(name)}: {heading}", "", *outcome, _row(head), _row(alignment)]
@@ -39,14 +40,14 @@ def markdown(name: str, triage: Triage) -> str:
         lines += ["", _cell(tally.name_of(system)) + ": " + _escaped(printable(tested_sentence(tested)))]
     for sentence in tally.caveat_sentences:
         lines += ["", _escaped(printable(sentence))]
-    for system, shares in tally.assertions.items():
+    for system, shares in tally.assertions.items():  # A share says how many runs met an assertion.
         lines += ["", f"Assertions in {_cell(tally.name_of(system))}: {shares_sentence(shares)}", ""]
         lines += [f"- {share.words}: {share.kind} {_cell(share.message)}" for share in shares]
     for system, branches in tally.coverage.items():
         lines += ["", f"Coverage of {_cell(tally.name_of(system))}: {branches.sentence}"]
     for group in listed_groups(triage):
         lines += _group_lines(triage, group)
-    for unseen in triage.absent:
+    for unseen in triage.absent:  # failures of earlier campaign runs that did not recur
         options = f" (with {_cell(unseen.tracked.options)})" if unseen.tracked.options else ""
         evidence = _escaped(printable(" ".join(absence_sentences(unseen))))
         lines += ["", f"**{_cell(unseen.tracked.full_name)}**{options}, {status_name(unseen.status)}", "", evidence]

@@ -1,4 +1,8 @@
-"""Collects the content of a campaign's page from the campaign's directory."""
+"""Collects the content of a campaign's page from the campaign's directory.
+
+The failure table lists the groups that occurred, and then the *absent* ones: earlier failures that did not recur. Each
+group is shown by one example run, its `explanation`. A *tone* selects a colour.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -56,7 +60,7 @@ def overview(
         for system, tested in sorted(tally.by_system.items())
     ]
     verdict, tone = VERDICTS.get(triage.exit_code, ("INCONCLUSIVE", "unsure"))
-    if triage.shortfall and triage.exit_code == VALID:
+    if triage.shortfall and triage.exit_code == VALID:  # Not all planned runs have finished.
         verdict, tone = "INCOMPLETE", "unsure"
 
     runs = number_of(plan.size or tally.count, "run")
@@ -92,7 +96,7 @@ def redirect_to(directory: Path) -> str:
 
 
 def _title_without_failures(tally: Tally) -> str:
-    if tally.buckets:
+    if tally.buckets:  # Some runs had no verdict.
         return "No run failed"
     return "All runs passed" if tally.count else "No run finished"
 
@@ -100,6 +104,7 @@ def _title_without_failures(tally: Tally) -> str:
 def _group(
     directory: Path, plan: CampaignPlan, triage: Triage, group: FailureGroup, unfinished: str
 ) -> view.FailureGroupRow:
+    """Build the row of a group that occurred. `unfinished` is the reason why shrinking stopped early, or empty."""
     example = group.explanation
     status = triage.status(group)
     commands = [("Reproduce", example.command)]
@@ -177,6 +182,7 @@ def _runs(directory: Path, plan: CampaignPlan, tally: Tally) -> Iterator[view.Li
         if counts[row.grade] <= MAX_LISTED or row.number in examples:
             rows.append(row)
     for row in sorted(rows, key=lambda row: (row.passed, row.exit_code != INVALID, row.number)):
+        # The plan runs its tests round-robin. A variant is a test's label, such as its bug and options.
         configuration = (row.workload, row.faults, variants[row.number % len(variants)])
         problem = row.name if row.exit_code == INVALID else row.sentence
         yield view.ListedRun(

@@ -55,6 +55,7 @@ def trend(entries: Mapping[str, StatusEntry], failure_db: FailureDatabase) -> li
     points = []
     for campaign in (campaign_run.directory for campaign_run in failure_db.campaign_runs):
         if entry := entries.get(campaign):
+            # "not seen" fails a campaign, but the trend must distinguish it from runs in which the failure occurred.
             tone = "unsure" if entry.status == "not seen" else tone_of(entry.status)
             points.append(TrendPoint(campaign, entry.status, tone, entry.failed_runs, entry.failed_reruns, entry.runs))
         else:

@@ -1,4 +1,10 @@
-"""The progress and the summary of a campaign, as text for the terminal."""
+"""The progress and the summary of a campaign, as text for the terminal.
+
+The other output formats reuse these sentences. A `Tally` has the counts so far, with one *bucket* of runs per failure
+signature. A `Triage` is the final result: failure groups with their statuses, and the *absent* groups, which are
+earlier failures that did not recur. A `Line` has a *tone*, which selects its colour. `verdict=True` prints it even with
+`-q`.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -145,7 +151,7 @@ def digest(triage: Triage) -> Iterator[Line]:
 
 def last_line(tally: Tally, seconds: float, *, interrupted: bool) -> Line:
     """The outcome of many tests, such as `680 passed, 2 failed in 20 s`."""
-    has_passed = tally.count and not any(tally.exit_codes) and not interrupted
+    has_passed = tally.count and not any(tally.exit_codes) and not interrupted  # The keys are the exit codes.
     tone: Tone = "good" if has_passed else "unsure"
     if tally.failures:
         tone = "bad"
@@ -156,7 +162,7 @@ def last_line(tally: Tally, seconds: float, *, interrupted: bool) -> Line:
 def verdict_line(triage: Triage, spent: str) -> Line:
     """The outcome of a campaign, such as `1 new failure group, 1 known: 680 passed, 2 failed, 4 known in 20 s`."""
     text = ": ".join(filter(None, (triage.headline, f"{triage.tally.outcome} in {spent}")))
-    is_doubtful = triage.exit_code or triage.shortfall
+    is_doubtful = triage.exit_code or triage.shortfall  # `shortfall` is set if not all planned runs have finished.
     tone: Tone = "unsure" if is_doubtful else "good"
     if triage.exit_code == INVALID:
         tone = "bad"
@@ -203,6 +209,7 @@ def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
         elif tested.failover_missed and system not in with_failover_caveat:
             yield Line(f"{name(system)}: {NO_FAILOVER}", "unsure")
     for system, efforts in sorted(tally.efforts.items()):
+        # Describe the search if it has crash-point coverage (`sites`). "drawn" runs have only random faults.
         if system in tally.sites or (verbose and efforts.runs.keys() != {"drawn"}):
             yield Line(f"{name(system)}: {efforts.sentence(tally.sites.get(system, SiteCoverage()))}")
     for system, sites in sorted(tally.sites.items()):

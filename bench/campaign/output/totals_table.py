@@ -24,7 +24,7 @@ def totals_table(tally: Tally) -> Iterator[Line]:
 
 def _row(tally: Tally, system: str) -> tuple[str, ...]:
     """Every run that neither passed nor failed counts as inconclusive. A system without leaders has no failovers."""
-    grades: Counter[str] = sum(tally.variants(system).values(), Counter())
+    grades: Counter[str] = sum(tally.variants(system).values(), Counter())  # summed over the system's options
     failed = grades["invalid"] + grades["crashed"]
     inconclusive = grades.total() - grades["valid"] - failed
     tested = tally.by_system.get(system, RunCounts())

@@ -20,9 +20,10 @@ class CampaignRun:
         self.metadata = metadata
         self.plan = metadata.plan
         self.earlier_db = earlier_db
+        # A tracker recognizes one earlier failure group by its signature keys, and collects its reruns.
         self.trackers = [tracker for tracked in earlier_db.failure_groups for tracker in trackers_of(tracked, metadata)]
         self.reruns: list[RerunRow] = []
-        self.started = 0.0
+        self.started = 0.0  # in Unix time, from the first row
         earlier_keys = self if earlier_db.campaign_runs else None  # See `__contains__`: reruns can add keys later.
         self.tally = Tally(keep, earlier_keys, metadata.known, self.plan.variants, metadata.names)
 
@@ -36,7 +37,7 @@ class CampaignRun:
         if not isinstance(row, RerunRow):
             return self.tally.add(row)
         self.reruns.append(row)
-        if row.purpose == "measure":
+        if row.purpose == "measure":  # It only estimates the rate of a failure that is already counted.
             return None
         for tracker in self.trackers:
             tracker.add(row)
@@ -56,6 +57,7 @@ class CampaignRun:
         for row in read_rows(self.directory):
             index = row.number % len(self.plan.tests)
             signature = None if row.passed else FailureSignature.of(row)
+            # A repeated seed counts only once, except in real time, where every run differs.
             by_test[index].append(Outcome(None if in_real_time[index] else row.seed, row.operations, signature))
         return by_test
 

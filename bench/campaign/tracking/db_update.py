@@ -2,6 +2,10 @@
 
 A group that occurred gets a new entry, with its current examples and failure counts. A stored group that did not recur
 keeps its entry and collects passing runs, until resolution.py considers it resolved.
+
+A `FailureGroup` belongs to this campaign run, and a `TrackedFailure` is a database entry. A `FailureTracker` links an
+old entry to the current tests. An entry has *examples*, which are failed runs to rerun, and one *sample* of run counts
+per test. It is *open* until it is resolved.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -27,6 +31,7 @@ class DatabaseUpdate:
         self._campaign_run = campaign_run
         self._failure_groups = failure_groups
         self._name = campaign_run.directory.name
+        # The earlier campaign runs that stay in the history. This one takes the remaining place.
         self._recent = {each.directory for each in campaign_run.earlier_db.campaign_runs[1 - RETAINED_CAMPAIGNS :]}
 
     def matching_trackers(self, group: FailureGroup) -> list[FailureTracker]:
@@ -37,6 +42,7 @@ class DatabaseUpdate:
     def entry_for(self, group: FailureGroup) -> TrackedFailure:
         """Build the entry for a group that this campaign run has seen."""
         trackers = self.matching_trackers(group)
+        # A group is "new" unless it matches an open entry. If it still has a tracker, that entry was resolved.
         status = "back" if trackers and group.status == "new" else group.status
         history = {
             name: entry for tracker in reversed(trackers) for name, entry in tracker.tracked.status_history.items()
@@ -171,6 +177,7 @@ class DatabaseUpdate:
         if not trackers or not trackers[0].is_reproduced:
             return
         tracker = trackers[0]
+        # If the stored group now matches several groups, its failures cannot be attributed, so assume only one.
         is_split = sum(_is_seen(tracker, other) for other in self._failure_groups) > 1
         stored = as_rarest(tracker.tracked) if is_split else tracker.tracked
         for sample in stored.samples:

@@ -1,6 +1,8 @@
 """The failure database (`causes.json`), which each campaign run passes to the next one with the same name.
 
 Tests are stored as plain data, so that the file can be read without loading any system.
+
+A failure group is *open* until enough runs have passed for it to be resolved ("gone"); see resolution.py.
 """
 
 import hashlib
@@ -35,17 +37,17 @@ class NewerFormatError(RunDirectoryError):
 class Example(msgspec.Struct, frozen=True, kw_only=True):
     """An example run of a group. The first four fields come from its row. `directory` is relative to `runs/`, or ""."""
 
-    cause: str
+    cause: str  # the failure as text, such as "linearizable: stale read, of get"
     crash_points: str = msgspec.field(default="", name="place")
-    formerly: str = ""
+    formerly: str = ""  # the `cause` in earlier releases, if the anomaly was renamed
     name: str
     sentence: str
     test: dict[str, Any]
     directory: str = ""
     failure: str = ""
     """The `key` of its row."""
-    origin: Origin | None = None
-    failed_at: int | None = None
+    origin: Origin | None = None  # the failure's identity, independent of wording; None in releases up to 0.7
+    failed_at: int | None = None  # nanoseconds into the run
 
     @property
     def key(self) -> str:
@@ -64,7 +66,7 @@ class Sample(msgspec.Struct, frozen=True, kw_only=True):
     runs: int = 0
     operations: int = 0
     seeds: Seeds = ()
-    passes: float = 0.0
+    passes: float = 0.0  # A much shorter run counts as a fraction of a pass.
     passed_seeds: Seeds = ()
 
 
@@ -119,7 +121,7 @@ class TrackedFailure(msgspec.Struct, frozen=True, kw_only=True):
     samples: tuple[Sample, ...] = ()
     rerun_counts: RerunCounts = msgspec.field(default=RerunCounts(), name="repeats")
     passes_since_seen: int = msgspec.field(default=0, name="looked")
-    last_seen: str
+    last_seen: str  # the directory name of a campaign run
     status_history: dict[str, StatusEntry] = msgspec.field(default_factory=dict, name="marks")
 
     @property
@@ -150,7 +152,7 @@ class Summary(msgspec.Struct, frozen=True, kw_only=True):
     directory: str
     started: float
     outcome: str
-    shortfall: str = ""
+    shortfall: str = ""  # such as "interrupted after 5 of 10 runs"
     inconclusive_reason: str = msgspec.field(default="", name="objection")
 
 
@@ -159,7 +161,7 @@ class FailureDatabase(msgspec.Struct, frozen=True, kw_only=True):
 
     format: int = FORMAT
     name: str = ""
-    next_seed: int = 0
+    next_seed: int = 0  # where the next time-limited campaign run starts
     campaign_runs: tuple[Summary, ...] = msgspec.field(default=(), name="nights")
     failure_groups: tuple[TrackedFailure, ...] = msgspec.field(default=(), name="causes")
 

@@ -5,6 +5,8 @@
   passes will confirm a fix.
 
 Reruns come in rounds. Each round depends only on earlier rows, so a resumed campaign continues where it stopped.
+
+An *example* is a failed run of a group. A *tracker* follows one stored group, which is *open* until it is resolved.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -41,7 +43,7 @@ ENOUGH_FAILURES: Final = 3
 class _Rerun(NamedTuple):
     """A pending rerun. `test_index` is the index of the planned test whose limits it uses."""
 
-    of: str
+    of: str  # the key of a stored example, or the job number of a new one
     purpose: RerunPurpose
     test_index: int
     test: Test
@@ -54,6 +56,7 @@ class RerunJobs:
         self._campaign_run = campaign_run
         self._pending: dict[int, _Rerun] = {}
         tests = len(campaign_run.plan.tests)
+        # -1, -2, …, continuing below the reruns of earlier sessions. `_jobs` turns these into job numbers.
         self._negative_numbers = count(min((row.number // tests for row in campaign_run.reruns), default=0) - 1, -1)
 
     def examples(self) -> list[Job]:
@@ -69,7 +72,7 @@ class RerunJobs:
 
     def measurements(self) -> list[Job]:
         """Return the next round of failure rate measurements for the groups of this campaign run."""
-        failure_groups = (
+        failure_groups = (  # No example is saved yet, so there are no directories to look up.
             group for group in failure_groups_of(self._campaign_run.tally, lambda _: None) if group.failed
         )
         return self._jobs(each for group in failure_groups for each in _measurement(self._campaign_run, group))
@@ -134,7 +137,7 @@ def _other_seeds(tracker: FailureTracker) -> Iterator[_Rerun]:
     """Yield the next round. Real-time reruns are slow: they get one round, and only if no test covers the group."""
     group = tracker.with_reruns()
     example = tracker.tracked.examples[0]
-    done = group.rerun_counts.tried - tracker.tracked.rerun_counts.tried
+    done = group.rerun_counts.tried - tracker.tracked.rerun_counts.tried  # in this campaign run
     limit = max(MAX_SEEDS, tracker.metadata.plan.size or inf)  # A plan without a size has a time limit instead.
     if done >= limit or (done >= FIRST_ROUND_SEEDS and is_resolved(group)):
         return
@@ -146,7 +149,7 @@ def _other_seeds(tracker: FailureTracker) -> Iterator[_Rerun]:
     seed_count = int(min(_round_size(done), limit - done))
     seeds = range(first_seed, first_seed + seed_count)
     is_first_round = done < FIRST_ROUND_SEEDS
-    if test is None or tracker.is_stuck:
+    if test is None or tracker.is_stuck:  # The example cannot run or gives no verdict, so use a current test instead.
         if not current.is_real_time:
             yield from (
                 _Rerun(example.key, "test", index, _substitute_test(current.test, seed, example.test)) for seed in seeds

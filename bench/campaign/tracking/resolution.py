@@ -2,6 +2,8 @@
 
 A rare bug often hides for a whole campaign run. So the passes since its last failure are compared with its earlier
 failure rate: a bug that failed 3 of 3 runs needs 3 passes, but one that failed 1 of 10 needs 190.
+
+A group has one `Sample` per test: its `failures` in `runs` until the failure was last seen, and its `passes` since.
 """
 
 from bisect import bisect_left
@@ -28,7 +30,7 @@ class Outcome(NamedTuple):
 
 def is_resolved(tracked: TrackedFailure) -> bool:
     """Return whether the passes since the last failure would be unlikely if the bug were still present."""
-    return round(_p_value(tracked), 9) <= SIGNIFICANCE_LEVEL
+    return round(_p_value(tracked), 9) <= SIGNIFICANCE_LEVEL  # Rounding keeps an exact 1/20 from exceeding it.
 
 
 def missing_passes(tracked: TrackedFailure) -> int:
@@ -39,6 +41,7 @@ def missing_passes(tracked: TrackedFailure) -> int:
         samples = tuple(replace(each, passes=each.passes + more) if each is best else each for each in tracked.samples)
         return is_resolved(replace(tracked, samples=samples))
 
+    # The upper bound suffices even for a single failure, where p = runs / (runs + passes).
     return bisect_left(range(round(best.runs / SIGNIFICANCE_LEVEL)), True, key=is_enough)
 
 
@@ -51,6 +54,7 @@ def with_failures(sample: Sample, outcomes: Sequence[Outcome], signatures: Conta
     """Update a sample after the failure occurred. Earlier passes now count as runs with the bug present."""
     passes = round(sample.passes)
     seeds = _merge_ranges(*sample.seeds, *sample.passed_seeds)
+    # The operations of those passes were not stored, so assume the average length.
     operations = sample.operations + passes * sample.operations // max(1, sample.runs)
     fresh = _uncounted(outcomes, seeds)
     new_failures = sum(outcome.signature in signatures for outcome in fresh)
@@ -70,6 +74,7 @@ def with_passes(sample: Sample, outcomes: Sequence[Outcome]) -> tuple[Sample, in
     Runs that average under half the operations of the earlier ones are weighted by their length.
     """
     passed = [each for each in _uncounted(outcomes, sample.passed_seeds) if each.signature is None]
+    # The number of runs of the earlier average length that these operations amount to.
     by_length = sum(each.operations for each in passed) * sample.runs / (sample.operations or 1)
     weight = by_length if sample.operations and by_length < len(passed) / 2 else len(passed)
     seeds = _merge_ranges(*sample.passed_seeds, *_seed_ranges(outcomes))
@@ -83,7 +88,7 @@ def _p_value(tracked: TrackedFailure) -> float:
     fail less often than the test: no failure in n runs is treated as half a failure in n + 1.
     """
     reruns = tracked.rerun_counts
-    first, *others = tracked.samples
+    first, *others = tracked.samples  # The first sample is that of the example's test.
     weight = 0.0
     if not reruns.failures:
         runs_per_failure = first.runs / first.failures

@@ -58,7 +58,8 @@ def prune(runs: Path, failure_db: FailureDatabase) -> None:
         for run in (*(saved - open_examples), directory / HELD):
             shutil.rmtree(run, ignore_errors=True)
         with suppress(OSError):
+            # Otherwise keep the metadata, so that a later call finds the directory again.
             if saved.isdisjoint(open_examples):
                 for name in (ROWS, RERUNS, PAGE, FAILURE_DB, SITES, CAMPAIGN):
                     (directory / name).unlink(missing_ok=True)
-                directory.rmdir()
+                directory.rmdir()  # This fails if the user has added files.

@@ -2,6 +2,9 @@
 
 A stored group (`TrackedFailure`) has *examples*, which are failed runs to rerun, and *samples*, which are run counts
 per test. This module maps both to the tests of the current campaign plan, and recognizes the failure when it recurs.
+
+A *signature key* identifies a failure across campaign runs, by its system and its crash point or `Origin`. A rerun's
+`purpose` is "example" (unchanged), "plan" (its fault schedule with another seed) or "test" (a current test instead).
 """
 
 from collections.abc import Hashable, Iterator, Mapping, Sequence
@@ -127,7 +130,7 @@ class FailureTracker:
         """
         current = self._test_at(self.nearest(stored))
         system_fields = {name: getattr(current, name) for name in SYSTEM_FIELDS}
-        if _aim_of(stored).get("enlarges_values"):
+        if _aim_of(stored).get("enlarges_values"):  # The search added this option, so the current plan lacks it.
             options = dict(current.options) | {large_values.OPTION: "large"}
             system_fields["options"] = tuple(options.items())
         try:
@@ -192,6 +195,7 @@ def stored_test(test: Test) -> dict[str, Any]:
 
 
 def _aim_of(stored: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the crash-point injection settings of a stored test, or {} if it has none."""
     return stored.get("plan", {}).get("aim") or {}
 
 

@@ -56,9 +56,10 @@ class Triage:
     @property
     def exit_code(self) -> int:
         """The exit code, assuming no interruption. Inconclusive runs affect it only through `inconclusive_reason`."""
+        # A bucket has the runs with one failure signature. It is `known` if the campaign file lists it.
         buckets = (bucket for bucket in self.tally.buckets.values() if not (bucket.known or bucket.is_inconclusive))
         codes = [bucket.examples[0].exit_code for bucket in buckets]
-        if self.failure_db.is_failing:
+        if self.failure_db.is_failing:  # This includes unresolved failures that did not recur.
             codes.append(INVALID)
         elif self.inconclusive_reason:
             codes.append(NOT_A_PASS)
@@ -84,6 +85,7 @@ class Triage:
         return headline(self.counts)
 
     def status(self, group: FailureGroup) -> Status:
+        # A "new" group matches no open entry, so its stored entry is a resolved one.
         return "back" if group.status == "new" and group.signature in self.earlier else group.status
 
 
@@ -109,6 +111,7 @@ def triage_of(campaign_run: CampaignRun, *, interrupted: bool = False) -> Triage
         campaign_runs=(*campaign_run.earlier_db.campaign_runs, summary)[-RETAINED_CAMPAIGNS:],
         failure_groups=tuple(in_order((*map(update.entry_for, failure_groups), *(group for _, group in unseen)))),
     )
+    # Groups that were resolved earlier get no status in this campaign run, and are not reported again.
     absent = [UnseenFailure(group, tracker.reruns) for tracker, group in unseen if name in group.status_history]
     earlier = {
         group.signature: trackers[0].tracked
