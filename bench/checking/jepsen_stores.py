@@ -138,6 +138,8 @@ class _Availability(Struct, frozen=True):
         return {}  # This checker places no demands on the types of operations.
 
     def check(self, history: History, budget: Budget) -> Verdict:
+        if len(history) == 0:
+            return Verdict(self.name, Validity.UNKNOWN, "availability was not measured", judged=0)
         ok = sum(count for (_, outcome), count in history.counts.items() if outcome == "ok")
         reason = f"{ok:,} of {len(history):,} operations succeeded"
         if ok / len(history) >= self.share:

@@ -136,6 +136,13 @@ def test_the_availability_that_the_store_names_is_required(capsys: pytest.Captur
     assert "5 of 6 operations succeeded, but the test requires 100.00%" in capsys.readouterr().out
 
 
+def test_availability_without_client_operations_is_inconclusive(capsys: pytest.CaptureFixture[str]) -> None:
+    folder = store("pn-counter", 7, ":availability 0.8")
+    (folder / "history.edn").write_text("{:type :info, :f :start, :process :nemesis, :value nil}\n")
+    assert check(folder) == 2
+    assert "availability was not measured" in capsys.readouterr().out
+
+
 def test_a_test_that_was_killed_has_no_final_reads() -> None:
     log = store("g-counter", 4) / "jepsen.log"
     log.write_text(log.read_text().partition("INFO jepsen.core: Run complete")[0])
