@@ -76,8 +76,12 @@ def system_of(name: str, options: Mapping[str, str], workload: str | None) -> Sy
 def hashes_of(name: str, options: Mapping[str, str]) -> dict[str, str]:
     """Return short hashes of the test programs, images and service settings, keyed by description."""
     found = _load(Path(name.partition("#")[0]), options)
-    programs = {name: program.file for template in found.templates.values() for name, program in template.items()}
-    hashes = {name: _hash(file.read_bytes()) for name, file in programs.items()}
+    hashes: dict[str, str] = {}
+    # If several templates have a program of one name, stored runs know the last one by that plain name.
+    for template_name, template in reversed(list(found.templates.items())):
+        for program_name, program in template.items():
+            key = f"{template_name}/{program_name}" if program_name in hashes else program_name
+            hashes[key] = _hash(program.file.read_bytes())
     for name, service in found.project.services.items():
         hashes[f"the image of {name}"] = found.images[name].digest or "none"
         settings = service.command, service.entrypoint, sorted(service.environment.items())

@@ -228,6 +228,15 @@ def test_a_run_depends_on_tests_and_variables(project: Path, monkeypatch: pytest
     assert changed == {"parallel_driver_ask", "the command or environment of app"}
 
 
+def test_a_run_depends_on_programs_that_share_a_name(project: Path) -> None:
+    programs = {"tests/a/parallel_driver_ask": "true", "tests/b/parallel_driver_ask": "true"}
+    write(project, {"compose.yaml": "services: {app: {build: ., command: serve}}", **programs})
+    before = hashes_of("compose.yaml", {})
+    write(project, {"tests/a/parallel_driver_ask": "false"})
+    changed = {name for name, digest in hashes_of("compose.yaml", {}).items() if before[name] != digest}
+    assert changed == {"a/parallel_driver_ask"}
+
+
 def test_only_the_simulator_starts_the_services(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", **DRIVER})
     monkeypatch.setattr("splitbrain.systems.running.description.system_of", lambda name: f"the cluster of {name}")
