@@ -17,6 +17,7 @@ from .run import RunResult
 def with_date_fallback(run: Callable[[Test], RunResult], test: Test, note: Callable[[str], None]) -> RunResult:
     """Run the test, and retry on the current date if it cannot start or serve. A failure is never retried."""
     current_date = default_date()
+    # `SEEDED` derives the day from the seed. Other dates are YYYY-MM-DD, so they compare as strings.
     if SEEDED in (test.date, current_date) or test.date >= current_date:
         return run(test)
     try:
@@ -26,6 +27,7 @@ def with_date_fallback(run: Callable[[Test], RunResult], test: Test, note: Calla
     else:
         tested = result.record.tested
         nothing_succeeded = tested and not tested.succeeded
+        # The run failed a check, was interrupted, or did serve clients.
         if result.found_by or result.was_stopped or not nothing_succeeded:
             return result
         problem = "no operation succeeded"

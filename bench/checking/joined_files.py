@@ -1,4 +1,8 @@
-"""Checks several files as one history, and asks the user if joining them changes the verdict."""
+"""Checks several files as one history, and asks the user if joining them changes the verdict.
+
+For example, `client-1.log` writes x = 1, and `client-2.log` later reads x = null. Each file is valid alone, but
+together they show a stale read. "Asking" means an unknown result that lists `--join` and `--no-join`.
+"""
 
 from collections.abc import Iterator, Sequence
 
@@ -24,6 +28,7 @@ def name_of(paths: Sequence[str]) -> str:
 def groups_among(paths: Sequence[str], options: CheckOptions, budget: Budget) -> list[list[str]]:
     """The groups of files that look like parts of one history. Each file may take the time of its own check."""
     try:
+        # None means no limit.
         with time_limit(budget.seconds and budget.seconds * len(paths)):
             return [*likely_parts(paths, options.format, options.read_options)]
     except (OutOfTimeError, MemoryError):  # Then the check of some file ends in the same way, and does not pass.
@@ -46,6 +51,7 @@ def compare_joined_and_separate(paths: Sequence[str], options: CheckOptions, bud
     """An unknown result with both verdicts, unless the files have the same verdict together and apart."""
     together = _grade(check_joined(paths, options, budget))
     grades = [_grade(check_history(path, options, budget)) for path in paths]
+    # The worst verdict: invalid, then any inconclusive one, then valid.
     apart = min(grades, key=lambda grade: (grade != "invalid", grade == "valid"))
     if together == apart:
         return None

@@ -1,4 +1,8 @@
-"""Counts a run's leader changes, and finds the faults that made a leader unavailable."""
+"""Counts a run's leader changes, and finds the faults that made a leader unavailable.
+
+A `RoleSpan` is an interval in which a server reported one role. `groups` maps each server to its group. A *term* is the
+span of one leader, not a Raft term. Times are in nanoseconds.
+"""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -50,14 +54,17 @@ class Leaders:
 
     def made_unavailable(self, unit: Unit, effect: Effect) -> bool:
         """Whether a fault stopped a leader, or left it without a majority of its group."""
+        # `unit` is the fault as injected, and `effect` its outcome. A `count` of 0 means that it affected nothing.
         if effect.started is None or not effect.count:
             return False
         leaders = self.at(effect.started)
         if effect.family in STOPS:
             return any(leader in effect.targets for leader in leaders)
+        # The grudge, as in Jepsen, lists the (source, destination) links that were cut.
         return effect.family in LINK_FAULTS and any(self._is_cut_off(leader, set(unit.grudge)) for leader in leaders)
 
     def _promotions(self) -> int:
+        """Count how often a server of a sharded group became a primary, apart from the initial primaries."""
         count = 0
         latest_roles: dict[str, str] = {}
         for span in self._sharded_roles:
@@ -71,6 +78,7 @@ class Leaders:
     def _is_cut_off(self, leader: str, cut: set[tuple[str, str]]) -> bool:
         peers = self._peers[leader]
         reached = sum((leader, peer) not in cut for peer in peers)
+        # The leader counts on both sides: it and the peers that it reaches are at most half of the group.
         return 2 * (reached + 1) <= len(peers) + 1
 
 
@@ -109,4 +117,5 @@ def _all_are_primaries(group: str, roles: Sequence[RoleSpan], groups: Mapping[st
     group_size = list(groups.values()).count(group)
     if len(first) < group_size or any(span.role not in PRIMARY_ROLES for span in spans):
         return False
+    # The servers' first spans must all overlap.
     return max(span.start for span in first.values()) < min(span.end for span in first.values())

@@ -24,6 +24,7 @@ def violations_so_far(history: History, checkers: Sequence[Checker]) -> Verdicts
     verdicts: tuple[Verdict, ...] = ()
     if streaming := [GuardedChecker(checker) for checker in checkers if isinstance(checker, StreamedChecker)]:
         with suppress(KeyboardInterrupt, SplitbrainError):  # The run cannot pass anyway, and its history is saved.
+            # Each stage refines the previous one. `requested` means that the workload generated the operations.
             for stage in check_in_stages(history, streaming, BUDGET_AFTER_INTERRUPT, requested=True):
                 verdicts = stage.verdicts
     return Verdicts(tuple(verdict for verdict in verdicts if verdict.validity is Validity.INVALID))
@@ -40,6 +41,7 @@ class LiveChecker:
         self.stopped = ""
         self._checker_errors: tuple[str, ...] = ()
         self._streams = [checker.stream() for checker in checkers if isinstance(checker, StreamedChecker)]
+        # Monitors check a system's internal invariants. Their violations arrive in `on_runtime_event`.
         if not self._streams and not has_monitors:
             names = ", ".join(checker.name for checker in checkers)
             raise UsageError(

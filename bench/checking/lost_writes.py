@@ -1,4 +1,12 @@
-"""Distinguishes lost writes from stale reads, using a run's faults and the server of each operation."""
+"""Distinguishes lost writes from stale reads, using a run's faults and the server of each operation.
+
+Suppose that the write of x = 2 is acknowledged, and a later read returns 1. A checker sees only the history, so it
+reports "stale read" or "stale read or lost write" (`MAYBE_STALE`). If every server still returns 1 after recovery, the
+write is `LOST`. This changes the anomaly's name and perhaps its counterexample, but never the validity.
+
+`a.precedes(b)` means that a completed before b was invoked. `mentions(result, value)` means that the result equals or
+contains the value, as a list contains an appended element.
+"""
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -64,6 +72,7 @@ def reclassify_by_final_reads(
                 loss = evidence_of_loss(model, operations, (write, stale_reads[0]), Deadline(Budget()))
                 if loss is None or loss.anomaly != LOST:
                     return evidence
+                # Keep the original counterexample if it already shows this write.
                 return replace(evidence, anomaly=LOST) if write in evidence.operations else loss
         return evidence
 
@@ -88,6 +97,7 @@ def _missed_writes(reads: Sequence[Operation], operations: Sequence[Operation]) 
     missed: dict[Operation, list[Operation]] = {}
     for read in reads:
         found = {write for write in writes if mentions(read.output, written(write))}
+        # A write is missed only if none of these can have replaced it. An append replaces nothing.
         overwrites = [write for write in found if write.f != "append"]
         if read.output and not found:  # The value is corrupt, or has an unknown format.
             continue
@@ -103,11 +113,13 @@ def _is_gone_since_restart(evidence: Evidence, history: History, is_stopped: boo
     If the run was stopped at the read, the server may still have been loading its data. Then only storage faults and
     power failures count.
     """
+    # The culprit is the operation with the wrong response.
     read = next(op for op in evidence.operations if op.index == evidence.culprit)
     stale = observed_value(read)
     preceding = [op for op in evidence.operations if op.outcome == "ok" and op.precedes(read)]
     if stale is None or not preceding:
         return False
+    # The latest operation that the read contradicts: a write, or a read of a newer value.
     missed = max(preceding, key=lambda op: op.invoked)
 
     families = (*STORAGE, "power") if is_stopped else KILLS

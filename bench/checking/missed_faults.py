@@ -1,4 +1,8 @@
-"""Finds the faults that the user requested, and that the run did not inject as requested."""
+"""Finds the faults that the user requested, and that the run did not inject as requested.
+
+The user either writes each fault (`test.schedule`), or names the types of random faults (`test.faults`). A *pattern* is
+a named combination of faults, such as `leaders`. Each fault has an `Effect`, which records its outcome.
+"""
 
 from collections.abc import Iterator
 
@@ -13,6 +17,7 @@ from .run_metrics import RunMetrics
 def missed_faults(run: RunMetrics) -> tuple[Caveat, ...]:
     """Return at most one caveat of each code. There are none if the run ended early or a search chose its faults."""
     test = run.test
+    # A search passes its faults in `test.plan`. `test.probe` is a user's command that replaces the faults.
     if run.finished.summary.healed_at is None or test.plan is not None or test.probe is not None:
         return ()
     texts = {
@@ -37,6 +42,7 @@ def _unfired_types(run: RunMetrics) -> str:
     """Check the fault types and patterns in --faults."""
     outcomes = zip(run.finished.faults, run.finished.effects, strict=True)
     fired = {name for fault, effect in outcomes if effect.started is not None for name in _names_of(fault, effect)}
+    # `swarm` (a random subset) and `none` promise no particular fault.
     names = [name for name in map(str.strip, run.test.faults.split(",")) if name not in (SWARM, NONE)]
     unfired = []
     for name in names:
@@ -66,6 +72,7 @@ def _weakened_in_schedule(run: RunMetrics) -> str:
     """The schedule of a shrunk run is skipped, because the user did not write it."""
     if not run.test.schedule or run.has_fixed_requests:
         return ""
+    # `downgraded` describes how a fault was weakened to stay within the system's fault model.
     weakened = (effect for effect in run.finished.effects if effect.downgraded)
     changes = [
         f"fault {effect.unit} ({effect.family}) was limited: {format_fault_detail(effect.downgraded)}"

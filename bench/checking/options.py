@@ -21,6 +21,7 @@ class CheckOptions(Struct, frozen=True):
     workload: "Workload | None" = None
     format: str | None = None
     engine: str | None = None
+    # The values of `--f` (the file's operation names to the model's), `--fields` and `--answers`.
     names: Mapping[str, str] = {}
     fields: str = ""
     responses: str = ""
@@ -42,8 +43,10 @@ class CheckOptions(Struct, frozen=True):
     @property
     def read_options(self) -> Options:
         """The options that say how a file is read."""
+        # Keys are (option, name): `--f put=write` becomes `{("f", "put"): "write"}`.
         read_options = {**parse(self.fields, self.responses), **{("f", f): ours for f, ours in self.names.items()}}
         model = self.own_model
         if model is None or model.functions == {"txn"}:  # the readers of transactions come first
             return read_options
+        # This makes the reader leave names, inputs and outputs as recorded, for the user's model to interpret.
         return read_options | {OWN_MODEL: "\n".join(sorted(model.functions))}

@@ -1,4 +1,8 @@
-"""Measures what a run has tested. inconclusive.py and caveats.py say where that is too little."""
+"""Measures what a run has tested. inconclusive.py and caveats.py say where that is too little.
+
+A run has a warm-up, a fault phase that ends with the *heal*, recovery checks, and final requests. An `Effect` is the
+outcome of one fault: `unit` is the fault's id, and `count` the number of messages, servers and so on that it affected.
+"""
 
 from bisect import bisect_left
 from collections import Counter
@@ -43,7 +47,9 @@ class RunMetrics:
             effect for effect in effects if effect.count and effect.started is not None and effect.unit in disturbed
         ]
         """The faults that had an effect."""
+        # These faults test the recovered system, for example its availability while a server is down.
         self.after_heal = [effect for effect in effects if effect.started and effect.started > self.faults_end]
+        # The time during which any of the effective faults was active.
         self.active = ActiveTime(self.effective_faults, self.faults_end)
 
     @property
@@ -83,8 +89,10 @@ class RunMetrics:
 
     @cached_property
     def tested(self) -> RunCounts:
+        """The counts that are stored with the run, and summed over a campaign."""
         succeeded = [op for op in self.finished.history.operations if op.outcome == "ok"]
         writes = self.writes
+        # A `crash` is permanent, so it is counted separately. Otherwise the rest of the run would be "during faults".
         transient = ActiveTime(
             (effect for effect in self.effective_faults if effect.family != "crash"), self.faults_end
         )
@@ -104,6 +112,7 @@ class RunMetrics:
                 for effect in self.effective_faults
                 if effect.family in KILLS and effect.stopped is not None
             ),
+            # The number of faults of each type.
             episodes=dict(sorted(Counter(str(effect.family) for effect in self.effective_faults).items())),
         )
 
@@ -140,6 +149,7 @@ class ActiveTime:
         return any(self._overlaps(op.invoked, op.invoked) for op in operations if op.outcome != "ok")
 
     def _overlaps(self, start: int, stop: int) -> bool:
+        # The intervals are disjoint and sorted, so only the last one that starts before `stop` matters.
         last = bisect_left(self._starts, stop) - 1
         return last >= 0 and start <= self._stops[last]
 

@@ -51,6 +51,8 @@ def check_in_stages(
     the checkers' propagate.
     """
     started_at = monotonic()
+    # One iterator per checker, which yields its verdict and then more detailed ones. `requested` means that the
+    # workload generated the operations: a malformed response is then a violation, not bad input.
     staged = validate_and_check(checkers, history, budget, from_workload=requested)
     verdicts: list[Verdict] = []
     try:

@@ -1,4 +1,9 @@
-"""Finds the responses in a file that its model does not check, and detects passes that checked no response."""
+"""Finds the responses in a file that its model does not check, and detects passes that checked no response.
+
+A `FieldMapping` records how a third-party file was read. `names` maps the file's operation names (`f`) to the model's
+(`kind`), as in `SET` → `write`. `answers` and `outcomes` hold the meaning of each response and status by `f`, as in
+`{"SET": {"NOT_STORED": "fail"}}`. `doubted` lists the operations whose names are ambiguous.
+"""
 
 from collections.abc import Iterator
 from typing import Final
@@ -57,6 +62,7 @@ def has_only_writes(history: History, choice: CheckerChoice, mapping: FieldMappi
     succeeded = {f for f, outcome in history.counts if outcome == "ok"}
     if _model_name(choice) in ("", *_MAY_REFUSE) or not succeeded <= _ALWAYS_POSSIBLE:
         return False
+    # A response that counts elements is checked, even for an operation whose responses are otherwise ignored.
     counting = mapping.with_meaning(COUNT) if mapping else set()
     checked = succeeded.difference(_ignored_functions(choice)) | counting
     return not any(_has_responses(history, f) for f in checked)
@@ -84,16 +90,18 @@ def _refusals(mapping: FieldMapping) -> Iterator[str]:
         normalize_name,
     )
 
-    for f, words in (*mapping.outcomes.items(), *mapping.answers.items()):
+    for f, meanings in (*mapping.outcomes.items(), *mapping.answers.items()):
         kind = mapping.names.get(f)
-        for response, meaning in words.items():
+        for response, meaning in meanings.items():
             if kind not in MUTATING_OPS - {"exchange", "compare-exchange"} or meaning not in ("fail", "null", "absent"):
                 continue
             name = normalize_name(response)[0]
-            is_of_lock = kind in ("acquire", "release") and meaning == "fail" and name in LOCK_HELD_TOKENS | _NO_LOCK
-            is_of_key = name in ("notstored", "exists") or known_meaning(response.strip('"')) == "absent"
+            is_lock_rejection = (
+                kind in ("acquire", "release") and meaning == "fail" and name in LOCK_HELD_TOKENS | _NO_LOCK
+            )
+            is_key_rejection = name in ("notstored", "exists") or known_meaning(response.strip('"')) == "absent"
             is_checked = meaning != "fail" and (kind in CONDITIONAL | {"delete"} or f in mapping.doubted)
-            if is_of_lock or (is_of_key and not is_checked):
+            if is_lock_rejection or (is_key_rejection and not is_checked):
                 yield f"{f} → {response}"
 
 
@@ -103,11 +111,13 @@ def _may_return_old_values(f: str, history: History, choice: CheckerChoice, mapp
     is_ignored = kind in ("write", "put", "delete") and kind in _ignored_functions(choice)
     if not is_ignored or f in mapping.doubted or kind in mapping.with_meaning(COUNT):
         return False
+    # `ECHO` stands for a response that equals the operation's input.
     if kind == "put" and ECHO in mapping.answers.get(f, ()) and mapping.fields.get("output"):
         return True
     responses = listed_outputs(history, kind)
     nonempty = [*filter(None, responses)]
     written = listed_inputs(history, {"write", "put"}) if nonempty else []
+    # Responses of only 0 and 1 are taken as status codes, unless 1 was also written.
     is_code = {*responses} <= {0, 1} and 1 not in written
     return not is_code and not {*map(type, nonempty)}.isdisjoint(map(type, written))
 

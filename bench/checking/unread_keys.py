@@ -33,11 +33,14 @@ def unread_keys(run: RunMetrics) -> str:
 
 def requires_final_reads(run: RunMetrics) -> bool:
     """Whether an unread key makes the run inconclusive. Without a promise of recovery, it is only a caveat."""
+    # `liveness` is the time within which the system must recover. It does not apply to faults beyond its fault model.
     promises_recovery = run.system.fault_model.liveness is not None and not run.test.beyond_tolerance
+    # The flag is off for runs of earlier releases, which did not read every key.
     return promises_recovery and run.test.rules.reads_every_key
 
 
 def _keys_with_failed_reads(run: RunMetrics, final_reads: Sequence[Operation]) -> list[Value]:
+    """Return the possibly written keys whose final reads all failed. None stands for operations without a key."""
     read = _keys_of(op for op in final_reads if op.outcome == "ok")
     unread = [key for key in _keys_of(final_reads) if key not in read]
     if not unread:
@@ -71,6 +74,7 @@ def _keys_of(operations: Iterable[Operation]) -> dict[Value, None]:
     keys: list[Value] = []
     for op in operations:
         if op.f == "txn" and isinstance(op.input, tuple) and are_steps(op.input):
+            # A step is (function, key, value).
             keys += (step[1] for step in op.input if isinstance(step, tuple))
         else:
             keys.append(op.key)

@@ -1,4 +1,8 @@
-"""Finds a partition during which a connected majority of the servers served no client."""
+"""Finds a partition during which a connected majority of the servers served no client.
+
+For example, n1 is isolated for 10 s. n2 and n3 should elect a leader within the system's `failover` time, but no
+operation succeeds until the partition ends.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -35,8 +39,10 @@ class UnservedMajority:
 def unserved_majority(run: RunMetrics) -> UnservedMajority | None:
     """The longest such outage that lasted until its partition ended, while no other fault was active."""
     database, servers = run.system.database, run.finished.runtime.servers
+    # This applies only to external servers that form one group, under a generated workload.
     if database is None or servers is None or len(database.groups) > 1 or run.has_fixed_requests:
         return None
+    # The injected faults by id. A partition's `grudge` lists the (source, destination) links that it cut.
     units = {unit.fault.unit: unit for unit in run.finished.summary.units}
     outages = []
     partitions = [effect for effect in run.effective_faults if effect.family == "partition" and effect.unit in units]
@@ -44,9 +50,9 @@ def unserved_majority(run: RunMetrics) -> UnservedMajority | None:
         # The outage begins after the last success, and after all other faults have ended.
         start, stop = span_of(cut, run.faults_end)
         other_faults = (span_of(effect, run.faults_end) for effect in run.effective_faults if effect is not cut)
-        responses = (op.completed or 0 for op in run.operations if op.outcome == "ok")
+        success_times = (op.completed or 0 for op in run.operations if op.outcome == "ok")
         start = max([start, *(end for begin, end in other_faults if begin < stop)])
-        start = max([start, *(time for time in responses if time < stop)])
+        start = max([start, *(time for time in success_times if time < stop)])
         tried = sum(start <= op.invoked < stop for op in run.operations)
         majority = _connected_majority(units[cut.unit], servers.names)
         is_long = stop - start > (run.system.fault_model.failover or DEFAULT_FAILOVER_NS)
@@ -58,6 +64,7 @@ def unserved_majority(run: RunMetrics) -> UnservedMajority | None:
 def _connected_majority(partition: Unit, servers: Sequence[str]) -> tuple[str, ...]:
     """A majority whose links to each other and to the clients are intact; empty if none is found."""
     cut = {frozenset(link) for link in partition.grudge}
+    # An end of a link that is not a server is a client.
     without_clients = {name for link in cut if not link.issubset(servers) for name in link}
     reachable = [name for name in servers if name not in without_clients]
     for server in reachable:

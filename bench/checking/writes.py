@@ -25,11 +25,13 @@ def acknowledged_writes(operations: Sequence[Operation], checkers: Sequence[Chec
     A rejection, such as a `cas` that returns false, changes nothing.
     """
     succeeded = [op for op in operations if op.outcome == "ok"]
+    # Prefer a model that recognizes reads: its other operations are then writes, whatever their names.
     for model in filter(None, map(model_in, checkers)):
-        if reads := _reads(model, succeeded):
-            others = set(model.functions) - {op.f for op in succeeded if op.index in reads}
-            if any(op.f in others or is_write(op) for op in operations):
-                return [op for op in succeeded if op.index not in reads and _may_write(op, model)]
+        if read_indices := _reads(model, succeeded):
+            possible_write_names = set(model.functions) - {op.f for op in succeeded if op.index in read_indices}
+            if any(op.f in possible_write_names or is_write(op) for op in operations):
+                return [op for op in succeeded if op.index not in read_indices and _may_write(op, model)]
+    # Without such a model, go by the names.
     if not any(map(is_write, operations)):
         return None
     return [op for op in succeeded if is_write(op) and op.output is not False]
@@ -43,6 +45,7 @@ def is_reading_transaction(op: Invocation) -> bool:
 def is_write(operation: Operation | Invocation) -> bool:
     """Return whether the operation's name or transaction steps identify it as a write."""
     if operation.f == "txn" and isinstance(steps := operation.input, tuple) and are_steps(steps):
+        # A step is (function, key, value).
         return any(isinstance(step, tuple) and step[0] not in READS for step in steps)
     return operation.f in WRITES
 

@@ -1,6 +1,10 @@
 """Runs a bundled system as a Maelstrom node. Each process hosts one server, and clients that execute requests.
 
 Internal messages are wrapped in Maelstrom bodies, so that the harness can record them and inject faults.
+
+Maelstrom sends JSON lines such as `{"src": "c1", "body": {"type": "read", "key": 1}}`. An idle client of the bundled
+system executes the request's operations in order, and their results become the reply. The error codes are Maelstrom's:
+10 not supported, 11 temporarily unavailable, 12 malformed request. The *epoch* counts the process's earlier starts.
 """
 
 import asyncio
@@ -121,6 +125,7 @@ class _NodeProcess:
             self._create_nodes(body["node_id"], body["node_ids"])
             self._reply(src, body, {"type": "init_ok"})
         elif body["type"] == "topology":
+            # Only the broadcast workload sends a topology.
             self._read_field = "messages"
             self._reply(src, body, {"type": "topology_ok"})
         else:
@@ -151,6 +156,7 @@ class _NodeProcess:
             f, key, value = request.operations[done]
             node = self._nodes[client]
             self._invocations += 1
+            # The epoch keeps operation numbers unique across restarts.
             number = (node.host.epoch << 32) + self._invocations
             now = self._clock.now
             node.invoke(Invocation(operation=number, process=0, f=f, key=key, input=value, time=now, node=client))
@@ -201,7 +207,9 @@ class _NodeProcess:
         self, name: str, makers: Mapping[str, Callable[[], Node]], epoch: int, others: Mapping[str, str]
     ) -> LocalNode:
         """Create a node in this process. `others` maps each peer's name to the Maelstrom ID of its process."""
+        # The server is created first, so every later node is a client.
         host = _LoggingHost(name, makers[name], epoch, self._clock, is_client=len(self._nodes) > 0)
+        # Starting the node increments this.
         host.epoch = epoch - 1
         node = self._nodes[name] = LocalNode(
             host,

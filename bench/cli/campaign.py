@@ -1,4 +1,8 @@
-"""`splitbrain campaign`"""
+"""`splitbrain campaign` turns its options into `CampaignSettings`, and prints the result of `run_campaign`.
+
+A `Tally` holds the totals of the finished runs. A `Triage` adds their failure groups, compared with earlier campaigns
+of the same name. `known` lists the failure groups that the campaign file accepts.
+"""
 
 import re
 import sys
@@ -124,6 +128,7 @@ def command(
     name until they are resolved. Use --resume to continue an interrupted campaign.
     """
     contents = _load_tests(what, requested, seed)
+    # `--for` arrives in `more`, because `for` is a Python keyword. `--seeds` overrides the file's duration.
     duration_ns = more["for"] or (None if seeds else contents.time)
     if seeds and more["for"]:
         raise UsageError("--seeds and --for are mutually exclusive: pass only one")
@@ -136,6 +141,7 @@ def command(
         seconds=duration_ns / SECOND if duration_ns else None,
     )
     settings = CampaignSettings(
+        # `public` removes passwords from cluster URLs.
         name=_directory_name(name or _default_name(tuple(map(public, what)))),
         plan=plan,
         has_seed=contents.has_seed,
@@ -168,6 +174,7 @@ class _Console(Status):
         show([Line(""), *terminal.summary(triage)] if verbosity() == "verbose" else [*terminal.digest(triage)])
 
     def track_failures(self, tally: Tally) -> None:
+        # After a failure, exit with 1 even if the command is interrupted.
         preserve_failure_exit(lambda: tally.failures)
 
     def write_file(self, path: Path, render: Callable[[], str]) -> bool:
@@ -238,6 +245,7 @@ def _load_tests(what: tuple[str, ...], requested: RunOptions, seed: int | None) 
 
 
 def _default_name(what: tuple[str, ...]) -> str:
+    """For example `nightly` for nightly.toml, `raft+paxos`, or `raft+7` for a long list of systems."""
     if what[0].lower().endswith(".toml"):
         return Path(what[0]).stem
     name = "+".join(dict.fromkeys(map(catalogue.canonical, what)))

@@ -32,6 +32,7 @@ TIME = "for"
 KNOWN = "known"
 CAMPAIGN_KEYS: Final = (SYSTEM, TESTS, SEED, SEEDS, TIME, KNOWN)
 """The keys that this module handles itself. All others are parsed as test options."""
+# The parameters whose values are `name=value` pairs.
 _PAIRS: Final = ("options", "binaries")
 
 
@@ -77,6 +78,7 @@ def is_campaign_file(name: str) -> bool:
 
 
 def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> CampaignFile:
+    # Without `[[tests]]`, one empty table inherits all keys.
     tables = data.get(TESTS, [{}])
     if not isinstance(tables, list) or not tables or not all(isinstance(table, dict) for table in tables):
         raise UsageError(f"{TESTS} must be an array of tables: start each with [[{TESTS}]]")
@@ -144,6 +146,7 @@ def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[
             try:
                 yield requested.job(requested.test(str(system), seed))
             except UsageError as error:
+                # Name the system only if the message does not already.
                 if str(system) in str(error):
                     raise
                 raise UsageError(f"in a configuration of {system}: {error}") from None
@@ -199,6 +202,7 @@ def options_parser(requested: RunOptions) -> RunOptions:
     return requested
 
 
+# The long flags without their dashes, including former names.
 _OPTIONS: Final = [
     word.removeprefix("--") for option in options_parser.params for word in option.opts if word[:2] == "--"
 ]

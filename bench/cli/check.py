@@ -1,4 +1,4 @@
-"""`splitbrain check`"""
+"""The options of `splitbrain check`. checking.py does the work."""
 
 import os
 from typing import Any, Final

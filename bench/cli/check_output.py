@@ -1,4 +1,8 @@
-"""Formats the result of `splitbrain check` for one history, as text, JSON or HTML."""
+"""Formats the result of `splitbrain check` for one history, as text, JSON or HTML.
+
+A `CheckResult` has one verdict per checker. Its `choice` holds the checkers and the history as adapted to them. Its
+`stage` is the progress of the check: first the verdict, then the counterexample, then the weaker guarantees (`graded`).
+"""
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
@@ -29,6 +33,7 @@ _VALUES: Final = ("key", "keys", "value")
 
 def headline(checked: CheckResult) -> Line:
     """Return the verdict line."""
+    # A model of None marks a placeholder verdict that no checker produced. Checkers without a model omit the key.
     verdicts = [verdict for verdict in checked.verdicts if verdict.details.get("model", "") is not None]
     checked_by = ""
     if verdicts:
@@ -46,6 +51,7 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
         texts = [*violations[0], f"… and {pluralize(len(violations) - 1, 'more violation')}: run with -v"]
     else:
         texts = [text for violation in violations for text in violation]
+    # Print only the part that later stages added to the headline.
     if not texts and checked.sentence != first.sentence:
         texts = [_with_client_names(checked, checked.sentence.removeprefix(first.sentence).lstrip(";: "))]
 
@@ -56,6 +62,7 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
         texts.append(hint(checked.alternative_model))
 
     lines = [Line(f"  {text}") for text in (*texts, *_weaker_guarantees(checked))]
+    # Lints are signs that the history was recorded incorrectly.
     remarks = [f"{'warning' if text in checked.lints else 'note'}: {text}" for text in checked.warnings]
     return [
         *lines,
@@ -84,6 +91,7 @@ def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
         return []
     from shlex import join
 
+    # An alternative has a `next_question` if another ambiguity remains, and `advice` if no option selects it.
     width = max(len(each.label) for each in checked.alternatives)
     return [
         Line(
@@ -98,11 +106,13 @@ def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
 def field_mapping_lines(checked: CheckResult, *, briefly: bool = False) -> Sequence[Line]:
     """Describe the field mapping of a third-party file. With `briefly`, omit it if nothing was inferred."""
     mapping = checked.field_mapping
+    # "records" is a custom format, whose fields have no fixed meanings.
     if mapping is None or (briefly and mapping.format != "records" and not mapping.answers and not mapping.questions):
         return []
     counts = {"record": mapping.records, "operation": len(checked.history)}
     text = ", ".join(f"{count:,} {noun}{'' if count == 1 else 's'}" for noun, count in counts.items())
     lines = [Line(f"  Read as {mapping}: {text}", "command")]
+    # The file has several interpretations, but all give this verdict.
     if checked.agreement:
         lines.append(Line(f"  note: {checked.agreement}"))
     return lines

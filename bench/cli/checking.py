@@ -72,6 +72,7 @@ def check_paths(
 
     chosen_workload = None if workload is None else _workload(workload)
     budget = budget or Budget()
+    # Each file is a (display name, path) pair. `codes` collects exit codes, and the most severe one is returned.
     files, codes = _find_histories(paths)
     if report is not None and len(files) > 1 and not join:
         raise UsageError(f"--report requires a single history, but {paths[0]} contains {len(files)}")
@@ -104,6 +105,7 @@ def check_paths(
             try:
                 options = options_for(name)
                 command = _rerun_command(arguments, options, models, level, workload)
+                # Under a memory limit, `memory_reserve` raises MemoryError early enough to report it.
                 with memory_reserve(), _reporting_model_errors(options.own_model):
                     stages = islice(results(), 1) if needs_only_verdict and len(checks) == 1 else results()
                     for checked in _print_stages(stages, as_json, command, alone=len(checks) == 1):
@@ -153,6 +155,7 @@ def _checks(
         (file, _Check(name, [name], partial(check_history, file, options_for(name), budget, name)))
         for name, file in named_files
     ]
+    # The distinct paths, in order.
     files = [*dict(checks)]
     if len(files) < 2 or join is False:
         return [check for _, check in checks]
@@ -174,6 +177,7 @@ def _checks(
             echo(printable(f"splitbrain: {name_of(group)} {note}"), err=True)
         else:
             replaced.update(group)
+            # This check only yields the result that was just computed.
             ambiguous.append(_Check(group[0], paths if len(group) == len(files) else group, [ambiguity].__iter__))
     if client_files := per_client_files([file for file in files if file not in compared]):
         echo(printable(f"splitbrain: {checked_separately_warning(client_files)}"), err=True)
@@ -192,6 +196,7 @@ def _reporting_model_errors(model: Model | None) -> Iterator[None]:
     except Exception as error:
         from traceback import extract_tb
 
+        # The model is at fault if the traceback passes through the file that defines its `step`.
         file = getattr(getattr(model and model.step, "__code__", None), "co_filename", None)
         lines = [frame.lineno for frame in extract_tb(error.__traceback__) if frame.filename == file]
         if not lines:
@@ -259,6 +264,7 @@ def _find_histories(paths: Sequence[str]) -> tuple[list[tuple[str, str]], list[i
 
 def _parse_model(text: str) -> tuple[str, Model | Checker]:
     """Parse `[PATTERN=]MODEL` into a path pattern and a model."""
+    # If the text starts with a model's name, any "=" belongs to its initial value.
     kind = text.partition(":")[0]
     pattern, _, name = ("*", "", text) if kind in NAMES else text.partition("=")
     if not name:

@@ -18,6 +18,7 @@ def command(forget: bool) -> int:
     Only resources that a run recorded as its own are removed, and active runs are not affected. A cluster's password is
     read from its cluster file or from SPLITBRAIN_PASSWORD. Exits with 2 if a cluster could not be restored.
     """
+    # The undo logs of runs need file locks, and Windows has no `fcntl`.
     restored = _restore_clusters(forget) if find_spec("fcntl") else []
     has_removed = sys.platform.startswith("linux") and _remove_workspaces()  # Servers run only on Linux.
     if not restored and not has_removed:
@@ -33,11 +34,11 @@ def _restore_clusters(forget: bool) -> list[bool]:
     from ..runtimes.live_cluster.undo_log import abandoned
 
     restored = []
-    for ledger in abandoned():
-        done = restore(ledger, lambda line: click.echo(printable(line)))
+    for undo_log in abandoned():
+        done = restore(undo_log, lambda line: click.echo(printable(line)))
         if forget and not done:
-            ledger.remove()
-            click.echo(f"forgot the run {ledger.name}")
+            undo_log.remove()
+            click.echo(f"forgot the run {undo_log.name}")
         restored.append(done or forget)
     if abandoned() and not all(restored):
         click.echo("fix this and run `splitbrain clean` again, or pass --forget if the cluster no longer exists")

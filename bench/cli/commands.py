@@ -64,6 +64,7 @@ class LazyGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
+        # `help run` means `run --help`. Click sets `resilient_parsing` during shell completion.
         if args[0] == "help" and not ctx.resilient_parsing:
             if not args[1:]:
                 click.echo(ctx.get_help())
@@ -75,6 +76,7 @@ class LazyGroup(click.Group):
             ctx.fail(f"No such command {args[0]!r}. {command_hint(args[0], COMMANDS)}")
         name, command, rest = super().resolve_command(ctx, args)
         if name is not None and not ctx.resilient_parsing and {"--help", "--help-all"}.isdisjoint(rest):
+            # Apply the defaults from pyproject.toml.
             ctx.default_map = {name: defaults_for(name, rest, COMMANDS, _load)}
         return name, command, rest
 
@@ -109,6 +111,8 @@ def cli() -> None:
 def dispatch(arguments: Sequence[str]) -> int:
     """Parse the arguments, run their command, and return its exit code."""
     failure_checks: list[Callable[[], object]] = []
+    # Commands fill this list through `preserve_failure_exit`. Once a run has failed, the guard suppresses Ctrl-C and
+    # errors, and describes them in `notes`. Only then is the code after this block reached.
     with VerdictGuard("the command", lambda: any(has_failed() for has_failed in failure_checks)) as guard:
         return _exit_code(arguments, failure_checks)
     from splitbrain.reports.formatting.text import printable  # Most commands do not need this import.

@@ -102,6 +102,7 @@ def hosts(command: F) -> F:
         **others: object,
     ) -> object:
         named = (*host, *(() if hosts is None else read_hosts(hosts)))
+        # Only validate the hosts: they are stored as text.
         for text in named:
             parse_host(text)
         remote = Remote(

@@ -45,6 +45,7 @@ BY_OPTION: Final[Mapping[str, Completer]] = {"bug": bugs, "workload": workloads,
 
 def _named_systems(context: click.Context) -> Iterator[System]:
     """The bundled systems on the command line. Others are left out: a key press must not run the user's code."""
+    # `system` is the argument of `run`, and `what` that of `campaign`.
     for name in (context.params.get("system"), *(context.params.get("what") or ()), *context.args):
         if isinstance(name, str) and catalogue.bundled(name):
             with suppress(SplitbrainError):

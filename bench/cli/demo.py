@@ -41,6 +41,7 @@ DEMO: Final = Test(
 With this seed, a client reads from the old leader after another client has written to the new one.
 """
 
+# The folder in the runs directory.
 CAMPAIGN: Final = "demo"
 SHRINK_SECONDS: Final = 60.0
 
@@ -60,6 +61,7 @@ def command(runs_dir: Path) -> int:
     """
     show([*map(Line, INTRODUCTION)])
     directory = runs_dir / CAMPAIGN / "with-bug"
+    # Take the faults from the test (None), and print `splitbrain replay` as the command that reproduces the run.
     recording = Recording(None, replay_command(directory))
     broken = run_and_show(
         DEMO, directory, "the demo", budget=Budget(), recording=recording, shrink_seconds=SHRINK_SECONDS
@@ -70,6 +72,7 @@ def command(runs_dir: Path) -> int:
     if broken.record.grade != "invalid" or not any(verdict.evidence for verdict in broken.verdicts):
         return _report_demo_failure(f"the planted bug was not found with seed {DEMO.seed}")
     correct = run(replace(DEMO, bug=None), runs_dir / CAMPAIGN / "without-bug")
+    # A result is true if the run passed.
     verdict = pass_lines(correct.record, len(correct.history)) if correct else [headline(correct.record)]
     show([Line(""), Line("The same seed and faults, without the bug:"), *verdict])
     if correct.record.grade != "valid":

@@ -1,4 +1,9 @@
-"""`splitbrain explain`"""
+"""`splitbrain explain` prints a saved run, and shrinks it if it can. `run --until-failure` uses `explain_run` too.
+
+`results` describes the original run, and `smallest` its shrunk run, if there is one. A record's `event_log` is a hash
+of all events, so equal hashes mean identical runs. `catalogue.may_load()` is false if the run's code is outside the
+current project: then nothing is imported or rerun (foreign_runs.py).
+"""
 
 import dataclasses
 from collections.abc import Iterator
@@ -135,6 +140,7 @@ def explain_run(
     smallest = _shrunk_results(path)
     remarks: list[Line] = []
     can_rerun = catalogue.may_load() and runtime_kind_for(test).is_deterministic
+    # A test with explicit `requests` was already shrunk, or written by the user.
     can_shrink = results.violation is not None and can_rerun and not test.requests
     will_shrink = can_shrink and _is_worth_shrinking(path, shrink_seconds)
 
@@ -159,6 +165,7 @@ def explain_run(
         with VerdictGuard("shrinking") as guard:
             remarks, differs = _shrink(path, test, results, shrink_seconds, result)
             if differs:
+                # Stop claiming that the printed command replays the run exactly.
                 results = replace(results, record=replace(results.record, again=NO_PROMISE))
         remarks += (Line(f"note: {text}", "unsure") for text in guard.notes)
         former, smallest = smallest, _shrunk_results(path)
@@ -181,6 +188,7 @@ def _shrunk_results(path: Path) -> Results | None:
 def _is_finished(path: Path) -> bool:
     """Return whether shrinking has finished. Releases up to 0.6 stored only the shrunk run, without a checkpoint."""
     checkpoint = read_checkpoint(path)
+    # `seconds` is the largest --shrink-time so far, or 0 without a checkpoint.
     return checkpoint.finished if checkpoint.seconds else read_results(path / SHRUNK_DIR) is not None
 
 
@@ -219,6 +227,7 @@ def _shrink(
         try:
             rerun = rerun_saved(test, path, time_budget, progress)
         except OutOfTime:
+            # Record that this time is too short, so that the next `explain` does not spend it again.
             replace(read_checkpoint(path), seconds=seconds).save(path)
             return [shrink_hint(test, path)], False
         except SplitbrainError as error:
@@ -226,6 +235,7 @@ def _shrink(
         else:
             if rerun.was_stopped:
                 raise KeyboardInterrupt
+            # `found_by` names the failed checks.
             if rerun.found_by and rerun.record.event_log == results.record.event_log:
                 return shrink_with_notes(rerun, path, time_budget, progress)[1], False
             problem = _how_it_differs(path, rerun)
@@ -304,6 +314,7 @@ def _events_without_failure(directory: Path, record: RunRecord, event_filter: Fi
     from .missing_trace import record_trace  # Failed runs do not need this import.
 
     trace = read_trace(directory)
+    # The trace of a long run covers only one window, so --since records a new one that starts there.
     if trace is None or (event_filter.since and catalogue.may_load()):
         try:
             _, run = record_trace(directory, record, max(0, (event_filter.since or 0) - MILLISECOND))

@@ -1,4 +1,4 @@
-"""`splitbrain explore`"""
+"""`splitbrain explore` runs the model checker, and replays a failing trace in the simulator to confirm and save it."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -33,6 +33,7 @@ from .terminal import display_path, reporter, show
 
 F = TypeVar("F", bound=Callable[..., Any])
 
+# The folder in the runs directory.
 CAMPAIGN: Final = "explored"
 MAX_BOUND: Final = 1_000_000
 
@@ -140,6 +141,7 @@ def explore_and_show(base_test: Test, options: dict[str, Any]) -> int:
         explored = explore(problem, plan, lambda words: progress(Progress("searching", 0, 0, words)))
     show(list(format_result(problem, explored)))
     if explored.failed is None:
+        # "exhausted" means that every trace within the bounds was checked.
         return VALID if explored.verdict == "exhausted" else NOT_A_PASS
     show([Line("")])
     test = as_test(explored.failed)
@@ -147,6 +149,7 @@ def explore_and_show(base_test: Test, options: dict[str, Any]) -> int:
     recording = Recording(None, replay_command(directory))
     result = run_and_show(test, directory, "running the trace", budget=Budget(), recording=recording)
     link_latest(runs, result.directory)
+    # `found_by` names the failed checks.
     if not result.found_by:
         show([Line("Replaying the trace did not confirm the violation.", "unsure")])
         return NOT_A_PASS
@@ -157,10 +160,12 @@ def explore_and_show(base_test: Test, options: dict[str, Any]) -> int:
 
 
 def _problem_and_strategy(base_test: Test, options: dict[str, Any]) -> tuple[Problem, Strategy]:
+    """Split the options into the test with its properties (`Problem`), and the search settings (`Strategy`)."""
     limits = {name: options[name] for name in vars(Bounds()) if options[name] is not None}
     if "duplicates" in limits:
         limits["duplicates"] = _duplicates(limits["duplicates"])
     bounds = Bounds(**limits) if limits else None
+    # Clients beyond the number of operations would stay idle, unless they are needed to reach the --first goals.
     clients = max(1, min(3, bounds.operations)) if bounds and not options["first"] else 3
     servers = options["servers"] or min(base_test.servers, 3)
     test = replace(base_test, servers=servers, clients=options["clients"] or clients, keys=options["keys"])
@@ -172,12 +177,14 @@ def _problem_and_strategy(base_test: Test, options: dict[str, Any]) -> tuple[Pro
     return problem, Strategy(
         bounds=bounds,
         breadth=search != "walks",
+        # The maximum number of random walks. None means no limit.
         walks=0 if search == "breadth" else None,
         first=options["first"],
         seconds=options["for"] / SECOND,
         memory=options["memory"],
         wait=options["wait"],
         seed=options["seed"],
+        # Some random walks use the system's default number of servers.
         larger=Problem(replace(test, servers=base_test.servers), goals, kinds) if has_more_servers else None,
     )
 

@@ -41,14 +41,17 @@ def _names_foreign_code(directory: Path) -> bool:
     test = recorded.test
     provenance = recorded.provenance
 
+    # `provenance.paths` lists the files that the test names, relative to the folder in which it ran.
     base = Path(original_directory(provenance.paths, directory) or Path.cwd())
     if not Path.cwd().is_relative_to(base):  # For example, another project that was unpacked inside this one.
         return True
 
     project = _Project(Path(project_root()), base)
     modules = [path for path in provenance.paths if path.endswith(".py")]
+    # A rerun restores the recorded PYTHONPATH, unless the variable is set.
     restored_folders = [] if "PYTHONPATH" in os.environ else provenance.python_path.split(os.pathsep)
     commands = [command for _, command in test.binaries]
+    # `upgrade` is `[NAME=]OLD:NEW`.
     commands += filter(None, test.upgrade.rpartition("=")[2].split(":"))
     return not (
         all(map(project.has_definition, (test.system, test.workload)))
@@ -72,6 +75,7 @@ class _Project:
 
     def has_definition(self, name: str) -> bool:
         """Check the name of a system or workload, such as `raft`, `kv:system` or `tests/kv.py:system`."""
+        # A lab solution, such as `raft@my/folder`. A part that is absent defaults to ".".
         if solution := catalogue.SOLUTION.fullmatch(name):
             _, lab_folder, _, solution_folder = solution.groups(".")
             return self.contains(lab_folder) and self.contains(solution_folder)
@@ -80,6 +84,7 @@ class _Project:
         module = name if name.endswith(".py") else name.rpartition(":")[0]
         if module.endswith(".py"):
             return self.has_code_at(module)
+        # A name without a module is bundled or installed.
         return not module or self.has_code_at(f"{module}.py")
 
     def has_code_at(self, path: str) -> bool:

@@ -1,6 +1,8 @@
 """Reports a handler that does not return, such as an infinite loop, and eventually interrupts the run.
 
 The simulator cannot detect this itself, because it is blocked in the handler.
+
+A *handler* is a node's method for one event. A *service* is the user's asyncio or threaded code, run in the simulator.
 """
 
 import _thread
@@ -37,6 +39,7 @@ def _watch(thread: int) -> None:
         time.sleep(1)
         frame = sys._current_frames().get(thread)
         handler = None if is_at_breakpoint(frame) else handler_of(frame)
+        # Each call has its own frame object, so the same object means that the call has not returned.
         seconds = seconds + 1 if handler is not None and handler is last else 0
         last = handler
         if handler is not None and seconds in (WARN_SECONDS, INTERRUPT_SECONDS):
@@ -57,6 +60,7 @@ def handler_of(frame: types.FrameType | None) -> types.FrameType | None:
     while frame is not None and (caller := _caller(frame)) is not None:
         caller_module = _module(caller)
         name = _module(frame)
+        # Whether the frame is in the caller's top-level package, which for the simulator is `splitbrain`.
         is_internal = name.startswith(caller_module.partition(".")[0])
         if caller_module.endswith(SIMULATOR) and (not is_internal or SERVICES in name):
             return frame

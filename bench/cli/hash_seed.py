@@ -23,6 +23,7 @@ def fix_hashes(arguments: Sequence[str]) -> None:
 
     On POSIX it uses exec, which preserves the process ID, signal delivery and exit code.
     """
+    # This is the restarted process. Undo the changes that were made for the restart below.
     if ORIGINAL_HASH_SEED in os.environ:
         before = os.environ.pop(ORIGINAL_HASH_SEED)
         os.environ.pop(HASH_SEED, None)
@@ -32,8 +33,9 @@ def fix_hashes(arguments: Sequence[str]) -> None:
             signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
         return
     is_cli = os.path.splitext(os.path.basename(sys.argv[0]))[0] in ("splitbrain", "__main__")
-    settled = not sys.flags.hash_randomization or sys.flags.ignore_environment
-    if not is_cli or settled or not arguments or arguments[0] not in SIMULATING_COMMANDS:
+    # The seed is already fixed, or `python -E` would ignore the variable.
+    is_restart_useless = not sys.flags.hash_randomization or sys.flags.ignore_environment
+    if not is_cli or is_restart_useless or not arguments or arguments[0] not in SIMULATING_COMMANDS:
         return
     if sys.gettrace() or is_under_debugger():  # A restart would lose the breakpoints or the coverage data.
         tool = "a debugger" if is_under_debugger() else "a coverage or tracing tool"

@@ -28,6 +28,7 @@ COMMON_TEST_OPTIONS: Final = (
 """The flags that `--help` shows for a command that runs tests."""
 
 _WANTS_ALL: Final = "splitbrain.help-all"
+# Click appends ranges such as `[x>=1]` to an option's help. They are removed.
 _RANGE: Final = re.compile(r"\s*\[x>=\d+\]|; x>=\d+")
 
 

@@ -109,8 +109,10 @@ ADVICE: Final = {
 }
 """For `run` and `campaign`: the names that have no single equivalent."""
 
+# The names that users try for the argument of `splitbrain list`.
 LISTS: Final = {"faults": "nemesis nemeses", "systems": "databases dbs stores", "runs": "tests results failures"}
 
+# Words that are dropped before a second lookup: --node-count becomes `node`.
 _FILLERS: Final = ("num", "n", "number", "of", "count", "max", "limit")
 _SUBJECTS: Final = ("nemesis", "nemeses", "workload", "workloads", "concurrency", "isolation", "seed", "cov")
 """Words that identify the option in a longer name, such as --nemesis-type."""
@@ -136,9 +138,11 @@ def command_hint(name: str, commands: Collection[str]) -> str:
 def option_hint(flag: str, command: click.Command, load: Callable[[str], click.Command]) -> str:
     """A sentence about an option that the command lacks, or "" if nothing is close."""
     flags = _flags(command)
+    # Maps each name that a user may type, without the dashes, to its hint.
     hints = {each[2:]: f"Did you mean {each}?" for each in flags}
     usable = {option: names for option, names in OPTIONS.items() if option.split()[0] in flags}
     hints |= {name: f"Did you mean {option}?" for name, option in _by_name(usable).items() if name not in hints}
+    # The command is `run` or `campaign`.
     if "--faults" in flags:
         hints |= _by_name(ADVICE)
     name = _normalized(flag)

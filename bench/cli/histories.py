@@ -1,4 +1,8 @@
-"""Finds the history files that the arguments of a command name."""
+"""Finds the history files that the arguments of a command name.
+
+Each history is a (name, path) pair. The two differ only for a folder with a `history.jsonl`, which is shown under the
+folder's name. `HISTORY`, `TEST` and `CAMPAIGN` are file names: the last two identify run and campaign directories.
+"""
 
 import os
 import re
@@ -31,6 +35,7 @@ def histories(path: str) -> HistoryFiles:
     """
     if os.path.isfile(os.path.join(path, HISTORY)):
         return HistoryFiles(tuple(_history_and_siblings(path, {os.path.realpath(path)})))
+    # None if the path is not an archive.
     archived = archives.members(path)
     if archived is None and (not os.path.isdir(path) or etcd_report.in_folder(path)):
         return HistoryFiles(((path, path),))
@@ -70,6 +75,7 @@ def _archived(members: Sequence[str]) -> Iterator[tuple[str, str]]:
             yield folder, file
         elif folder in campaigns or file.endswith(".html"):
             continue
+        # Joining "" appends a slash, so that `run1` does not match `run10`.
         elif not any(os.path.join(file, "").startswith(os.path.join(run, "")) for run in runs):
             yield file, file
 
@@ -128,6 +134,7 @@ def have_one_client_each(files: Sequence[str]) -> bool:
     for file in files:
         with suppress(HistoryError):
             history = load(file)
+            # Several process numbers may belong to one named client. `anonymous` counts operations without a client.
             names = dict(history.labels.clients)
             if not history.labels.anonymous and len({names.get(each, each) for each in history.columns.process}) > 1:
                 return False

@@ -1,6 +1,9 @@
 """The option `--json`, and the documents that it prints. docs/reference/results.md describes them.
 
 Programs rely on these documents: a field may be added, but none may be removed or change its meaning.
+
+Some keys are therefore older than the manual's terms: `grade` duplicates `verdict`, `causes` are failure groups,
+`symptoms` are the signatures within a group, `excused` lists ignored failures, and `sites` are crash points.
 """
 
 import os
@@ -166,8 +169,10 @@ def _files(directory: Path | None, results: Results) -> Document:
 
 
 def _explanation(directory: Path | None, results: Results, shrunk: bool) -> Document:
+    """Build the trace of a failure. `steps` are its key events as sentences, and `events` are key events in detail."""
     record = results.record
     trace = results.record.story or TraceSummary(sentences=())
+    # The trace identifies an event by its position in the run, but the document numbers its events from 1.
     numbers = {event.position: number for number, event in enumerate(trace.events, 1)}
     steps = list(enumerate(trace.sentences, 1))
 
@@ -186,6 +191,7 @@ def _explanation(directory: Path | None, results: Results, shrunk: bool) -> Docu
         "needs_faults": needed,
         "note": trace.note,
         "steps": [{"n": n, "t": seconds(each.time), "node": each.node or None, "text": each.text} for n, each in steps],
+        # The step after which nearly every rerun fails. `turning` is 0 if that is unknown.
         "no_way_back_after": trace.turning or None,
         "done_twice": [{"operation": each.repeats, "step": n} for n, each in steps if each.repeats is not None],
         "events": [{"n": numbers[each.position], "t": seconds(each.time), **_event(each)} for each in trace.events],

@@ -1,4 +1,9 @@
-"""`splitbrain lab`"""
+"""`splitbrain lab`: `start`, `check` and `search` are for students, and `grade` is for teachers.
+
+A *case* is one scored test of a lab, numbered from 1. An `Exam` is a lab with the seeds on which each case must pass.
+The *secret* is the teacher's file of hidden seeds and cases. A result has a `reason` only if it failed. `pool.submit`
+starts tasks in worker processes, and returns for each a function that waits for its result.
+"""
 
 import os
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -88,6 +93,7 @@ def check(
     lab = catalogue.from_folder(own) if own else None
     exam = replace(read_secret(secret, lab) if secret else Exam(handouts.lab_of(folder, lab)), trusted=trusted)
     read_sources(folder, exam.lab.provided_files)
+    # These options replace the public or secret seeds.
     if seed is not None or seeds is not None:
         first = 1 if seed is None else seed
         exam = replace(exam, seeds=range(first, first + (seeds or 1)))
@@ -127,6 +133,7 @@ def search(folder: Path, own: Path | None, **options: Any) -> int:
     parts = [each.part for each in lab.cases if each.part.workload]
     if not parts:
         raise UsageError(f"the lab {lab.name} cannot be searched, because none of its parts names a workload")
+    # "unconfined" means without the sandbox.
     system = system_name(lab, parts[-1], folder, "unconfined")
     return explore_and_show(Test(system=system, seed=options["seed"]), options)
 
@@ -148,8 +155,10 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None)
     if not confinement.AVAILABLE:
         raise UsageError("grading needs the sandbox: use Linux on x86-64 or ARM64")
     exam = read_secret(secret, catalogue.from_folder(own) if own else None)
+    # The teacher's own files, which may be among the submissions.
     others = {out: "the results", secret: "the secret", exam.lab.folder: "the lab"}
     if one or submissions.is_single_submission(handed_in):
+        # A submission is named after its path, so `.` and `..` must be resolved.
         entries = [handed_in if handed_in.name not in ("", "..") else handed_in.resolve()]
     else:
         entries = _entries(handed_in, others)
@@ -159,6 +168,7 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None)
     ]
     for entry in entries:
         ungraded = _ungraded(entry, exam.lab.name, others)
+        # A single entry with several solutions may be an archive of the whole class.
         if ungraded and len(may_hold_solutions) == 1 and not one:
             raise UsageError(_several_students_message(entry, ungraded))
         submission = submissions.name_of(entry)
@@ -172,6 +182,7 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None)
                 result = wait()
                 grades.append(result)
                 _write(out / "feedback" / entry.name, grade_files.feedback(exam, result))
+                # Save after each submission, so that an interrupt loses no grade. The files are renamed at the end.
                 _write(out, grade_files.tables(exam, grades, "unfinished"))
                 reason = result.reason and f": {truncate_text(result.reason, 200)}"
                 show([Line(f"{result.points:4} of {result.possible}  {result.submission}{reason}")])

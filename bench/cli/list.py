@@ -1,4 +1,4 @@
-"""`splitbrain list`"""
+"""`splitbrain list` prints a table, and returns its rows as the *items* of the `--json` document."""
 
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
@@ -174,12 +174,14 @@ def options(name: str) -> list[Document]:
     from splitbrain.systems.running.description import WORKLOADS, options_of
     from splitbrain.systems.running.settings import COMMON, variables_of
 
+    # `client` connects to a running cluster of this database. It is None if there is no such client.
     kind = ALIASES.get(name, name)
     client = client_named(kind) if kind in CLIENTS else None
     system = client.system if client and not catalogue.bundled(name) else catalogue.system(name)
     click.echo(f"Workloads (--workload NAME): {', '.join(catalogue.supported_workloads(system))}\n")
     click.echo("Options (-o NAME=VALUE; the first value is the default)" if system.options else "No options")
     for option, values in system.options.items():
+        # A cluster that is already running may support fewer values than one that Splitbrain starts.
         running = options_of(client).get(option, ()) if client else values
         note = "" if running == values else f"  (in a running cluster: {' | '.join(running) or 'not available'})"
         click.echo(printable(f"  {option} = {' | '.join(values)}{note}"))
@@ -230,6 +232,7 @@ def models() -> Iterable[Sequence[str]]:
 def levels() -> Iterable[Sequence[str]]:
     """The levels of `splitbrain check --level`, the weakest first."""
     single = {name: f"single operations: {promise}" for name, promise in consistency_levels.MEANINGS.items()}
+    # `DEFINITIONS` has the isolation levels of transactions. A name in both tables gets one row.
     both = {
         name: f"{promise}; {single.pop(name)}" if name in single else promise for name, promise in DEFINITIONS.items()
     }
@@ -247,6 +250,7 @@ def checkers() -> Iterable[Sequence[str]]:
 
 def runs(directory: Path) -> list[Document]:
     """Print the saved runs, and return them as items."""
+    # `SEVERITY` starts with the most severe exit code, so failures come first, and then the newest runs.
     saved = sorted(
         list_saved_runs(directory), key=lambda run: (-SEVERITY.index(run.exit_code), run.ended), reverse=True
     )

@@ -20,6 +20,7 @@ def command(system: str, bug: str | None, directory: Path | None) -> int:
     """Run a server of SYSTEM as a Maelstrom node, on standard input and output."""
     tested = catalogue.system(system)
     if bug is not None:
+        # Raises UsageError if there is no such bug.
         catalogue.bug(tested, bug)
     serve(tested, bug, directory)
     return 0

@@ -24,7 +24,10 @@ from .terminal import announce
 
 
 def record_trace(directory: Path, record: RunRecord, since: int = 0) -> tuple[PreparedRun, CheckedRun]:
-    """Rerun a saved run with tracing. Raises SplitbrainError if it cannot be reproduced, or must not be."""
+    """Rerun a saved run with tracing. Raises SplitbrainError if it cannot be reproduced, or must not be.
+
+    A long run of Python code is traced only in one window, which starts `since` nanoseconds into the run.
+    """
     if is_foreign(directory) or not catalogue.may_load():
         advice = f"if you trust it, rerun it with `{replay_command(directory)}`"
         raise UsageError(f"this run's code is outside the current project: {advice}")

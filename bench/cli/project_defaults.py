@@ -35,8 +35,10 @@ def defaults_for(
         return {}
     options = _options(load(name))
     main = {key: value for key, value in table.items() if not (key in names and isinstance(value, dict))}
+    # `shrink` is both a command and an option: `shrink = false` is not a command's table.
     own = table.get(name, {}) if name not in main else {}
     _require_known(own, options, f"{path}: [tool.splitbrain.{name}]")
+    # Import `run` and `campaign` only if a key cannot be validated without them.
     if not main.keys() <= {*SHARED_KEYS, *(options if name in TEST_COMMANDS else ())}:
         known = [key for each in TEST_COMMANDS for key in _options(load(each))]
         _require_known(main, known, f"{path}: [tool.splitbrain]", tables=names)
@@ -49,6 +51,7 @@ def defaults_for(
     applied = _not_overridden(applicable, options, name, arguments)
     defaults = {str(options[key].name): _value(options[key], key, value, path) for key, value in applied.items()}
     is_quiet = applied.get("quiet") or not {"-q", "--quiet"}.isdisjoint(arguments)
+    # Even -q reports defaults that change the test. `TEST_NEUTRAL_KEYS`, such as `jobs`, do not change it.
     if applied and not (is_quiet and applied.keys() <= {*TEST_NEUTRAL_KEYS}):
         echo(_note(path, applied), err=True)
     return defaults
@@ -67,6 +70,7 @@ def isolation(command: F) -> F:
 def _not_overridden(
     defaults: Mapping[str, Any], options: Mapping[str, click.Parameter], name: str, arguments: Sequence[str]
 ) -> dict[str, Any]:
+    """Drop the defaults that a flag overrides. `--isolated` or a campaign file drops all that change the test."""
     flags = {word.partition("=")[0] for word in takewhile(lambda word: word != "--", arguments)}
     if not flags.isdisjoint(("--seeds", "--for")):  # They exclude each other, so each replaces both defaults.
         flags |= {"--seeds", "--for"}

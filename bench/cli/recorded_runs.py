@@ -1,4 +1,9 @@
-"""Adapts a saved run to the current environment: it may have been copied, and project files may have changed."""
+"""Adapts a saved run to the current environment: it may have been copied, and project files may have changed.
+
+For example, a run of `kv.py:system` that is opened from a subfolder becomes one of `../kv.py:system`. A run's
+*provenance* records its code: `paths` are the files that the test names, and `files` and `inputs` hold hashes.
+`may_load()` is false for an untrusted run (foreign_runs.py). A *bundle* is a campaign's archive of the project's code.
+"""
 
 import os
 import sys
@@ -56,7 +61,10 @@ def load_stored_test(directory: Path) -> StoredTest:
 
 
 def use_recorded_isolation(directory: Path) -> None:
-    """Simulate with the isolation of this stored run until the current command ends."""
+    """Simulate with the isolation of this stored run until the current command ends.
+
+    This is the tracer's way of separating servers (namespaces or system call translation), not an isolation level.
+    """
     with without_loading():  # Importing the local adapter now would hide the one in a bundle.
         isolation = read_recorded(directory).provenance.host.get("isolation")
     click.get_current_context().with_resource(recorded_isolation(isolation))
@@ -119,16 +127,19 @@ def original_directory(paths: Sequence[str], directory: Path) -> str | None:
 
 
 def _command(stored: str, recorded: StoredTest, directory: Path) -> str:
+    """Return the stored command if it still reproduces the run from here, and otherwise `splitbrain replay`."""
     if stored.startswith("splitbrain replay "):
         return replay_command(directory)
     if "splitbrain run " not in stored:  # A probe, a lab case, or Python code.
         return stored
     test = recorded.test
     is_elsewhere = not all(map(os.path.isfile, recorded.provenance.paths))
+    # Another version of the fault planner generates other faults from the same seed.
     draws_other_faults = test.planner != PLANNER and " --planner " not in stored
     # Replay the stored fault schedule, because its source file may have changed.
     if is_elsewhere or draws_other_faults or is_schedule_file(test.faults):
         return replay_command(directory)
+    # Keep the defaults in pyproject.toml from changing the test.
     return f"{stored} {ISOLATED}" if changes_tests() and not stored.endswith(ISOLATED) else stored
 
 

@@ -1,4 +1,4 @@
-"""`splitbrain run`"""
+"""`splitbrain run` runs one seed (`run_one`), or a *series* of consecutive seeds (`run_many`)."""
 
 from contextlib import suppress
 from functools import partial
@@ -47,6 +47,7 @@ from .series import Series, row_lines
 from .terminal import announce, reporter, show
 from .verbosity import verbosity_options
 
+# The folder in the runs directory.
 CAMPAIGN = "default"
 UNTIL_FAILURE_SEEDS: Final = 1000
 """Number of seeds that --until-failure tries by default."""
@@ -101,6 +102,7 @@ def command(
     pass a compose file or a cluster file (.toml). With --mode simulated, the services of a compose file are started in
     the simulator.
     """
+    # `for` is a Python keyword, so it cannot be a parameter. The value is in nanoseconds.
     time_limit = reserved_words["for"]
     if seeds and time_limit:
         raise UsageError("--seeds and --for are mutually exclusive: pass only one")
@@ -116,6 +118,7 @@ def command(
         announce(f"note: {note}")
 
     seed_note = " (chosen at random)" if seed is None else ""
+    # Only a series collects coverage and writes JUnit XML, so these options make a series of one seed.
     if seeds == 1 and not until_failure and not requested.coverage and junit is None:
         result = run_one(
             test, runs_dir, seed_note, requested.budget, requested.pcap, requested.keep_data, shrink_seconds
@@ -128,9 +131,11 @@ def command(
 
 def _run_series(job: Job, series: Series, seed_note: str, shrink_seconds: float, junit: Path | None) -> Output:
     """Run several seeds, explain the failure that `--until-failure` found, and print the totals."""
+    # After a failure, exit with 1 even on Ctrl-C or an error. A `VerdictGuard` turns those into `notes`.
     preserve_failure_exit(lambda: series.has_failed or series.tally.failures)
     last_failure = run_many(job, series, seed_note)
     failure: Document | None = None
+    # The explanation reads the saved run, and warnings may mean that some of its files were not written.
     if series.failure is not None and series.failure.directory and not series.failure.warnings:
         with VerdictGuard("its explanation") as guard:
             series.introduce(series.failure)

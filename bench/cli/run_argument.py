@@ -28,6 +28,7 @@ def _latest_failure(runs: Path) -> tuple[Path, str]:
         latest = None
     if latest is not None:
         run = load_saved_run(latest)
+        # None means that the run's test cannot be read, so it is not known to have passed.
         if run is None or run.exit_code == INVALID:
             return latest, "the latest failure" if run else "the latest run"
     if failures := [each for each in list_saved_runs(runs) if each.exit_code == INVALID]:

@@ -33,6 +33,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 class RunOptions:
     """The parsed test options, apart from the system and the seed."""
 
+    # The values by `Test` field, as click parsed them. None or () means that the option was not passed.
     fields: Mapping[str, Any]
     availability: str | None
     budget: Budget
@@ -53,6 +54,7 @@ class RunOptions:
             options += (f"availability={self.availability}",)
         pairs = tuple(sorted(_pair(text) for text in options))
         tested = catalogue.system(system, fields.get("world"), fields.get("workload"), pairs)
+        # `--binary PATH` without a name replaces the system's first program.
         programs = (tested.program,) if tested.database is None else tuple(programs_of(tested.database))
         test = Test(
             system=catalogue.canonical(system),
@@ -63,6 +65,7 @@ class RunOptions:
         )
         tested, _ = resolve(test)
         deployment = deploy(tested, test)
+        # If --faults names a file, read its fault schedule.
         test = with_loaded_schedule(test, deployment)
         families(test, tested, deployment, kind_of(tested, test))  # Raises if a fault is outside the fault model.
         return test
@@ -74,6 +77,7 @@ class RunOptions:
             from ..campaign.execution.code_coverage import require_traceable  # coverage.py is slow to load
 
             require_traceable(test)
+        # A search may vary the workload and sizes such as `servers`, except for those that the user set.
         fixed = tuple(name for name in (*SIZES, "workload") if self.fields.get(name) is not None)
         return Job(
             test=test, fixed=fixed, budget=budget, pcap=self.pcap, keep_data=self.keep_data, coverage=self.coverage
@@ -137,6 +141,7 @@ def _option(name: str, option: Option) -> Callable[[F], F]:
     )
 
 
+# Fields without a help text have no generated flag.
 _FIELDS: Final = {name: option for name, option in OPTIONS.items() if option.help}
 _CLIENT_FIELDS: Final = ("workload", "options", "clients", "keys", "rate", "operations", "timeout")
 _EXTRA_OPTIONS: Final = (

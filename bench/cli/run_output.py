@@ -1,4 +1,7 @@
-"""Runs one test, shrinks it if it fails, and prints the result at the chosen verbosity."""
+"""Runs one test, shrinks it if it fails, and prints the result at the chosen verbosity.
+
+A result's `found_by` names its failed checks, so it is true for a failure. `smallest` is the shrunk run, if any.
+"""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -66,11 +69,13 @@ def run_and_show(
     preserve_failure_exit(lambda: any(each.found_by for each in reported))
 
     def on_result(result: RunResult) -> None:
+        # `run` calls this at the verdict, and again as the result gains detail.
         if not reported and verbose:
             try:
                 with progress.silent():
                     show([headline(result.record)])
             except OSError as error:
+                # It is raised after the run has been saved.
                 write_errors.append(error)
         elif not reported and result.found_by and runtime_kind_for(test).is_deterministic:
             with progress.silent():
@@ -89,6 +94,7 @@ def run_and_show(
                 tell=on_result,
                 keep_data=keep_data,
                 recording=recording,
+                # Reruns that find the required faults are left to shrinking, if that follows.
                 trials=not shrink_seconds,
             )
         except KeyboardInterrupt:
@@ -100,6 +106,7 @@ def run_and_show(
             with INTERRUPTS.deferred():
                 link_latest(latest_in, result.directory)
         smallest, remarks = None, list[Line]()
+        # `unwritten` describes the files that could not be saved.
         is_complete = not (result.interrupted or result.unwritten)
         can_shrink = result.found_by and is_complete and runtime_kind_for(test).is_deterministic
         if shrink_seconds and can_shrink and result.directory is not None and not write_errors:
@@ -132,6 +139,7 @@ def brief(
     explained = smallest or results
     violation = explained.violation
     verdict = digest.verdict_line(record, violation)
+    # Failures that were observed but ignored. `verdict=True` prints a line even with -q.
     ignored = [Line(text, "unsure", verdict=True) for text in record.ignored]
     if verbosity() == "quiet":
         name = digest.failure_name(violation) if violation else ""
@@ -169,6 +177,7 @@ def advice_lines(record: RunRecord, directory: Path | None) -> list[Line]:
     if record.grade != "vacuous" or record.faults_begun:
         return [Line(ADVICE[record.grade])]
     source = "the servers' logs"
+    # Only a simulated run has an event log.
     if record.event_log and directory is not None:
         source = f"the messages with `{replay_command(directory, 'explain')} --all`"
     return [Line(f"This run tested too little, even without faults. Read {source}, or raise --time or --timeout.")]
@@ -195,6 +204,7 @@ def shrink_with_notes(
         try:
             small, finished = shrink_and_save(result, directory, investigation, jobs())
         finally:
+            # Save any different failures that the shrink attempts found.
             investigation.other_failures(result, directory)
     if guard.notes and not guard.interrupted:
         return None, [Line(f"note: {text}", "unsure") for text in guard.notes]
@@ -234,6 +244,7 @@ def _next_steps(result: RunResult) -> list[Line]:
     artifacts = [("Data", DATA)] if (result.directory / DATA).is_dir() else []
     if (result.directory / CAPTURE).is_file():
         artifacts.append(("Packets", CAPTURE))
+    # `inspect` is None unless the nodes are Python objects in this process.
     if runtime_kind_for(result.test).inspect is None and (result.exit_code or verbosity() == "verbose"):
         artifacts.append(("Logs", LOGS))
     more = (Line(f"{label}: {display_path(result.directory / name)}", "dim") for label, name in artifacts)

@@ -1,4 +1,8 @@
-"""Counts and shows the runs of `splitbrain run --seeds`, in the order of their seeds."""
+"""Counts and shows the runs of `splitbrain run --seeds`, in the order of their seeds.
+
+A `ResultRow` summarizes one run, and its `number` counts from 0 in the series. A failure is *certain* unless a control
+run may still attribute it to a risky search setting. A *doubted* run had a failure that may not be a bug.
+"""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -51,6 +55,7 @@ class Series:
     ) -> None:
         self.time_limit = time_limit
         self.seeds = seeds
+        # The totals, with three examples of each failure.
         self.tally = Tally(keep=3, names={system: declared_name(system)})
         self.failure: ResultRow | None = None
         self.has_failed = False
@@ -99,6 +104,7 @@ class Series:
             link_latest(self.runs, Path(row.directory))
         if self._announced is None or (is_certain(row) and not is_certain(self._announced)):
             self._announced = row
+            # `effort.kind` is the search strategy. "drawn" means plain random faults.
             will_rerun = is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind != "drawn"
             is_brief = is_certain(row) and not self._verbose
             notice = failure_notice(row.seed, row.found_by) if is_brief else early_sentence(row)
@@ -146,12 +152,14 @@ class Series:
         return [Line(f"note: any inconclusive run gives exit code {NOT_A_PASS}; {advice}", "dim")]
 
     def _show(self, row: ResultRow) -> None:
+        """Count a run and print it if it is listed. Seeds after the one that ends --until-failure are ignored."""
         if self.failure is not None:
             return
         self.tally.add(replace(row, at=self.seconds))
         failed = row.exit_code == INVALID
         if self.until_failure and failed:
             self.failure = row
+        # Once a run has failed, only another failure moves the `latest` link.
         if row.directory and (failed or not self._unpassed[True]):
             link_latest(self.runs, Path(row.directory))
         if not row.passed:
@@ -159,6 +167,7 @@ class Series:
         if self._verbose:
             listed = not (self.until_failure and row.passed)
         else:
+            # The caller prints this failure's full trace instead of a row.
             explained = row is self.failure and row.directory and not row.warnings
             listed = not row.passed and not explained and self._unpassed[failed] <= MAX_LISTED_SEEDS[failed]
             if not (row.passed or explained or listed or row.is_doubted):
@@ -186,5 +195,6 @@ def row_lines(row: ResultRow) -> Iterator[Line]:
         yield Line(f"  note: {CONTROL_PENDING_WARNING}", "unsure")
     if row.exit_code:
         yield Line(f"  {row.command}", "command")
+    # Reruns of this seed that failed in a different way.
     for other in row.others or ():
         yield from secondary_failure_lines(other.sentence, other.command, other.doubts)

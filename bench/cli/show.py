@@ -64,6 +64,8 @@ def command(recorded: str | None, redacted: Path | None, runs_dir: Path) -> None
 
 
 def _page(name: str | None, runs: Path) -> Path:
+    """Return the HTML file of a campaign or run. For a run, first record its trace if that is missing."""
+    # Accept the path or URL of a report in place of its directory.
     name = name and without_page(name)
     candidates = (Path(name), runs / name) if name else ()
     for campaign in candidates:
@@ -81,6 +83,7 @@ def _page(name: str | None, runs: Path) -> Path:
 def _add_missing_trace(directory: Path) -> None:
     """Trace a simulated run that did not fail. If that is impossible, its report is still worth opening."""
     record = read_record(directory)
+    # Only a simulated run has an event log.
     if record is None or not record.event_log or exit_code_for(record.grade) == INVALID or (directory / TRACE).exists():
         return
     from .missing_trace import add_trace  # It loads the simulator.

@@ -1,4 +1,8 @@
-"""`splitbrain shrink`"""
+"""`splitbrain shrink` reruns a saved failure, searches for a smaller test with the same failure, and saves that run.
+
+An `Investigation` performs the reruns, and collects any different failures that they show. A result's `found_by` names
+its failed checks, and `was_stopped` means Ctrl-C.
+"""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -46,6 +50,7 @@ from .run_output import brief, run_and_show, shrink_hint
 from .terminal import Reporter, announce, display_path, reporter, show
 from .verbosity import verbosity_options
 
+# The folder in the runs directory.
 CAMPAIGN = "shrunk"
 
 
@@ -87,36 +92,38 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
 
     with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
         investigation = Investigation(progress=progress)
-        before = rerun_saved(test, path, investigation.time_budget, progress)
-        if not before.found_by and not before.was_stopped:
+        unshrunk = rerun_saved(test, path, investigation.time_budget, progress)
+        if not unshrunk.found_by and not unshrunk.was_stopped:
             raise UsageError(
-                f"{display_path(path)} does not fail with this code: it is {verdict_name(before.record.grade)}"
+                f"{display_path(path)} does not fail with this code: it is {verdict_name(unshrunk.record.grade)}"
             )
-        preserve_failure_exit(lambda: before.found_by)
-        if before.was_stopped:
+        preserve_failure_exit(lambda: unshrunk.found_by)
+        if unshrunk.was_stopped:
             raise KeyboardInterrupt
         on_result = _size_announcer(progress)
-        on_result(before)
-        shrinking = StoredRunShrinker(before, path, investigation)
-        shrunk = shrinking.search(jobs(), on_result)
+        on_result(unshrunk)
+        shrinker = StoredRunShrinker(unshrunk, path, investigation)
+        shrunk = shrinker.search(jobs(), on_result)
         if shrunk.result is not None and emit_test is not None and not shrunk.interrupted:
-            shrinking.smallest = renumbered(shrunk.result, investigation)
+            # Close the gaps in the fault ids for the emitted test, if the failure survives that.
+            shrinker.smallest = renumbered(shrunk.result, investigation)
 
-    target = run_path(runs_dir, CAMPAIGN, shrinking.smallest.test)
-    if shrunk.interrupted and size_of(shrinking.smallest) == size_of(before):
-        result = replace(before, directory=path)
-    elif shrunk.interrupted or shrinking.smallest.interrupted:
-        result = _save_without_rerun(shrinking, target)
+    target = run_path(runs_dir, CAMPAIGN, shrinker.smallest.test)
+    if shrunk.interrupted and size_of(shrinker.smallest) == size_of(unshrunk):
+        result = replace(unshrunk, directory=path)
+    elif shrunk.interrupted or shrinker.smallest.interrupted:
+        result = _save_without_rerun(shrinker, target)
     else:
-        result = _rerun_and_save(shrinking, investigation, target, budget, minimal=shrunk.minimal)
+        result = _rerun_and_save(shrinker, investigation, target, budget, minimal=shrunk.minimal)
 
-    original = shrinking.checkpoint.original or before.test
+    # If RUN was itself shrunk, its checkpoint has the test that first found the failure.
+    original = shrinker.checkpoint.original or unshrunk.test
     if result.directory is not None and result.directory != path:
         save_original(original, result.directory)
     link_latest(runs_dir, result.directory)
-    for other in investigation.other_failures(before, result.directory):
+    for other in investigation.other_failures(unshrunk, result.directory):
         show(secondary_failure_lines(other.record.sentence, other.record.command, other.record.doubts))
-    show([Line(""), Line(_size_summary(before, result, shrunk.runs), "strong")])
+    show([Line(""), Line(_size_summary(unshrunk, result, shrunk.runs), "strong")])
     if shrunk.interrupted:
         show([shrink_hint(test, result.directory or path, is_begun=True)])
     if emit_test is not None:
@@ -191,6 +198,7 @@ def _progress(result: RunResult) -> str:
     """The size of the smallest run so far."""
     operations = pluralize(len(result.history), "operation")
     faults = pluralize(result.record.faults_begun, "fault")
+    # A quorum churn run (`walk`) is measured in steps (scenes) instead of seconds.
     length = pluralize(len(result.plan.walk), "scene") if result.plan.walk else f"{result.test.time / SECOND:.1f} s"
     return f"it fails with {operations} and {faults} in {length}"
 

@@ -21,9 +21,11 @@ def simulator_hint(test: Test, record: RunRecord) -> list[Line]:
     if exit_code_for(record.grade) != INVALID or test.remote is not None or not runtime_kind_for(test).can_be_simulated:
         return []
     simulated = replace(test, world="simulated", network="loopback")
+    # The default rate depends on the mode. Keep only a rate that the user chose.
     if test.rate == defaults_of(test.system, test.workload, test.world).get("rate"):
         simulated = replace(simulated, rate=defaults_of(test.system, test.workload, "simulated").get("rate"))
     with suppress(SplitbrainError):
+        # Raises if the simulator does not support the test.
         prepare(simulated, None, pcap=False, keep_data=False)
         if (words := command(simulated)).startswith("splitbrain run"):  # not a line of Python
             return [Line(f"To find a failure that replays and shrinks: {words} --until-failure", "dim")]

@@ -21,8 +21,10 @@ def stale_read_hint(test: Test, violation: Violation | None) -> list[Line]:
     """Return the command for that search, if clients use several servers and the system supports the workload."""
     if violation is None or violation.kind not in MAYBE_STALE or test.requests:
         return []
+    # That workload does not accept the option for large values.
     options = tuple(each for each in test.options if each != (large_values.OPTION, "large"))
     with suppress(SplitbrainError):
+        # Drop the fault schedule and the early stop that a search may have set for this particular run.
         tolerant = replace(test, workload=STALE_READS, plan=None, options=options, heal_on_violation=False)
         system, _ = resolve(tolerant)
         if len({*contacts_of(test, system)}) < 2:

@@ -19,10 +19,12 @@ from .terminal import display_path, reporter, show
 
 def replay_until(recorded: Path, test: Test, time: int, beside: Path, label: str, *, pcap: bool) -> Output:
     """Replay a run until `time` (nanoseconds), save a snapshot next to the path `beside`, and list its files."""
+    # For example, `c8dfa8ae7e38-at-2.5s`.
     folder = beside.with_name(f"{beside.name}-at-{time / SECOND:.9f}".rstrip("0").rstrip(".") + "s")
     with reporter(label) as progress:
         snapshot = take_snapshot(prepare(test, read_plan(recorded), pcap=pcap), time, folder, progress, pcap=pcap)
     before = {operation.index: operation for operation in RunObservation.stored(recorded).operations}
+    # Operations that are pending at the stop would differ from the recording, so compare only successful ones.
     succeeded = [operation for operation in snapshot.history.operations if operation.outcome == "ok"]
     is_same = all(before.get(operation.index) == operation for operation in succeeded)
     show(list(_lines(snapshot, folder, time, is_same=is_same)))

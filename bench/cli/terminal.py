@@ -112,7 +112,10 @@ class Reporter:
         self._thread.start()
 
     def __call__(self, progress: "Progress") -> None:
-        """Record the progress for the next update."""
+        """Record the progress for the next update.
+
+        `progress.waits` is a free-form detail, such as the server that the startup is waiting for.
+        """
         if progress.waits.startswith(("warning: ", "note: ")):  # Print these immediately and permanently.
             with self.silent():
                 echo(printable(progress.waits), err=True)

@@ -30,6 +30,7 @@ from .help import Command
 from .option_types import integer_option
 from .terminal import display_path, show
 
+# The folder in the runs directory.
 CAMPAIGN = "versions"
 
 
@@ -70,6 +71,7 @@ def command(
             try:
                 result = run(test, run_path(runs_dir, CAMPAIGN, test), budget=budget, recording=recording)
             except ContractError as error:
+                # A version that fails its first start ends the command. Later failures to start are only counted.
                 if attempt == 1:
                     raise ContractError(f"{tally.label}: {error}") from None
                 tally.others["did not start"] += 1
@@ -92,6 +94,7 @@ def command(
             *(Line(f"A failed run of {each.label}: {display_path(each.example)}") for each in tallies if each.example),
         ]
     )
+    # `found` counts the runs that reproduced the failure.
     if any(tally.found for tally in tallies):
         return INVALID
     return VALID if all(tally.passed == runs for tally in tallies) else NOT_A_PASS
@@ -118,6 +121,7 @@ def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, T
     for binary in binaries:
         user_label, _, choice = binary.rpartition("=")
         path = Path(find({name: programs[name]}, {name: choice})[name])
+        # Take the system's other programs from the same folder, so that their versions match.
         siblings = {other: str(path.with_name(other)) for other in programs if path.with_name(other).is_file()}
         label = _label(user_label, versions({name: programs[name]}, {name: str(path)}).get(name, "")) or choice
         if label in tests:
@@ -129,6 +133,7 @@ def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, T
 
 
 def _label(user_label: str, reported: str) -> str:
+    """For the reported version 3.5.9, the label `3.5` becomes `3.5.9`, and `patched` becomes `patched (3.5.9)`."""
     match = re.search(r"\d+(\.\d+)+", reported)
     if match is None:
         return user_label
@@ -136,6 +141,7 @@ def _label(user_label: str, reported: str) -> str:
 
 
 def _failed_checks(path: Path) -> list[str]:
+    """Name the run's failed checkers and invariants, and `crash`. A failed run with none of these lost liveness."""
     record = read_record(path)
     if record is None or record.grade not in ("invalid", "crashed"):
         grade = "has no result" if record is None else f"is {verdict_name(record.grade)}"

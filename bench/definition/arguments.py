@@ -1,6 +1,8 @@
 """Declares test options, and converts their arguments to fields of `Test`.
 
 Python callers may pass objects such as a `System` instead of names. The command line and campaign files pass strings.
+
+The public functions that take (name, argument) are the `convert` functions of the options in test.py.
 """
 
 import os
@@ -75,6 +77,7 @@ def workload_name(_: str, argument: object) -> str | None:
 
 def _reference_to(target: System | Workload, what: str) -> str:
     """Return the name or `module:attribute` of a system or workload, since a test holds only plain data."""
+    # An `id` can be reused, so verify the cached reference. The default ":" names no module and never matches.
     cached = _references.get(id(target), ":")
     module_name, _, attribute = cached.partition(":")
     if getattr(sys.modules.get(module_name), attribute, None) is target:
@@ -86,6 +89,7 @@ def _reference_to(target: System | Workload, what: str) -> str:
         for attribute, value in [*getattr(module, "__dict__", {}).items()]
         if value is target
     ]
+    # Prefer a bundled name, then any module but `__main__`, which is a different module in other processes.
     bundled = {reference: name for name, reference in {**BUNDLED, **WORKLOADS}.items()}
     named = [bundled[reference] for reference in references if reference in bundled]
     imported = sorted(references, key=lambda reference: reference.startswith("__main__:"))

@@ -53,7 +53,9 @@ def defaults_of(
         if mode is None and tested.world == "simulated":
             mode = tested.world
         if mode not in (None, "simulated") and tested.processes is not None:
+            # Outside the simulator, an equivalent system made of programs replaces this one.
             tested = tested.processes
+        # External servers (`database`) and Maelstrom programs (`program`) run in real mode by default.
         default_mode = tested.world or ("local" if tested.database or tested.program else GENERAL["world"])
         defaults: dict[str, object] = {
             **GENERAL,
@@ -69,6 +71,7 @@ def defaults_of(
         defaults.update(tested.defaults)
         if tested.database and mode == "simulated":
             defaults.update(_capped_rate(tested.defaults))
+            # The user's servers may have certificates, which are valid only around the current date.
             if not catalogue.bundled(system):
                 defaults["date"] = date
         if is_maelstrom(system):
@@ -91,6 +94,7 @@ def best_network(system: str, workload: str | None, mode: str, options: Iterable
     """Resolve the network `auto` for a test with these fields."""
     if mode != "local" or not sys.platform.startswith("linux"):
         return "loopback"
+    # Only external servers have a default network other than loopback.
     is_external = defaults_of(system, workload, mode, options)["network"] != GENERAL["network"]
     best: str = resolve(catalogue.BEST_NETWORK)(external=is_external)
     return best

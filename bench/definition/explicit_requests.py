@@ -21,12 +21,14 @@ def to_request(position: int, argument: object) -> Request:
         try:
             request = Request(**argument)
         except TypeError as error:
+            # Drop the prefix `Request.__init__() ` from Python's message.
             raise UsageError(f"request {position}: {str(error).partition(') ')[2] or error}") from None
     if not isinstance(request, Request):
         raise argument_error("requests must be a list of splitbrain.Request", argument)
 
     try:
         request = replace(request, key=to_key(request.key), input=to_value(request.input))
+        # An integer is already in nanoseconds. Other values are durations such as "3s".
         if request.at is not None and type(request.at) is not int:
             request = replace(request, at=length_of("at", request.at))
         if request.timeout is not None:

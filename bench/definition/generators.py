@@ -4,6 +4,9 @@ The runner calls `next(context)` whenever a thread is free. The generator return
 is invoked at once. The runner reports every invocation and completion with `update`. A generator does no I/O, reads no
 clock but `context.now`, and draws only from the source of randomness that it was given. Use each generator in one place
 only, because it has state.
+
+For example, `Limit(100, Mix(random, (3, Repeat(read)), (1, Repeat(write))))` makes 100 requests, about three quarters
+of them reads. A *thread* is the index of a client, as in Jepsen, not an operating system thread.
 """
 
 import math
@@ -40,6 +43,7 @@ class Request:
     new_client: bool = False
     timeout: int | None = None
 
+    # Type checkers see a constructor that also accepts durations such as "3s".
     if TYPE_CHECKING:
 
         def __init__(
@@ -261,6 +265,7 @@ class Stagger:
         self._shortest = interval * self.SPREAD / 999
         self._random = random
         self._generator = generator
+        # `until` is the time at which the next request is due, or None before the first gap is drawn.
         self._wait = Wait(0) if at_once else Wait()
 
     def next(self, context: Context) -> Step:
@@ -316,7 +321,9 @@ class Reserve:
     def __init__(self, *reserved: tuple[int, Generator], rest: Generator) -> None:
         self._sizes = [size for size, _ in reserved]
         self._generators = [*(generator for _, generator in reserved), rest]
+        # The index of each thread's generator.
         self._owner: dict[int, int] = {}
+        # The generator that is polled first. It rotates, so that none starves the others.
         self._turn = 0
 
     def next(self, context: Context) -> Step:
@@ -349,6 +356,7 @@ class Reserve:
             start += size
         groups.append(threads[start:])
         self._owner = {thread: index for index, group in enumerate(groups) for thread in group}
+        # With too few threads, the last generators get none. Each `n` must be positive, or the indices would shift.
         return [group for group in groups if group]
 
 

@@ -33,6 +33,7 @@ class Host(msgspec.Struct, frozen=True):
     user: str | None
     name: str
     port: int
+    # Whether the user wrote `:22`, which overrides a different port in `~/.ssh/config`.
     names_default_port: bool = False
 
     @property

@@ -21,6 +21,7 @@ def included_paths(patterns: str) -> Iterator[Path]:
     """
     for pattern in filter(None, patterns.split(",")):
         folder = Path(os.path.abspath(pattern.rstrip("*/")))
+        # The pattern covers the whole working directory, as `.`, `*` and `..` do.
         if Path.cwd().is_relative_to(folder):
             yield from _contents(folder, is_likely_secret)
             continue
@@ -29,6 +30,7 @@ def included_paths(patterns: str) -> Iterator[Path]:
             path = Path(os.path.abspath(match))
             if "__pycache__" not in path.parts:
                 yield path
+                # Even in a chosen folder, skip hidden entries such as `.env` and `.ssh`.
                 yield from _contents(path, is_hidden_secret)
 
 

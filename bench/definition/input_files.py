@@ -19,7 +19,9 @@ def input_hashes(test: Test, files_read: Sequence[str]) -> dict[str, str]:
     """Return the hash of each input, by its path from the working directory."""
     if not files_read or is_simulated_compose_file(test.system, test.world):  # Compose files have their own hashes.
         return {}
+    # An adapter or program outside the project may have inputs in its own folder.
     roots = [Path(project_root()), *(Path(os.path.abspath(path)).parent for path in named_paths(test))]
+    # Leave out the files that `user_files.py` already hashes.
     paths = {Path(os.path.normpath(name)) for name in files_read} - {file.path for file in project_files_of(test)}
     inputs = {}
     for path in sorted(paths):

@@ -16,6 +16,7 @@ from splitbrain.support.units import MILLISECOND
 Verb = Literal["receives", "fires", "invokes", "restarts"]
 
 _NUMBERS: Final = ("sent", "nth", "keeps", "clock")
+# NODE VERB [SUBJECT [from SRC]] [sent=N] [nth=N] [keeps=N] [clock=N] [draws=N,...] [(stalls)]
 _LINE: Final = re.compile(
     r"(?P<node>\S+) (?P<verb>receives(?= \S+ from )|fires(?= \w)|invokes|restarts)"
     r"(?: (?P<subject>[^\s=]+)(?: from (?P<src>\S+))?)??"
@@ -63,6 +64,7 @@ def times(moves: Sequence[Move]) -> list[int]:
     """The time of each move in a simulated run, and then the time at which the trace ends (nanoseconds)."""
     # Each move happens at its clock, rounded up to a millisecond, and at least a millisecond after the previous move.
     clocks = [-(-move.clock // MILLISECOND) * MILLISECOND for move in moves]
+    # The extra 0 adds the end time, and `[1:]` drops the initial value: clocks of 0, 0, 100 ms give 1, 2, 100, 101 ms.
     return list(accumulate([*clocks, 0], lambda before, clock: max(before + MILLISECOND, clock), initial=0))[1:]
 
 

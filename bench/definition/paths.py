@@ -11,7 +11,11 @@ _STAGED_ABSOLUTE = ".staged-absolute"
 
 
 def staged_path(staging: "Path", destination: str) -> str:
-    """Where to write a run that will be moved to `destination` on another machine. It is shown as the destination."""
+    """Where to write a run that will be moved to `destination` on another machine. It is shown as the destination.
+
+    A campaign's remote worker writes `runs/x` to `STAGING/.staged-relative/runs/x`. `display_path` removes everything
+    up to that marker, so the paths in the run's report are correct after the move.
+    """
     return os.path.join(staging, (_STAGED_ABSOLUTE if os.path.isabs(destination) else _STAGED_RELATIVE) + destination)
 
 

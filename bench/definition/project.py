@@ -49,6 +49,7 @@ def project_table() -> tuple[str, Mapping[str, Any]]:
             content = file.read()
     except OSError:
         return "", {}
+    # The substring test avoids importing and running the TOML parser for a project without this table.
     return path, _table(path, content) if b"tool.splitbrain" in content else {}
 
 

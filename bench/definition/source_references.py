@@ -35,6 +35,7 @@ def mentions_in(source: bytes, package: tuple[str, ...]) -> Mentions:
 
     imported = [package]
     paths = set[str]()
+    # The path that each variable holds. `__file__` stands for itself, so `__file__/..` is the file's folder.
     variables = {_THIS_FILE: _THIS_FILE}
     docstrings = {node.value for node in nodes if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)}
     for node in nodes:
@@ -44,6 +45,7 @@ def mentions_in(source: bytes, package: tuple[str, ...]) -> Mentions:
             case ast.Import(names):
                 imported += [tuple(each.name.split(".")) for each in names]
             case ast.ImportFrom(module, names, level):
+                # `level` counts the leading dots: one is this package, and two is its parent.
                 base = package[: len(package) - level + 1] if level else ()
                 imported += [(*base, *(module.split(".") if module else ()), each.name) for each in names]
             case ast.Assign([ast.Name(name)], value) | ast.AnnAssign(ast.Name(name), _, ast.expr() as value):
@@ -51,6 +53,7 @@ def mentions_in(source: bytes, package: tuple[str, ...]) -> Mentions:
             case ast.Constant(str(text)) if re.fullmatch(r"\w+(\.\w+)*:\w+", text):  # "server:main"
                 imported.append(tuple(text.partition(":")[0].split(".")))
         words = _words(node)
+        # `python -m server` runs `server` or `server.__main__`.
         imported += [(*name.split("."), "__main__") for flag, name in pairwise(words) if flag == "-m"]
         paths |= {_path(node, variables), *(word for word in words if "/" in word or "." in word)}
 
@@ -81,6 +84,7 @@ def _commands(node: ast.AST) -> Iterator[ast.AST]:
     """The command lines in an adapter's method `commands`, or in an argument `command=`."""
     match node:
         case ast.FunctionDef("commands"):
+            # The method returns a list of commands, each a list of words.
             for outer in ast.walk(node):
                 if isinstance(outer, ast.List):
                     yield from (each for each in outer.elts if isinstance(each, ast.List))

@@ -78,6 +78,7 @@ def hashes(test: Test) -> dict[str, str]:
         with suppress(UsageError):
             of_services = resolve("splitbrain.bench.applications.declare:hashes_of")(test.system, dict(test.options))
             digests_by_name |= {name: [digest] for name, digest in of_services.items()}
+    # Files in different folders can have the same name, which then lists all their hashes.
     return {name: " ".join(sorted(digests)) for name, digests in sorted(digests_by_name.items())}
 
 
@@ -126,10 +127,12 @@ def is_in_project(path: Path) -> bool:
     """Return whether the file is portable to another machine. Installed programs may need their libraries and path."""
     if is_installed(path) or path.parent == Path(sysconfig.get_path("scripts")):
         return False
+    # The root directory has no name. As the working directory, it would make every file part of the project.
     if Path.cwd().name and path.is_relative_to(Path.cwd()):
         return True
-    foreign = (folder for folder in SYSTEM_FOLDERS if not Path.cwd().is_relative_to(folder))
-    return str(path.parent) not in os.get_exec_path() and not any(map(path.is_relative_to, foreign))
+    # A project may itself be in a system folder such as /opt.
+    system_folders = (folder for folder in SYSTEM_FOLDERS if not Path.cwd().is_relative_to(folder))
+    return str(path.parent) not in os.get_exec_path() and not any(map(path.is_relative_to, system_folders))
 
 
 def _modules(test: Test) -> Iterator[UserFile]:
@@ -139,8 +142,10 @@ def _modules(test: Test) -> Iterator[UserFile]:
 def _non_module_files(test: Test) -> Iterator[UserFile]:
     """The programs, the file that describes a cluster, and the files of a lab's solution."""
     paths = [path for _, command in test.binaries for path in _words(command)]
+    # `upgrade` is `[NAME=]OLD:NEW`.
     paths += test.upgrade.rpartition("=")[2].split(":")
     if solution := SOLUTION.fullmatch(test.system):
+        # Group 4 is the folder in a name such as `raft@my/folder`.
         paths += map(str, sorted(Path(solution[4]).glob("*.py")))
     elif is_cluster(test.system) and not is_url(test.system):
         paths.append(test.system.partition("#")[0])
@@ -171,6 +176,7 @@ def _module(module: str, folders: Sequence[Path]) -> UserFile | None:
     path = Path(loaded).absolute()
     for name in names:
         if path.as_posix().endswith(f"/{name}"):
+            # Go up to the import root: `src` for `src/store/server.py` with the name `store/server.py`.
             return UserFile(path.parents[name.count("/")], name)
     return file_at(path)
 

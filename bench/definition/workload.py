@@ -63,6 +63,7 @@ class Workload:
     """Drives the whole run instead of `calls` and the fault schedule. Receives the runner, runtime and test."""
     expires: bool = False
     """Whether skipping time may legitimately change data or responses, for example through retention."""
+    # The last two fields are for applications: compose files whose operations are the user's test programs.
     measure_suite: "Callable[[Test], Test | None] | None" = None
     """If the test is one long operation, returns a test that runs only that operation, without faults."""
     sudden_ends: float = 0
@@ -90,6 +91,7 @@ class Workload:
         try:
             calls = self.calls(test, stream(test.seed, "workload", "calls"))
         except Exception as error:
+            # Loaded by name, because the catalogue imports this module.
             is_users = resolve("splitbrain.bench.definition.catalogue:is_users")
             if not is_users(test.workload) or not is_programming_error(error):
                 raise
@@ -116,6 +118,7 @@ class Workload:
 
     def lasts(self, test: "Test") -> int:
         """How long the fault phase of a test is expected to be (nanoseconds)."""
+        # The user passed `operations` but no `time`, so the default time limit does not apply.
         if test.is_counted:
             return test.operations * self.pace(test)
         return test.time if test.requests else min(test.time, test.operations * self.pace(test))
@@ -123,6 +126,7 @@ class Workload:
 
 def _is_read(model: Model, op: Invocation) -> bool:
     """Query `model.is_read`. A bundled model may treat `get` and `read` as synonyms."""
+    # For a name that the model only accepts as a synonym (`others`), ask about its own read operations.
     names = READS & model.functions if op.f in model.others else {op.f}
     candidates = (Operation(process=op.process, f=f, key=op.key, input=op.input, call=0) for f in names)
     try:

@@ -1,4 +1,8 @@
-"""Reruns a failed run with different faults or delays, to see whether it still fails."""
+"""Reruns a failed run with different faults or delays, to see whether it still fails.
+
+Removing a fault also changes the timing, which alone can hide a failure. A conclusion therefore rests on a *sample* of
+reruns. `Noise(since, seed)` reseeds the delays and random numbers from the time `since`, and leaves earlier ones alone.
+"""
 
 from collections.abc import Callable, Collection, Sequence
 from time import monotonic
@@ -66,10 +70,12 @@ class Counterfactuals:
         """Return whether a rerun with these faults and this noise has the same failure."""
         self._check_limits()
         events, summary = run_variant(self._prepared, faults, noise, self._last_event_at + OVERRUN_NS)
+        # No checker failed, so look for the same crash or broken invariant.
         if not self._failed_checkers:
             failure = next(inner_failures(self._record.crashes, self._record.findings), None)
             return failure is not None and any(map(failure.is_same, inner_failures(summary.crashes, summary.findings)))
         history = History.from_events(_events_on_keys(events, self._keys))
+        # Without noise, require the same wrong response. With noise the operations differ, so any violation counts.
         if noise is None and self._culprit is not None and not _has_same_response(history, self._culprit):
             return False
         budget = Budget(max(0.1, min(CHECK_TIMEOUT_SECONDS, self._deadline - monotonic())))
@@ -91,8 +97,10 @@ class Counterfactuals:
         return failures >= count
 
     def requires(self, effect: Effect) -> bool | None:
-        """Return whether the failure requires a fault. Return None if this exact run does, but reseeded runs rarely
-        fail.
+        """Return whether the failure requires a fault.
+
+        False: it also fails without the fault. True: at least half of the reseeded reruns fail with it, but not without
+        it. None: this exact run needs the fault, but reseeded reruns fail too rarely to tell.
         """
         faults = self._prepared.plan.faults
         since = max(effect.started or 0, self._first_event_at)
@@ -113,6 +121,7 @@ class Counterfactuals:
         end = len(times)
         while first < end:
             middle = (first + end) // 2
+            # Reseed 1 ns later, so that the event at this time is unchanged.
             if self.fails_at_least(NEARLY_ALL, self._prepared.plan.faults, times[middle] + 1):
                 end = middle
             else:

@@ -52,6 +52,7 @@ def divergence(first: RunObservation, second: RunObservation, changes: Sequence[
     if before is not None and now is not None:
         sentences.append(_first_call(before, now))
         changes = [*changes, *_changed_files(before.head.files, now.head.files)]
+    # A log's header lists the sources of nondeterminism that the tracer noticed, and the hashes of opened files.
     causes = dict.fromkeys(cause for log in (before, now) if log is not None for cause in log.head.causes)
     if causes:
         sentences.append(f"Not deterministic: {'; '.join(causes)}.")
@@ -87,6 +88,7 @@ def _first_call(before: CallLog, now: CallLog) -> str:
     if pair is None:
         return "No system call differs, but the bytes that clients write are not compared."
     old, new = pair
+    # The calls are equal except for their data.
     if old and new and old._replace(data=new.data) == new:
         return f"First differing system call: {_format_call(old)} writes different bytes."
     return f"First differing system call. Recorded: {_format_call(old)}. Now: {_format_call(new)}."

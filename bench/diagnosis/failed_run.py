@@ -1,4 +1,8 @@
-"""A failed run whose nodes were observed only from the outside."""
+"""A failed run whose nodes were observed only from the outside.
+
+Unlike Python nodes, external programs expose no state. Their trace is built from the history, the faults, and the
+recorded network traffic and file calls.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -32,7 +36,9 @@ class FailedRun:
     finished: FinishedRun
     record: RunRecord
     verdicts: Sequence[Verdict]
+    # The group of each server.
     groups: Mapping[str, str] = field(default_factory=dict)
+    # Whether the system is a compose file that runs in the simulator.
     is_application: bool = False
     minimal: bool = False
     required_fault_count: int = 0
@@ -45,7 +51,9 @@ class FailedRun:
         return CheckedRun(self.record, history, self.verdicts, servers)
 
     def build_trace(self, execution: Execution | None = None) -> Explained:
+        """Build the trace. `execution` adds the source lines that the programs ran, if a rerun recorded them."""
         run = self.finished
+        # `are_sufficient` means that the run has no other faults at such points. Only then are these marked as causes.
         required, are_sufficient = last_faults_at_points(self.record.effects, self.required_fault_count)
         faults = injected_faults(
             run.history,
@@ -59,12 +67,14 @@ class FailedRun:
             self._traffic,
             self.groups,
             self.minimal,
+            # Only a quorum churn run has `changes`.
             is_scripted=bool(run.summary.changes),
             messages=self._messages,
             execution=execution or Execution(),
         )
         return trace_of_programs(
             observed,
+            # The affected links, by fault id.
             {unit.fault.unit: unit.grudge for unit in run.summary.units},
             is_application=self.is_application,
         )

@@ -20,6 +20,7 @@ from .rerun import replay_with_steps
 
 def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int]":
     """Repeat a run with every step recorded, and return the graph that `RunResult.happens_before` describes."""
+    # Steps can be recorded only for Python nodes in this process.
     if runtime_kind_for(test).inspect is None:
         raise UsageError(
             f"happens_before() needs a simulated run, but this one ran in {to_public_mode(test.world)} mode"
@@ -30,6 +31,7 @@ def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int
     live_checker = (
         LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if test.stop_on_violation else None
     )
+    # No time limit, and no windows in which state changes are recorded: the graph needs only the steps.
     runtime, _ = replay_with_steps(prepared, live_checker, lambda: None, windows=())
     if runtime.record().trace.hash != record.event_log:
         raise ContractError(
@@ -40,6 +42,7 @@ def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int
 
 
 def _graph(steps: Iterable[Step]) -> "nx.DiGraph[int]":
+    """Link each step to the previous step of its node, and each delivery to the step that sent the message."""
     graph: nx.DiGraph[int] = nx.DiGraph()
     latest: dict[str, int] = {}
     for step in steps:
@@ -62,6 +65,7 @@ def _graph(steps: Iterable[Step]) -> "nx.DiGraph[int]":
 
 
 def _operation(step: Step) -> int | None:
+    """Return the index of the operation that a step invokes or completes. A completion's subject starts with it."""
     match step.kind, step.subject:
         case ("invoke", Invocation(operation=number)) | ("complete", (int() as number, *_)):
             return number

@@ -1,4 +1,8 @@
-"""Adds to a trace what reruns with other faults and delays show: the required faults and the point of no return."""
+"""Adds to a trace what reruns with other faults and delays show: the required faults and the point of no return.
+
+*Key events* are the events selected to explain a failure. Their `key` holds the reason and a rank, in ascending order
+`ESSENTIAL`, `IMPORTANT` and `CONTEXT`. `event.fault` and `effect.unit` are fault ids, and `trace.origin` is time zero.
+"""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -32,14 +36,18 @@ def suspected_period(trace: Trace) -> tuple[int, int]:
 
 def with_tested_faults(trace: Trace, effects: Sequence[Effect], counterfactuals: Counterfactuals) -> Trace:
     """Rerun without each of the last faults among the important key events, and add the results to the trace."""
-    units = {event.fault for event in _important_events(trace)}
-    suspects = sorted((effect for effect in effects if effect.unit in units), key=lambda effect: effect.started or 0)
+    fault_ids = {event.fault for event in _important_events(trace)}
+    suspects = sorted(
+        (effect for effect in effects if effect.unit in fault_ids), key=lambda effect: effect.started or 0
+    )
+    # None means that this exact run needs the fault, but reruns with other delays rarely fail even with it.
     results: list[tuple[Effect, bool | None]] = []
     with suppress(OutOfTimeError):
         for effect in suspects[-MAX_TESTED_FAULTS:]:
             is_required = counterfactuals.requires(effect)
             results.append((effect, is_required))
     if unnecessary := [effect for effect, is_required in results if is_required is False]:
+        # Demote the events of these faults.
         trace = with_ranked_faults(trace, [effect.unit for effect in unnecessary], KeyEventReason("fault", CONTEXT))
     for result, label in ((True, "Required faults"), (None, "Contributing faults")):
         if required := [effect for effect, is_required in results if is_required is result]:

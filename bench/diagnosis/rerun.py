@@ -1,4 +1,9 @@
-"""Reruns a simulated run for diagnosis, either with every step recorded or with different faults and delays."""
+"""Reruns a simulated run for diagnosis, either with every step recorded or with different faults and delays.
+
+A mode can be *inspected* if its nodes are Python objects in this process. `replay_with_steps` and `run_variant` need
+that; the other functions are for external programs. `drive` is the main loop of a run. `own_loop` hides the caller's
+asyncio loop, if any, so that the run can start its own. A live checker stops the rerun where it stopped the original.
+"""
 
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, closing, suppress
@@ -70,6 +75,7 @@ def rerun_differences(prepared: PreparedRun, finished: FinishedRun) -> list[str]
         return [f"The rerun ended with an error: {error}"]
     if replay.trace.hash == finished.runtime.trace.hash:
         return []
+    # As in the original run, narrow each operation to the times that its client measured.
     history = History.from_events(narrowed(events, replay.spans))
     return divergence(original, RunObservation(history.operations, replay.trace.calls()))
 
@@ -102,6 +108,7 @@ def run_variant(
             ending = drive(runner, runtime, None, None, prepared, until=time)
             if ending.interrupted:
                 raise KeyboardInterrupt
+            # True if the run only paused at `time`, and False if it ended earlier.
             return ending.can_resume
 
         with suppress(ContractError):  # The system crashed immediately, before any relevant event.

@@ -19,6 +19,7 @@ def servers_of(
 
     Roles are exact if the run has recorded `steps`. Otherwise they come from the spans that the mode `noticed`.
     """
+    # The source of the last event that each node handled. When a client completes an operation, that is its server.
     senders: dict[str, str] = {}
     server_by_operation: dict[int, str] = {}
     kills: list[tuple[str, int]] = []
@@ -27,6 +28,7 @@ def servers_of(
             senders[event["dst"]] = event["src"]
         elif event["kind"] == "kill":
             kills.append((event["dst"], event["time"]))
+        # The first field is the operation's index. It is negative for the fault injector's own operations.
         elif event["kind"] == "complete" and event["fields"][0] >= 0 and senders.get(event["dst"]) in names:
             server_by_operation[event["fields"][0]] = senders[event["dst"]]
     reported = ((step.time, step.node, step.role) for step in steps if step.kind in (*HANDLED, "kill"))
@@ -36,6 +38,7 @@ def servers_of(
 
 def with_contacts(servers: ServerRecord, history: History, transfers: Iterable[Transfer]) -> ServerRecord:
     """Infer the server from the recorded connections for each operation whose adapter did not name one."""
+    # `asked` maps an operation's index to its server.
     unknown = [op for op in history.operations if op.index not in servers.asked]
     if not unknown:
         return servers

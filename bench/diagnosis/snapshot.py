@@ -73,11 +73,13 @@ def take_snapshot(
             runner = Runner(test, prepared.system, prepared.workload, prepared.plan, events)
             started_at = runtime.now
             ending = drive(runner, runtime, live_checker, progress, prepared, until=started_at + time)
+            # The run ended instead of pausing at the requested time.
             if not ending.can_resume:
                 last = TimeFormat(started_at).at(runner.summary.ended_at)  # The checks after that cannot be stopped.
                 end = ending.interrupted or f"the operations end at {last}: pass an earlier time"
                 raise UsageError(f"--stop-at: {end}")
             stopped_at = runtime.now - started_at
+            # A process can have only one tracer, so ours detaches for gdb. The processes stay stopped.
             processes = cast(TracedRuntime, runtime).release()
             progress(Progress("writing core files", runtime.now, runner.operations))
             cores_or_warnings = [
@@ -108,6 +110,7 @@ def _write_cores(server: str, processes: Sequence[StoppedProcess], folder: Path)
             program = os.readlink(f"/proc/{process.pid}/exe")
             done = subprocess.run(command, cwd=folder, capture_output=True, timeout=GDB_TIMEOUT_SECONDS, check=False)
             if not done.returncode:
+                # Give the threads in the core file the ids that they had in the simulation.
                 renumber_threads(path, process)
         except (OSError, subprocess.TimeoutExpired) as error:
             yield f"{path.name} is missing: {error}"

@@ -1,4 +1,8 @@
-"""Describes an unclear response, and the client arguments that would declare its meaning."""
+"""Describes an unclear response, and the client arguments that would declare its meaning.
+
+An `Exchange` is a request to a `store()` with its raw response. Its `meaning` is the client argument that matched, such
+as `ok` or `missing`, and its `value` was written or extracted. `exchanges` covers the whole run.
+"""
 
 from collections.abc import Sequence
 from http import HTTPStatus
@@ -22,9 +26,11 @@ CLAIMS: Final = {
 
 
 def describe_guess(guess: Exchange, exchanges: Sequence[Exchange]) -> AmbiguousResponse:
+    """Tell the user how to confirm or deny a guessed meaning on which a violation depends."""
     pattern = pattern_for(guess, exchanges)
     if guess.meaning == "value":
         confirmation = "pass a `value` phrase that covers the whole response"
+    # The response matched both `missing` and `value`.
     elif guess.meaning == "missing" and guess.value:
         confirmation = "pass a `value` that does not match it"
     elif guess.status == HTTPStatus.ACCEPTED:
@@ -44,9 +50,11 @@ def describe_guess(guess: Exchange, exchanges: Sequence[Exchange]) -> AmbiguousR
 
 
 def describe_unrecognized_reads(reads: Sequence[Exchange], exchanges: Sequence[Exchange]) -> AmbiguousResponse:
+    """Describe the last read that matched no client argument, with advice for each meaning that it may have."""
     read = reads[-1]
     pattern = pattern_for(read, exchanges)
     advice = []
+    # Null bytes or invalid UTF-8 suggest corruption, not a missing key.
     if is_readable(read.text):
         statuses = {exchange.status for exchange in exchanges if exchange.meaning == "missing"}
         is_default = read.status and statuses <= {HTTPStatus.NOT_FOUND}

@@ -48,6 +48,7 @@ SENTINELS: Final = frozenset({"0", "-1"})
 def unconfirmed_guesses(history: History, exchanges: Sequence[Exchange]) -> list[Exchange]:
     """Return the exchanges on which no violation may rest, in their original order."""
     index = _HistoryIndex(history)
+    # Unlike a "guess", an "ambiguous" response can never be confirmed by other responses.
     unconfirmed = {
         exchange for exchange in exchanges if exchange.certainty == "ambiguous" or index.is_miss_with_value(exchange)
     }
@@ -124,6 +125,7 @@ class _HistoryIndex:
         for op in history.operations:
             if op.f in READS:
                 self._read_values[op.key] |= values_in(op.output)
+            # The writes that may have taken effect. A `cas` that returned False did not.
             elif op.outcome != "fail" and op.output is not False:
                 self._writes[op.key].append(op)
                 self._written_values[op.key] |= written_by(op)
@@ -165,6 +167,7 @@ class _HistoryIndex:
             case "missing":
                 return all(map(operation.precedes, writes))
             case "mismatch" if isinstance(operation.input, tuple):
+                # The input of a `cas` is (expected, new). Look for a write after all writes of `expected`.
                 expected = values_in(operation.input[0])
                 sources = [write for write in writes if written_by(write) == expected]
                 earlier = (write for write in writes if write.precedes(operation))
@@ -282,6 +285,7 @@ def _may_be_status_code(same_form: Sequence[_Sample], position: int) -> bool:
         return True
     by_server = _group_by(same_form, lambda sample: sample.exchange.server)
     sequences = ([sample.variables[position] for sample in samples] for samples in by_server)
+    # A number that decreases on one server is not a term.
     return any(sequence != sorted(sequence) for sequence in sequences)
 
 

@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 from splitbrain.systems.stores.exchange import Exchange
 
+# Matches `n2`, `-1` or `10.0.0.1` as one word. A trailing "…" marks text that was abbreviated.
 _WORD: Final = re.compile(r"-?\w+(?:[-.]\w+)*…?")
 
 
@@ -26,6 +27,7 @@ class Form(NamedTuple):
 def form_of(exchange: Exchange) -> tuple[Form, tuple[str, ...]]:
     """Return the form of the response, and its variables: the key, the value, and all other words with a digit."""
     variables: list[str] = []
+    # A response may repeat the key, or contain the key or value in Base64, where it need not have a digit.
     echoes = {exchange.key, *(b64encode(text.encode()).decode().rstrip("=") for text in (exchange.key, exchange.value))}
 
     def mask(word: re.Match[str]) -> str:
@@ -38,6 +40,7 @@ def form_of(exchange: Exchange) -> tuple[Form, tuple[str, ...]]:
     if exchange.meaning == "value":  # A corrupt value does not change the form.
         escaped = json.dumps(exchange.value)[1:-1]
         text = text.replace(exchange.value, "0").replace(escaped, "0")
+    # Remove any literal "#", so that each one in the form stands for a variable.
     text = _WORD.sub(mask, text.replace("#", " "))
     text = text.replace("=", "")  # The padding of Base64 varies with the length.
     return Form(exchange.is_error, exchange.status if exchange.is_error else None, text), tuple(variables)

@@ -1,4 +1,8 @@
-"""Adds the raw responses of a `store()`, and the description of an ambiguous one, to a run's record."""
+"""Adds the raw responses of a `store()`, and the description of an ambiguous one, to a run's record.
+
+review.py finds the ambiguous response: for example, a `200 leadership lost` that shows a lost write only if it is taken
+as an acknowledgement. An *exchange* is a request with its raw response.
+"""
 
 from collections.abc import Sequence
 
@@ -15,6 +19,7 @@ def with_responses(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdi
     ambiguity = run.ambiguous_response
     if ambiguity is not None and _only_lacks_reads(record, run, verdicts):
         warning = f"liveness was not confirmed: {record.liveness.sentence}"
+        # The store may have recovered after all. Unmet liveness fails a run only if it is `promised`.
         liveness = replace(record.liveness, promised=False)
         record = replace(record, grade="unknown", liveness=liveness, warnings=(warning, *record.warnings))
     if ambiguity is not None and record.grade not in ("invalid", "crashed", "interrupted"):
@@ -24,9 +29,11 @@ def with_responses(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdi
             sentence=ambiguity.sentence,
             objection=("unknown", ambiguity.sentence),
             reason_code=ambiguity.code,
+            # A campaign tolerates a few inconclusive runs, but none with this doubt.
             doubts=(*record.doubts, "unclear-response"),
             responses=(ambiguity.exchange,),
         )
+    # Keep only the responses of the operations in each checker's first counterexample.
     counterexamples = (verdict.evidence[0] for verdict in verdicts if verdict.evidence)
     operations = {op.index for counterexample in counterexamples for op in counterexample.operations}
     return replace(
@@ -38,6 +45,7 @@ def with_responses(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdi
 
 def _only_lacks_reads(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdict]) -> bool:
     """Whether liveness alone failed, while the store was sending unrecognized responses that may have been results."""
+    # Findings are failures outside the history, such as broken invariants.
     has_other_failure = record.findings or any(verdict.validity is Validity.INVALID for verdict in verdicts)
     if (
         record.grade != "invalid"
@@ -47,5 +55,6 @@ def _only_lacks_reads(record: RunRecord, run: FinishedRun, verdicts: Sequence[Ve
     ):
         return False
     exchange = run.ambiguous_response.exchange
+    # `liveness.since` is the invocation time of the first request that was not served during recovery.
     is_after_faults = run.history.operations[exchange.operation].invoked >= record.liveness.since
     return exchange.meaning == "unrecognized" and is_after_faults

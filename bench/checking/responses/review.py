@@ -4,6 +4,9 @@ A violation never rests on a guess. If the history is invalid, each operation wi
 unknown outcome. That history is checked and stored. If the violation disappears, the run asks about the response.
 
 A pass never ignores a read. If a successful read matched no pattern, the run asks about that response too.
+
+A *declared store* is a system made with `store()`. A *guess* is a response whose meaning the declaration only suggests,
+such as `200 leadership lost` taken as success. To *ask* is to end as inconclusive, with advice on what to declare.
 """
 
 import re
@@ -40,6 +43,7 @@ def review_responses(run: FinishedRun, test: Test, checkers: Sequence[Checker], 
     history, exchanges = run.history, run.summary.exchanges
     if reads := _unrecognized_reads(exchanges):
         run = replace_data(run, ambiguous_response=describe_unrecognized_reads(reads, exchanges))
+    # A shrunk run has explicit `requests`. `rules` holds the behavior of the release that stored it.
     if test.requests and not test.rules.confirms_responses:
         return run  # Earlier releases shrank runs without keeping the operations that confirm a form.
 
@@ -68,6 +72,7 @@ def review_responses(run: FinishedRun, test: Test, checkers: Sequence[Checker], 
 
 def _decisive_guess(guesses: Sequence[Exchange], is_invalid_without: Callable[[Sequence[Exchange]], bool]) -> Exchange:
     """Find a guess that a violation depends on: the end of the shortest prefix whose removal leaves no violation."""
+    # The last index needs no check: the caller found no violation without all the guesses.
     index = bisect_left(range(len(guesses) - 1), True, key=lambda last: not is_invalid_without(guesses[: last + 1]))
     return guesses[index]
 
@@ -77,6 +82,7 @@ def _unrecognized_reads(exchanges: Sequence[Exchange]) -> list[Exchange]:
     reads = [exchange for exchange in exchanges if exchange.meaning == "unrecognized"]
     if not reads:
         return []
+    # A word that also occurs in successful reads does not indicate an error.
     harmless_words = {
         word for exchange in exchanges if exchange.meaning == "value" for word in failure_words(exchange.text)
     }
@@ -108,6 +114,7 @@ def _with_unknown_outcomes(history: History, doubtful: Collection[int], clients:
         if isinstance(event, NemesisEvent):
             yield event
             continue
+        # With 5 clients, client 2 uses the process numbers 2, 7, 12 and so on.
         client = event.process % clients
         renumbered = replace(event, process=event.process + renewals[client] * clients)
         if isinstance(event, Completion) and event.operation in doubtful and event.outcome != "info":

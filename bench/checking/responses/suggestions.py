@@ -25,6 +25,7 @@ def pattern_for(exchange: Exchange, exchanges: Sequence[Exchange]) -> str:
     """Return the pattern as Python source. `exchanges` covers the whole run."""
     if not exchange.text:
         return '""'
+    # A form is a response with its variable words masked, such as `busy at #`.
     form, _ = form_of(exchange)
     parts = _generalized(exchange, [other for other in exchanges if form_of(other)[0] == form])
     phrase = "".join(parts)
@@ -32,6 +33,7 @@ def pattern_for(exchange: Exchange, exchanges: Sequence[Exchange]) -> str:
     is_part_of_another = any(
         expression.search(other.text) and not expression.fullmatch(other.text) for other in exchanges
     )
+    # A phrase is easier to read, but it also matches inside a longer response, and cannot express a counter.
     if COUNTER not in parts and not is_part_of_another:
         return quoted(phrase)
     source = "".join(WILDCARDS.get(part) or re.escape(part).replace("\\ ", " ") for part in parts)
@@ -48,6 +50,7 @@ def _generalized(exchange: Exchange, same_form: Sequence[Exchange]) -> list[str]
             parts[position] = "{key}"
         elif exchange.kind != "read" and len(parts) > 1 and all(word == other.value for other, word in column.items()):
             parts[position] = "{value}"
+        # A number with only a few values may be a status code, so it stays literal.
         elif re.fullmatch(WILDCARDS[COUNTER], part) and len(set(column.values())) > MAX_STATUS_CODES:
             parts[position] = COUNTER
     return parts
