@@ -125,7 +125,7 @@ def check_paths(
             if checked.stage.interrupted:
                 break
     except KeyboardInterrupt:
-        if set(codes) == {NOT_A_PASS}:
+        if set(codes) <= {NOT_A_PASS}:  # No conclusive result yet. An empty list must not become exit code 0.
             raise
         echo("splitbrain: interrupted; the verdicts that were printed are final", err=True)
     return worst(codes)

@@ -71,3 +71,12 @@ def test_a_client_that_starts_after_another_has_ended_raises_the_question(tmp_pa
     (tmp_path / "a.csv").write_text(header + "1,write,k,5,10,15\n1,read,k,5,20,25\n")
     (tmp_path / "b.csv").write_text(header + "2,read,k,null,30,35\n2,write,k,6,40,45\n2,read,k,6,50,55\n")
     assert [check_paths([str(tmp_path)], join=join) for join in (None, True, False)] == [2, 1, 0]
+
+
+def test_interrupt_before_the_first_verdict_does_not_pass(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupt(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("splitbrain.bench.checking.joined_files.likely_parts", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        check_paths(write(tmp_path, 5))
