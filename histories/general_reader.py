@@ -15,7 +15,7 @@ from splitbrain.support.garbage_collection import without_collector
 from . import etcd_report, files
 from ._native import NATIVE
 from .field_mapping import NO_OPTIONS, Options
-from .formats.detect import detect, plain_history, records_in
+from .formats.detect import Spellings, detect, plain_history, records_in
 from .history import History
 from .jepsen_store import store_of
 
@@ -23,7 +23,15 @@ MIN_SAMPLED_BYTES: Final = 500_000
 """For a smaller file, sampling saves no time."""
 
 
-def read(name: str, data: bytes, format: str | None, options: Options, more: Options = NO_OPTIONS) -> History:
+def read(
+    name: str,
+    data: bytes,
+    format: str | None,
+    options: Options,
+    more: Options = NO_OPTIONS,
+    *,
+    spellings: Spellings | None = None,
+) -> History:
     """Parse the content of the file called `name`. The `more` options override `options`.
 
     A MemoryError is not converted, because callers take a HistoryError to mean that the options do not fit the file.
@@ -33,7 +41,7 @@ def read(name: str, data: bytes, format: str | None, options: Options, more: Opt
         with without_collector():  # Pauses the garbage collector.
             format = format or detect(name, data)
             if format != "splitbrain":
-                return _with_or_without_calls(name, data, format, options)
+                return _with_or_without_calls(name, data, format, options, spellings)
             if any(flag not in ("f", "model") for flag, _ in options):
                 raise UsageError("--fields and --answers apply only to third-party history files: omit them for a run")
             from .formats import jsonl
@@ -45,29 +53,32 @@ def read(name: str, data: bytes, format: str | None, options: Options, more: Opt
         raise (error if error.path else HistoryError(error.reason, name)) from None
 
 
-def _with_or_without_calls(name: str, data: bytes, format: str, options: Options) -> History:
+def _with_or_without_calls(
+    name: str, data: bytes, format: str, options: Options, spellings: Spellings | None
+) -> History:
     """Read the file. If it is a Jepsen history with only completions, add the earliest possible invocations."""
     try:
-        return _read_third_party(name, data, format, options)
+        return _read_third_party(name, data, format, options, spellings)
     except HistoryError:
         from .formats.excerpts import completions
 
         events = completions.events_in(name, data) if format in ("jepsen", "elle") else None
         if not events:
             raise
-    history = completions.history_of(events, lambda whole: _read_third_party(name, whole, "elle", options))
-    return history.with_reader(partial(read, name, data, format, options))
+    history = completions.history_of(events, lambda whole: _read_third_party(name, whole, "elle", options, None))
+    return history.with_reader(partial(read, name, data, format, options, spellings=spellings))
 
 
-def _read_third_party(name: str, data: bytes, format: str, options: Options) -> History:
+def _read_third_party(name: str, data: bytes, format: str, options: Options, spellings: Spellings | None) -> History:
     from .formats.inference.infer import infer
     from .formats.mapping.apply import apply  # slow to load
 
-    plain = plain_history(data, format, options)
-    if plain is None and (sampled := _read_by_sample(name, data, format, options)):
+    # The fast readers see only `data`, so they cannot use separate spellings.
+    plain = None if spellings else plain_history(data, format, options)
+    if plain is None and not spellings and (sampled := _read_by_sample(name, data, format, options)):
         return sampled.with_reader(partial(read, name, data, format, options))
     # This is a `History` if the format's fixed field mapping applies, and otherwise a table of records.
-    records = plain or records_in(name, data, format, options, native=False)
+    records = plain or records_in(name, data, format, options, native=False, spellings=spellings)
     if isinstance(records, History) and not options and store_of(name, None).workload:
         return records  # Maelstrom records responses exactly, so "4" is not 4, and no string is a status token.
     mapping = infer(records, options)
@@ -76,11 +87,11 @@ def _read_third_party(name: str, data: bytes, format: str, options: Options) -> 
     could_infer_fields = mapping.format not in ("records", "jepsen-log", "etcd")
     if could_infer_fields and any(os.fsencode(token) in data for token in unused_tokens):
         # The token may be an outcome or an error.
-        records = records_in(name, data, format, options, allow_fixed_mapping=False)
+        records = records_in(name, data, format, options, allow_fixed_mapping=False, spellings=spellings)
         mapping = infer(records, options)
     if mapping.format == "etcd":
         mapping = etcd_report.with_watches(mapping, files.watch_files(name), options)
-    return apply(mapping, records).with_reader(partial(read, name, data, format, options))
+    return apply(mapping, records).with_reader(partial(read, name, data, format, options, spellings=spellings))
 
 
 def _read_by_sample(name: str, data: bytes, format: str, options: Options) -> History | None:

@@ -12,7 +12,7 @@ from splitbrain.errors import HistoryError, UsageError
 from . import files
 from .column_functions import distinct
 from .field_mapping import Options
-from .formats.detect import detect
+from .formats.detect import Spellings, detect
 from .formats.parsers.lines import Record
 from .formats.parsers.records import Records
 from .history import History
@@ -70,6 +70,7 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
     )
 
     warnings: list[str] = []
+    spellings: Spellings = {}
     if formats == {"jepsen"} and not share_clients:
         lines = [*contents.values()]
     elif formats and formats <= {"records", "paired", "events", "elle"}:  # The formats that `Records` parses.
@@ -77,14 +78,18 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
         for path, data in contents.items():
             source = Records(path, data)
             for record in source.as_written():
-                lines.append(msgspec.json.encode(_with_client(record, parts.get(path), share_clients)))
+                renamed = _with_client(record, parts.get(path), share_clients)
+                lines.append(msgspec.json.encode(renamed))
+                if texts := source.spellings.get(source.number):  # JSON has `1.1` for both `1.1` and `1.10`.
+                    unchanged = (field for field in texts if renamed.get(field) is record.get(field))
+                    spellings[len(lines)] = {field: texts[field] for field in unchanged}
             if source.truncation_error:  # Another client may have seen the effect of the lost record.
                 raise source.truncation_error
             warnings += [f"{path}: {warning}" for warning in source.warnings]
     else:
         raise HistoryError("--join takes records (JSON, CSV, logs), or EDN files with different processes", name)
 
-    history = load_bytes(name, b"\n".join(lines), format, options)
+    history = load_bytes(name, b"\n".join(lines), format, options, spellings)
     if history.labels.times in ("positions", "none"):
         raise HistoryError("files without times cannot be joined: record a time for each event", name)
     return history.with_warnings((*warnings, *history.warnings))

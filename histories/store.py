@@ -12,7 +12,7 @@ from splitbrain.support.loading import resolve
 from . import files
 from .argument_errors import argument_error, conversion_advice
 from .field_mapping import OWN_MODEL, Options, RawOption, parse, require_effect
-from .formats.detect import require_format
+from .formats.detect import Spellings, require_format
 from .general_reader import read
 from .history import History
 from .jepsen_store import HISTORIES
@@ -73,12 +73,14 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
     return history.with_source(unjudged=excerpt.inconclusive_reason) if excerpt.inconclusive_reason else history
 
 
-def load_bytes(name: str, data: bytes, format: str | None, options: Options) -> History:
+def load_bytes(
+    name: str, data: bytes, format: str | None, options: Options, spellings: Spellings | None = None
+) -> History:
     """Parse a history from a file's content, trying the transaction readers first."""
     try:
         # With a user's own model, operations stay as they were recorded.
         history = None if format or OWN_MODEL in options else transactions.read(name, data, options)
-        return read(name, data, format, options) if history is None else history
+        return read(name, data, format, options, spellings=spellings) if history is None else history
     except HistoryError:
         transactions.refuse_log_without_results(name, data)  # Raises a more helpful error for a server's SQL log.
         raise

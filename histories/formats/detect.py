@@ -7,7 +7,7 @@
 import re
 from contextlib import suppress
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import msgspec
 
@@ -26,6 +26,9 @@ FORMATS: Final = ("splitbrain", "paired", "events", "elle", "jepsen", "jepsen-lo
 
 HEAD_BYTES: Final = 1 << 16
 """How many bytes at the beginning are looked at, beyond the first line."""
+
+Spellings: TypeAlias = dict[int, dict[str, str]]
+"""Line -> field -> the original text of a cell, such as `1.10`, for records that were converted to JSON Lines."""
 
 _EXAMPLE: Final = '{"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}'
 
@@ -46,7 +49,14 @@ def plain_history(data: bytes, format: str, options: Options) -> History | None:
 
 
 def records_in(
-    path: str, data: bytes, format: str, options: Options, *, native: bool = True, allow_fixed_mapping: bool = True
+    path: str,
+    data: bytes,
+    format: str,
+    options: Options,
+    *,
+    native: bool = True,
+    allow_fixed_mapping: bool = True,
+    spellings: Spellings | None = None,
 ) -> "History | Table":
     """Parse a third-party file into a `Table` of records. Raises `HistoryError`.
 
@@ -69,6 +79,7 @@ def records_in(
     from .rows.table import Table
 
     source = Records(path, data)
+    source.spellings.update(spellings or {})
     records = source.with_whole_values() if for_own_model else iter(source)
     first = [*islice(records, 1)]
     if format == "etcd" or any(map(etcd.is_request, first)):

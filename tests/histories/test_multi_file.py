@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from splitbrain.bench.cli.checking import check_paths
+from splitbrain.histories.multi_file import joined
 
 NOTATIONS = {
     "jsonl": ("", '{{"client": {0}, "op": "{1}", "key": "{5}", "value": {2}, "start": {3}, "end": {4}}}\n'),
@@ -80,3 +81,26 @@ def test_interrupt_before_the_first_verdict_does_not_pass(tmp_path: Path, monkey
     monkeypatch.setattr("splitbrain.bench.checking.joined_files.likely_parts", interrupt)
     with pytest.raises(KeyboardInterrupt):
         check_paths(write(tmp_path, 5))
+
+
+@pytest.mark.parametrize("times", ["start,end", "call,return"])
+@pytest.mark.parametrize(
+    ("first", "second", "read", "code"),
+    [
+        ("k,1.1", "k,1.10", "k,1.1", 1),
+        ("k,1.1", "k,1.10", "k,1.10", 0),
+        ("1.1,5", "1.10,6", "1.1,5", 0),
+        ("1.1,5", "1.10,6", "1.1,6", 1),
+    ],
+)
+def test_joining_keeps_spellings_distinct(
+    first: str, second: str, read: str, code: int, times: str, tmp_path: Path
+) -> None:
+    rows = {"a": f"1,write,{first},1,2\n", "b": f"2,write,{second},3,4\n3,read,{read},5,6\n"}
+    for name, text in (*rows.items(), ("whole", "".join(rows.values()))):
+        (tmp_path / f"{name}.csv").write_text(f"client,op,key,value,{times}\n{text}")
+    paths = [str(tmp_path / f"{name}.csv") for name in rows]
+    assert check_paths(paths, join=True) == check_paths([str(tmp_path / "whole.csv")]) == code
+
+    history = joined("joined", paths, None, {})
+    assert history.reread({("fields", "key"): "key"}).operations == history.operations
