@@ -24,6 +24,8 @@ class _Converged:
     operations: Signatures
     # Takes all operations, and the successful final reads.
     find_anomalies: Callable[[Sequence[Operation], Sequence[Operation]], list[ValueAnomaly]]
+    # Whether `find_anomalies` ignores keys, and must be called for each object.
+    is_per_object: bool = False
 
     def signatures(self, history: History) -> Signatures:
         return self.operations
@@ -41,7 +43,26 @@ class _Converged:
         if silent_servers:
             unknown = f"{', '.join(silent_servers)} did not respond to the final read"
         summary = "the final read includes every update" if len(finals) == 1 else f"all {len(finals)} final reads agree"
-        return verdict(self.name, self.find_anomalies(history.operations, finals), summary, unknown_reason=unknown)
+
+        anomalies = []
+        # If no read has a key, the reads cover all updates, whatever their keys.
+        if self.is_per_object and any(each.f == "read" and each.key is not None for each in history.operations):
+            finals_by_key = _by_key(finals)
+            for key, operations in _by_key(history.operations).items():
+                anomalies += self.find_anomalies(operations, finals_by_key.get(key, []))
+                is_updated = any(each.f in counters.UPDATE_FUNCTIONS and each.outcome == "ok" for each in operations)
+                if is_updated and key not in finals_by_key:
+                    unknown = unknown or f"the key {format_model_value(key)} has no final read"
+        else:
+            anomalies = self.find_anomalies(history.operations, finals)
+        return verdict(self.name, anomalies, summary, unknown_reason=unknown)
+
+
+def _by_key(operations: Sequence[Operation]) -> dict[Value, list[Operation]]:
+    groups: dict[Value, list[Operation]] = {}
+    for operation in operations:
+        groups.setdefault(operation.key, []).append(operation)
+    return groups
 
 
 def _set_anomalies(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
@@ -139,8 +160,10 @@ converged_register: Checker = _Converged(
 )
 """Checks that all servers return the same value in their final read of each register, and have not lost it."""
 
-converged_set: Checker = _Converged("converged-set", sets.SIGNATURES, _set_anomalies)
+converged_set: Checker = _Converged("converged-set", sets.SIGNATURES, _set_anomalies, is_per_object=True)
 """Checks the convergence of a replicated grow-only set, with the operations of sets.py."""
 
-converged_counter: Checker = _Converged("converged-counter", counters.SIGNATURES, _counter_anomalies)
+converged_counter: Checker = _Converged(
+    "converged-counter", counters.SIGNATURES, _counter_anomalies, is_per_object=True
+)
 """Checks the convergence of a replicated counter, with the operations of counters.py."""

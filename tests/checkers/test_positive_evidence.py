@@ -1,9 +1,10 @@
 """Agreement on an empty state, or the absence of reads, is not a pass."""
 
 import pytest
+from msgspec.structs import replace
 
 from splitbrain import Budget, History, Operation
-from splitbrain.checkers.data_types.convergence import converged_register
+from splitbrain.checkers.data_types.convergence import converged_counter, converged_register, converged_set
 from splitbrain.checkers.streams.causal_order import causal_order
 
 
@@ -33,3 +34,23 @@ def test_servers_must_converge_on_a_possible_value(updates, final, validity):
 
 def test_causal_order_needs_a_read():
     assert causal_order.check(sequential_history(("add", 1, None, "ok")), Budget()).validity == "unknown"
+
+
+@pytest.mark.parametrize(("checker", "combine"), [(converged_counter, sum), (converged_set, tuple)])
+@pytest.mark.parametrize(
+    ("finals", "validity"),
+    [
+        ({"a": [1], "b": [2]}, "valid"),
+        ({"a": [1], "b": []}, "invalid"),
+        ({"a": [1, 2], "b": [1, 2]}, "invalid"),
+        ({"a": [1]}, "unknown"),
+        ({None: [1, 2]}, "valid"),
+        ({None: [1]}, "invalid"),
+    ],
+)
+def test_each_key_must_converge_separately(checker, combine, finals, validity):
+    reads = [("read", "s1", combine(values), "ok") for values in finals.values()]
+    operations = sequential_history(("add", 1, None, "ok"), ("add", 2, None, "ok"), *reads)
+    keys = ["a", "b", *finals]
+    history = History([replace(operation, key=key) for operation, key in zip(operations, keys, strict=True)])
+    assert checker.check(history, Budget()).validity == validity
