@@ -232,9 +232,8 @@ def _confirm_observed_puts(requests: list[_Request]) -> None:
         if request.outcome == "info" and observed:
             revision = revision_read[observed[0]]
             returned = earliest_return[bisect_left(responses, (revision,))]
-            response: Record = {"Persisted": True, "PersistedRevision": revision}
-            if observed[0] in (_key_and_value(op["Put"]) for op in request.on_failure if op["Type"] == _PUT):
-                response["Txn"] = {"Failure": True}
+            has_failed = observed[0] in (_key_and_value(op["Put"]) for op in request.on_failure if op["Type"] == _PUT)
+            response: Record = {"Persisted": True, "PersistedRevision": revision, "Txn": {"Failure": has_failed}}
             request.set_response(response, returned)
 
 

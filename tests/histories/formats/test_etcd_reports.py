@@ -215,9 +215,9 @@ def test_watches_are_not_passed_over_in_silence(tmp_path: Path, capsys: pytest.C
         assert run(["check", str(path), "--fields", "none=watch.json"]) == 0
 
 
-@pytest.mark.parametrize(("expected_revision", "applied"), [(2, "then"), (0, "else")])
+@pytest.mark.parametrize(("expected_revision", "applied", "code"), [(2, "then", 0), (0, "else", 0), (0, "then", 1)])
 def test_a_read_reveals_the_branch_of_a_timed_out_transaction(
-    expected_revision: int, applied: str, tmp_path: Path
+    expected_revision: int, applied: str, code: int, tmp_path: Path
 ) -> None:
     store = Store()
     store.record(0, 0, 1, 2, store.txn([put("a", "1")]))
@@ -229,7 +229,7 @@ def test_a_read_reveals_the_branch_of_a_timed_out_transaction(
     store.txn([put("a", applied)])
     store.record(0, 0, 3, 4, (request("txn", Txn=txn), LOST))
     store.record(1, 1, 5, 6, store.range("a"))
-    assert run(["check", str(store.save(tmp_path / "report"))]) == 0
+    assert run(["check", str(store.save(tmp_path / "report"))]) == code
 
 
 @pytest.mark.parametrize(
