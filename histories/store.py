@@ -79,7 +79,7 @@ def load_bytes(
     """Parse a history from a file's content, trying the transaction readers first."""
     try:
         # With a user's own model, operations stay as they were recorded.
-        history = None if format or OWN_MODEL in options else transactions.read(name, data, options)
+        history = None if format or OWN_MODEL in options else transactions.read(name, data, options, spellings)
         return read(name, data, format, options, spellings=spellings) if history is None else history
     except HistoryError:
         transactions.refuse_log_without_results(name, data)  # Raises a more helpful error for a server's SQL log.

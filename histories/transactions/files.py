@@ -13,7 +13,7 @@ from .. import general_reader
 from ..columns import OUTCOMES, Columns
 from ..event import NemesisEvent
 from ..field_mapping import FieldMapping, Options
-from ..formats.detect import first_object, is_edn
+from ..formats.detect import Spellings, first_object, is_edn
 from ..history import ColumnarHistory, History
 from ..labels import Labels
 from ..operation import Operation, Outcome
@@ -24,7 +24,7 @@ HEAD_BYTES = 1 << 16
 """The number of leading bytes used to detect transactions."""
 
 
-def read(name: str, data: bytes, options: Options) -> History | None:
+def read(name: str, data: bytes, options: Options, spellings: Spellings | None = None) -> History | None:
     """Read a transaction history, or return None if the start of the data shows none. Raises HistoryError."""
     begin = data[:HEAD_BYTES]
     if not options and (reader := reader_of_sessions(name, begin)):
@@ -39,7 +39,7 @@ def read(name: str, data: bytes, options: Options) -> History | None:
         from .adya_inserts import as_transactions
 
         return as_transactions(general_reader.read(name, data, None, options))
-    return _read(name, data, options) if _may_have_transactions(begin) else None
+    return _read(name, data, options, spellings) if _may_have_transactions(begin) else None
 
 
 def refuse_log_without_results(name: str, data: bytes) -> None:
@@ -89,7 +89,7 @@ def _may_have_transactions(begin: bytes) -> bool:
     return first.get("op", first.get("f")) not in ("get", "put", "append") or b"[" in begin
 
 
-def _read(name: str, data: bytes, options: Options) -> History:
+def _read(name: str, data: bytes, options: Options, spellings: Spellings | None) -> History:
     """Try the native reader, the general one, and then the one for events that lack invocations or processes."""
     from . import reader
     from .step_objects import with_steps
@@ -98,7 +98,9 @@ def _read(name: str, data: bytes, options: Options) -> History:
     if transactions is not None:
         return TransactionFile.of(name, data, transactions)
     try:
-        return general_reader.read(name, with_steps(data) or data, None, options)
+        if rewritten := with_steps(data):
+            return general_reader.read(name, rewritten, None, options)
+        return general_reader.read(name, data, None, options, spellings=spellings)
     except HistoryError:
         from .session_files import read_events
 

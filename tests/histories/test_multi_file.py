@@ -89,6 +89,7 @@ def test_interrupt_before_the_first_verdict_does_not_pass(tmp_path: Path, monkey
     [
         ("k,1.1", "k,1.10", "k,1.1", 1),
         ("k,1.1", "k,1.10", "k,1.10", 0),
+        ("appendix,1.1", "appendix,1.10", "appendix,1.1", 1),  # The word `append` suggests transactions.
         ("1.1,5", "1.10,6", "1.1,5", 0),
         ("1.1,5", "1.10,6", "1.1,6", 1),
     ],
