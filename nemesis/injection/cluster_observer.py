@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence, Set
 
 from splitbrain.systems.system import FaultModel
 
-from ..family import RESOURCE_FAULTS
+from ..family import FILE_ERRORS, RESOURCE_FAULTS
 from ..fault import Unit
 from .cluster_state import PRIMARY_ROLES, ClusterState
 from .model_callbacks import bind_admin_inputs, bind_spare_check
@@ -60,6 +60,10 @@ class ClusterObserver:
         for unit in self._active.values():
             if unit.nodes:
                 nodes_by_family[unit.fault.family] |= {*unit.nodes}
+                # A disk has one failure setting and one count of failed calls, so these types exclude each other.
+                if unit.fault.family in FILE_ERRORS and self._primitives.separates_file_errors:
+                    for family in FILE_ERRORS:
+                        nodes_by_family[family] |= {*unit.nodes}
         return ClusterState(
             groups=self._groups,
             clients=self._clients,

@@ -28,7 +28,7 @@ class ClusterState:
         drifting: The servers with an active `clock.drift` fault.
         jumped: The servers with an active `clock.jump` fault.
         hit: The targets of each earlier fault, by id.
-        hampered: The servers with an active resource fault, by fault type.
+        hampered: By resource fault type, the servers that have this fault or one that excludes it.
         administer: Generates an administrative operation's input, or returns None if there is nothing to do. It is None
             if the admin client is busy or does not exist.
         starting: The servers in `up` that do not serve yet.

@@ -59,11 +59,14 @@ class CompatFlags(Struct, frozen=True):
     """Whether an explicit number of `operations` lifts the default time limit."""
     triggers_select_roles: bool = True
     """Whether the `node` of a trigger supports `role:NAME` and `rest:N`."""
+    separates_file_errors: bool = True
+    """Whether `files.errors` and `files.full` skip a server that has the other fault."""
 
 
 _PLANNER_6: Final = CompatFlags(
     operations_lift_time=False,
     triggers_select_roles=False,
+    separates_file_errors=False,
     counts_udp_ports=False,
     confirms_responses=False,
     reads_every_key=False,

@@ -142,6 +142,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             power=supervisor,
             writes=backend,
             simulator=backend.simulator,
+            separates_file_errors=test.rules.separates_file_errors,
         )
         self._injector = injector(
             primitives,

@@ -211,3 +211,13 @@ def test_writes_find_no_space_while_the_disk_is_full() -> None:
     failed = [op for op in result.history.operations if op.outcome != "ok"]
     assert effect.count >= len(failed) > 0
     assert all(op.f != "read" and SECOND <= op.completed < 2.1 * SECOND for op in failed)
+
+
+@pytest.mark.parametrize(("planner", "stays_full"), [(6, False), (7, True)])
+def test_failing_syncs_do_not_end_a_full_disk(planner: int, stays_full: bool) -> None:
+    full = Fault(family="files.full", on="n1", at=SECOND, lasts=SECOND, rate=1.0)
+    errors = Fault(family="files.errors", on="n1", at="1100ms", lasts="1ms", rate=1.0)
+    result = database("plain", [full, errors], planner=planner)
+    writes = [op for op in result.history.operations if op.f == "write" and 1.3 * SECOND < op.invoked < 1.9 * SECOND]
+    assert {op.outcome != "ok" for op in writes} == {stays_full}
+    assert bool(result.record.effects[1].downgraded) == stays_full
