@@ -48,7 +48,7 @@ def add_losses(effect: Effect, losses: Sequence[Loss]) -> None:
     """Record the files that have lost unsynced changes. The detail names three, torn ones first."""
     if not losses:
         return
-    named = sorted(losses, key=lambda loss: not loss.what.startswith("torn"))[:3]
+    named = sorted(losses, key=lambda loss: not loss.is_torn)[:3]
     more = f" and {len(losses) - 3} more" if len(losses) > 3 else ""
     effect.detail += f" (unsynced changes of {', '.join(map(str, named))}{more} lost)"
     effect.losses += tuple(losses)

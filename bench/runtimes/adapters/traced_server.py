@@ -166,8 +166,7 @@ class TracedServer(Server):
 
     def drop_writes(self) -> list[Loss]:
         losses = self.disk.lose_unsynced("power")
-        # Matches "12 zeros at its end" (tracer/surviving_writes.py). This selects advice, and never a verdict.
-        self._has_zeros = any("zero" in loss.what for loss in losses)
+        self._has_zeros = any(loss.has_zeros for loss in losses)
         return losses
 
     def close(self) -> None:

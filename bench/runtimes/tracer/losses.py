@@ -32,7 +32,7 @@ def losses(server: str, visible: Tree, changes: Sequence[Change], survivors: Sur
     for path in sorted(before | after):
         descriptions: list[str] = []
         lost_changes: list[int] = []
-        ext4_keeps = False
+        ext4_keeps = is_torn = has_zeros = False
 
         if before.get(path) != after.get(path):
             descriptions.append("its name")
@@ -47,13 +47,16 @@ def losses(server: str, visible: Tree, changes: Sequence[Change], survivors: Sur
         if path in after and (data := survivors.lost.get(after[path])):
             descriptions.append(data.description)
             lost_changes += data.changes
+            is_torn = data.is_torn and before.get(path) == after[path]
+            has_zeros = data.has_zeros
             ext4_keeps |= any(
                 _ext4_flushes(relink, after[path], data, survivors.tree) for relink in relinks[after[path]]
             )
 
         if descriptions:
             age = max((ages[number] for number in lost_changes), default=None)
-            yield Loss(server, path, "; ".join(filter(None, descriptions)), age, ext4_keeps=ext4_keeps)
+            description = "; ".join(filter(None, descriptions))
+            yield Loss(server, path, description, age, ext4_keeps=ext4_keeps, is_torn=is_torn, has_zeros=has_zeros)
 
 
 def _ext4_flushes(relink: Relink, file: int, data: LostData, tree: Tree) -> bool:

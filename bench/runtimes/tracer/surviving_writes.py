@@ -39,6 +39,8 @@ class LostData(NamedTuple):
 
     description: str
     changes: Sequence[int]
+    is_torn: bool = False
+    has_zeros: bool = False
 
 
 class Survivors(NamedTuple):
@@ -162,9 +164,13 @@ def _log_of(disk: Disk) -> FileLog:
 def _lost_data(pieces: Sequence[SectorChange], survivors: Sequence[SectorChange], zeros: int) -> LostData:
     lost = {*pieces} - {*survivors}
     sectors, lost_sectors = (len({piece.sector for piece in group if piece.write.data}) for group in (pieces, lost))
+    changes = sorted({piece.change for piece in lost})
+    if not lost_sectors:
+        return LostData("its size", changes)
+
     description = pluralize(sectors, "sector")
     if survivors:
         description = f"torn: {lost_sectors:,} of {description}"
     if zeros:
-        description += f"; {pluralize(zeros, 'zero')} at its end"  # adapters/traced_server.py looks for "zero".
-    return LostData(description if lost_sectors else "its size", sorted({piece.change for piece in lost}))
+        description += f"; {pluralize(zeros, 'zero')} at its end"
+    return LostData(description, changes, is_torn=bool(survivors), has_zeros=zeros > 0)

@@ -92,6 +92,7 @@ class Machine:
         losses = cut_power(
             self.folder, self.folder.parent / REMOVED_FOLDER, self.tracer.unsynced(0), self.naming, choose
         )
+        self.losses = losses
         self.lost = {loss.path: loss.what for loss in losses}
         return files_in(self.folder)
 
@@ -427,3 +428,15 @@ for page in range(100): os.pwrite(f, b'x' * 4096, page << 12); page < 98 and os.
     machine = start("-c", PRELUDE + program)
     machine.run()
     assert [len(change.replaced) for change in machine.tracer.unsynced(0)] == [4096, 4096]
+
+
+def test_the_flags_of_a_loss_match_its_description(start: Start) -> None:
+    losses = []
+    for turn in range(24):
+        machine = start("-c", PRELUDE + "os.write(opened(os.O_APPEND), b'new' * 9000)")
+        machine.run()
+        machine.cut(Random(turn).random, "power", turn)
+        losses += machine.losses
+    assert {loss.is_torn for loss in losses} == {loss.has_zeros for loss in losses} == {False, True}
+    for loss in losses:
+        assert (loss.is_torn, loss.has_zeros) == (loss.what.startswith("torn"), "zero" in loss.what)
