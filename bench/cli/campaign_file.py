@@ -183,8 +183,12 @@ def _as_list(value: object) -> Sequence[object]:
 
 def _as_arguments(name: str, value: object) -> list[str]:
     """Convert an option to command-line arguments."""
-    if isinstance(value, bool):
-        return [f"--{name}"] if value else []
+    if value is True:
+        return [f"--{name}"]
+    if value is False:  # A flag that is on by default has a negative form, such as `--no-host-key-check`.
+        return [
+            flag for option in options_parser.params if f"--{name}" in option.opts for flag in option.secondary_opts
+        ]
     return [f"--{name}={each}" for each in _as_list(value)]
 
 

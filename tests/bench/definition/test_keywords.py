@@ -60,3 +60,11 @@ def test_a_campaign_file_rejects_two_spellings_in_one_table(tmp_path: Path) -> N
     path.write_text('system = "raft"\ngoal = "all"\nfail_on = "all"')
     with pytest.raises(UsageError, match="goal and fail_on are the same option"):
         campaign_file.read(path)
+
+
+@pytest.mark.parametrize("value", ["true", "false"])
+def test_a_campaign_file_sets_a_flag_that_is_on_by_default(value: str, tmp_path: Path) -> None:
+    path = tmp_path / "campaign.toml"
+    path.write_text(f'system = "raft"\nmode = "remote"\nhost = "127.0.0.1"\nhost-key-check = {value}\n')
+    (job,) = campaign_file.read(path).tests
+    assert job.test.remote.check == (value == "true")
