@@ -13,8 +13,7 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
 from splitbrain.reports.formatting.times import TimeFormat
 
-from ..checking.live_check import LiveChecker
-from ..runner.main_loop import EventRecorder, Progress, drive
+from ..runner.main_loop import EventRecorder, Progress, drive, live_checker_for
 from ..runner.operation_times import narrowed
 from ..runner.prepared_run import PreparedRun
 from ..runner.runner import Runner
@@ -63,7 +62,7 @@ def take_snapshot(
         shutil.rmtree(folder, ignore_errors=True)
         (folder / LOGS).mkdir(parents=True)
         (folder / CORES).mkdir()
-    live_checker = LiveChecker(prepared.workload.checkers, False) if test.stop_on_violation else None
+    live_checker = live_checker_for(prepared, has_monitors=False)
     capture = folder / CAPTURE if pcap else None
     config = RuntimeConfig(
         test, prepared.system, prepared.deployment, folder / LOGS, capture, folder / DATA, plan=prepared.plan

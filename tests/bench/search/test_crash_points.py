@@ -1,5 +1,6 @@
 """The aimed search on a small real server: it finds each flaw, names its place, and leaves the correct server alone."""
 
+import dataclasses
 import json
 import re
 from itertools import count
@@ -21,6 +22,7 @@ from splitbrain.bench.runner.preparation import prepare
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
 from splitbrain.bench.search.risky_settings import with_aim
+from splitbrain.checkers.data_types.convergence import converged_register
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import SECOND
 
@@ -253,3 +255,12 @@ def test_large_values_reach_a_server_whose_adapter_knows_nothing_of_them(tmp_pat
     assert {type(each.output) for each in result.history.operations if each.f == "read"} <= {int, type(None)}
     (file,) = (tmp_path / "run").rglob("registers.json")
     assert file.stat().st_size > 100_000
+
+
+def test_a_stopped_replay_of_a_rerun_needs_no_streaming_checker(tmp_path, monkeypatch):
+    monkeypatch.setattr(snapshot, "_write_cores", lambda *_: ())
+    test = store("none", time="3s", stop_on_violation=True)
+    rerun = prepare(with_crash_point_plan(test, first_aim(test), CoverageTable()))
+    rerun = dataclasses.replace(rerun, workload=dataclasses.replace(rerun.workload, checkers=(converged_register,)))
+    stopped = snapshot.take_snapshot(rerun, SECOND, tmp_path, lambda _: None, pcap=False)
+    assert any(operation.outcome == "ok" for operation in stopped.history)
