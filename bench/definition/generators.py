@@ -319,6 +319,7 @@ class Reserve:
     """Reserves `n` threads for each `(n, generator)` pair in order. `rest` gets the remaining threads."""
 
     def __init__(self, *reserved: tuple[int, Generator], rest: Generator) -> None:
+        reserved = tuple((size, generator) for size, generator in reserved if size)
         self._sizes = [size for size, _ in reserved]
         self._generators = [*(generator for _, generator in reserved), rest]
         # The index of each thread's generator.
@@ -356,7 +357,7 @@ class Reserve:
             start += size
         groups.append(threads[start:])
         self._owner = {thread: index for index, group in enumerate(groups) for thread in group}
-        # With too few threads, the last generators get none. Each `n` must be positive, or the indices would shift.
+        # With too few threads, the last generators get none.
         return [group for group in groups if group]
 
 

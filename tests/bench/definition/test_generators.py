@@ -199,3 +199,7 @@ def test_equal_seeds_give_equal_requests() -> None:
         return dry_run(Limit(50, calls.faults), imperfect)
 
     assert run(1) == run(1) != run(2)
+
+
+def test_reserve_skips_a_generator_without_threads() -> None:
+    assert names(dry_run(Reserve((0, letters("aa")), rest=letters("bb")), threads=2)) == "bb"
