@@ -72,6 +72,7 @@ def _descendant_cpu_seconds(parent: int) -> float:
         for thread in Path(f"/proc/{parent}/task").iterdir():
             with suppress(OSError):
                 for child in (thread / "children").read_text().split():
+                    # The fields follow the program's name, which is in parentheses and may contain spaces.
                     fields = Path(f"/proc/{child}/stat").read_bytes().rpartition(b")")[2].split()
                     ticks = sum(map(int, fields[11:15]))  # utime, stime, cutime, cstime
                     seconds += ticks / os.sysconf("SC_CLK_TCK") + _descendant_cpu_seconds(int(child))

@@ -40,9 +40,10 @@ def traced_run(prepared: PreparedRun, recorded: StoredTest, record: RunRecord, s
             raise KeyboardInterrupt
         _require_same_events(finished.runtime.trace.hash, record)
         checkers = [GuardedChecker(checker) for checker in prepared.workload.checkers]
+        # The last stage has the complete verdicts. `FailedRun` builds traces, and also accepts a run that passed.
         *_, checked = check_in_stages(finished.history, checkers, Budget(), requested=True)
         run = FailedRun(finished=finished, record=record, verdicts=checked.verdicts, groups=prepared.deployment.groups)
-        if prepared.kind.inspect is None:
+        if prepared.kind.inspect is None:  # The nodes are external programs, whose state is not visible.
             return replace(run.checked, trace=_trace_of_programs(run))
         return _with_state(prepared, finished, run.checked, record.started_at + since if since else 0)
 
@@ -52,6 +53,7 @@ def _with_state(prepared: PreparedRun, finished: FinishedRun, run: CheckedRun, s
     event_count = finished.runtime.trace.count
     if event_count > MAX_EVENTS:
         raise ContractError(f"the run has more than {MAX_EVENTS:,} events: run it again with fewer --operations")
+    # The window lasts as long as WINDOW_EVENTS events take on average.
     end = inf if event_count <= WINDOW_EVENTS else start + run.record.ended_at * WINDOW_EVENTS / event_count
     live_checker = live_checker_for(prepared, has_monitors=bool(prepared.system.monitors))
     runtime, _ = replay_with_steps(prepared, live_checker, lambda: None, [(start, end)])

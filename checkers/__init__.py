@@ -2,6 +2,7 @@
 
 from splitbrain.compat.module_aliases import keep_old_paths
 
+# Released import paths keep working: `checkers.lints` is an alias of `checkers.advice.lints`, and so on.
 keep_old_paths(
     __name__,
     {

@@ -31,21 +31,22 @@ class WorkLedger:
     def __init__(
         self, kinds: Sequence[RunKind], tried: Collection[str], stalls: CoverageTable, *, is_application: bool
     ) -> None:
-        self.stalls = stalls
+        self.stalls = stalls  # the suspension points tried so far
         self.runs: Counter[RunKind] = Counter()
         self.avoided: set[str] = set()
         """The strategies and sizes that do not suit the system."""
-        self.churn_failures: set[str] = set()
+        self.churn_failures: set[str] = set()  # the keys of the failures that need no further localization
         self.kinds = kinds
         self._tried_sites = {*tried}
         self._point_weight = search_tuning.APPLICATION_CRASH_POINT_COST if is_application else 1
         """The factor by which crash-point and suspension runs are charged. A larger one makes them rarer."""
         self._work: Counter[RunKind] = Counter()
         self._last_work: dict[RunKind, int] = {}
+        # `has_sites`: some run changed a file, so crash points (*sites*) exist. `_is_exhausted`: few are left to try.
         self.has_sites = self._is_exhausted = False
 
     def add(self, kind: RunKind, work: int, coverage: RunCoverage) -> None:
-        work = work or self._expected_work(kind)
+        work = work or self._expected_work(kind)  # The work is 0 if the run produced no result.
         self.runs[kind] += 1
         self.avoided.update(coverage.avoided)
         self._last_work[kind] = work
@@ -56,7 +57,7 @@ class WorkLedger:
         self._work[kind] += work * penalty
         self._tried_sites.update(coverage.tried)
         self.add_stalls(coverage)
-        if kind == "walk" and coverage.unplaced:
+        if kind == "walk" and coverage.unplaced:  # `unplaced` is the key of the run's failure.
             self.churn_failures.add(coverage.unplaced)
         if self.runs["aimed"] and not self.has_sites and self.runs.total() >= search_tuning.MAX_RUNS_WITHOUT_SITES:
             self.avoided.add("aimed")
@@ -75,6 +76,7 @@ class WorkLedger:
             return head_start + weight * so_far / search_tuning.SHARES[kind]
 
         kinds: list[RunKind] = [kind for kind in self.kinds if kind not in self.avoided]
+        # Without churn, a store gets at least as many crash-point runs as random ones while new points remain.
         takes_turns = (
             kinds[:2] == ["aimed", "drawn"]
             and "walk" not in kinds

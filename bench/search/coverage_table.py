@@ -1,4 +1,7 @@
-"""Tracks the crash points and suspension points (*sites*) tried for each system, in `runs/sites.json`."""
+"""Tracks the crash points and suspension points (*sites*) tried for each system, in `runs/sites.json`.
+
+A *move* is a step that drives servers into rare code, such as deposing the leader.
+"""
 
 from collections import Counter
 from collections.abc import Mapping
@@ -48,9 +51,11 @@ class CoverageTable:
 
     def add(self, run: RunCoverage) -> None:
         self.runs += 1
-        self.tried.update(run.tried + run.stalled)
-        self.failing.update(run.blamed[-1:])
+        self.tried.update(run.tried + run.stalled)  # crash points and suspension points
+        self.failing.update(run.blamed[-1:])  # If the failure needs several sites, skipping the last avoids it.
         self.unlocalized.update(filter(None, [run.unplaced]))
+        # A move with this fault type caused a failure without a crash point. Skip the type for a few runs, or each of
+        # them would fail before it reaches the rare points.
         if run.masked_by in MAY_REST:
             self.disabled_until[run.masked_by] = self.runs + RESTING_RUNS
         self.disabled_until |= dict.fromkeys(run.avoided, inf)

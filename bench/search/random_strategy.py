@@ -1,4 +1,7 @@
-"""Random faults: the seed determines the fault schedule (nemesis/planning/planner.py)."""
+"""Random faults: the seed determines the fault schedule (nemesis/planning/planner.py).
+
+Some runs also get *stalls* (thread suspensions). Only the failures of those runs are localized.
+"""
 
 from collections.abc import Mapping
 from typing import Any

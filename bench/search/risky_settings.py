@@ -66,11 +66,11 @@ def assess_risk(result: RunResult, risk: Risk, run: Run) -> RiskAssessment:
     alone = run(risk.alone(result))
     failures_alone = _all_failures(alone)
     if any(map(failure.is_related, failures_alone)):
-        is_ignored = risk.ignores_violations or failure.kind != "answer"
+        is_ignored = risk.ignores_violations or failure.kind != "answer"  # "answer": an incorrect response
         return RiskAssessment("excused" if is_ignored else "unknown", alone, without_move)
     if not failures_alone and not risk.may_be_limit(result, alone, run):
         return RiskAssessment("failure", result, without_move)
-    for _ in range(OTHER_SEEDS):
+    for _ in range(OTHER_SEEDS):  # The run without the move may have passed by chance.
         if not without_move.found_by:
             without_move = run(replace(without_move.test, seed=without_move.test.seed + 1))
     if has_same_failure(result, without_move):
@@ -117,20 +117,21 @@ def _without_skips(test: Test) -> Test:
 
 
 def _only_skips(result: RunResult) -> Test:
-    moves: tuple[Move, ...] = ("idle", "burst")
+    moves: tuple[Move, ...] = ("idle", "burst")  # a time skip, and then a burst of requests
     return _only_moves(result.test, moves * _skip_count(result))
 
 
 def _may_be_deadline(result: RunResult, alone: RunResult, run: Run) -> bool:
     """A deadline does not depend on the step at which a server was stopped. So plain restarts would show it too."""
-    if not any(effect.place for effect in faults_before_failure(result)):
+    if not any(effect.place for effect in faults_before_failure(result)):  # No fault began at a crash point.
         return True
-    restart: tuple[Move, ...] = ("oversleep",)
+    restart: tuple[Move, ...] = ("oversleep",)  # skips the time while a server is down
     moves = (*restart * _skip_count(result), *aim_of(result.test).moves)
     return bool(run(_only_moves(result.test, moves)).found_by)
 
 
 def _only_moves(test: Test, moves: tuple[Move, ...]) -> Test:
+    """Return the test with these moves, and with no faults at crash points (`most=0`)."""
     return with_aim(test, moves=moves, most=0, tried=(), spared=(), only=(), blamed=())
 
 

@@ -1,4 +1,7 @@
-"""Summarizes the crash and suspension points of a run, for the coverage table and the multi-seed summary."""
+"""Summarizes the crash and suspension points of a run, for the coverage table and the multi-seed summary.
+
+A *site* is the name of such a point. An effect has a `place` if its fault began at one, and "stall" is a suspension.
+"""
 
 from splitbrain.nemesis.injection.point_kinds import family_at
 from splitbrain.reports.metrics.crash_points import RunCoverage
@@ -13,7 +16,9 @@ def coverage_of(result: RunResult) -> RunCoverage | None:
         return None
     record, aim = result.record, result.plan.aim
     points = [effect.place for effect in record.effects if effect.place is not None and effect.family != "stall"]
+    # `moments` has the events at which a fault could have begun. The `type` of a "point" event is its site.
     seen = {trigger.type for trigger in result.moments if trigger.moment == "point"}
+    # The sites that no earlier run tried, and for which this run has a fault type.
     new = set() if aim is None else {site for site in seen - dict(aim.tried).keys() if family_at(site, aim)}
     return RunCoverage(
         seen=tuple(sorted(seen)),
@@ -23,6 +28,7 @@ def coverage_of(result: RunResult) -> RunCoverage | None:
         interrupted=tuple(sorted({point.operation for point in points})),
         stalled=stalled,
         blamed=result.plan.blamed,
+        # The failure was traced to the `blamed` sites, but faults at `only` those did not reproduce it.
         needs_earlier_faults=aim is not None and bool(aim.blamed) and not aim.only,
         has_sites=bool(result.file_operations),
     )

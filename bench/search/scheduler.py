@@ -6,6 +6,10 @@ workers.
 
 Runs with certain fixed numbers are *independent*: they use random faults regardless of earlier results. Idle workers
 start them early, which changes the order of the runs but not their plans.
+
+For example, the strategy of run 20 depends on the work of runs 0 to 14, so runs 15 to 19 may still be running. The
+ledger takes runs in order, so `ledger.runs.total()` is the number of the first run that it lacks. A crash-point run
+("aimed") also waits for earlier crash-point runs, whose points it needs in the table.
 """
 
 from collections.abc import Collection, Sequence
@@ -42,7 +46,7 @@ class Scheduler:
         self._fixed = {*fixed, *sizes.explicit_sizes(test)}
         self._ledger = WorkLedger(kinds, table.tried, table.take_stall_points(), is_application=not is_store(test))
         self._has_independent_runs = "drawn" in kinds
-        self._is_traced = is_traced(test)
+        self._is_traced = is_traced(test)  # external programs, as opposed to Python nodes or services
         self._kinds: list[RunKind] = []
         """The kind of each run so far."""
         self._runs: dict[RunKind, list[int]] = {kind: [] for kind in ("drawn", *kinds)}
@@ -58,6 +62,7 @@ class Scheduler:
             return False
         if self._is_crash_point_run_waiting():  # No later kind may be decided before that run is planned.
             return False
+        # `_kind_of` may make this run the latest crash-point run, so the check is repeated.
         return self._kind_of(number) != "aimed" or not self._is_crash_point_run_waiting()
 
     def next_test(self, number: int, test: Test) -> PlannedRun:
@@ -67,24 +72,26 @@ class Scheduler:
         kind = self._kind_of(number)
         if kind == "aimed":
             self._add_to_table(self._prerequisite_runs())
+        # `_runs[kind]` already includes this run.
         state = SearchState(len(self._runs[kind]) - 1, self._fixed | self._ledger.avoided, self._ledger, self._table)
         return STRATEGIES[kind].plan_run(test, state)
 
     def learn(self, number: int, work: int, coverage: RunCoverage) -> None:
         """Record a finished run, which may be from before the campaign was resumed."""
+        # Planning does not use these three lists.
         self._outcomes[number] = work, replace(coverage, seen=(), operations=(), interrupted=())
 
     def final_table(self, last: float) -> CoverageTable:
         """The table with all runs up to the number `last`. No run may follow."""
         ended = [number for number in self._outcomes if number <= last and not self._is_independent(number)]
-        self._kind_of(max(ended, default=0))
+        self._kind_of(max(ended, default=0))  # Fills `_runs` up to that run.
         self._add_to_table([run for run in self._runs.get("aimed", [])[self._table.runs :] if run <= last])
         stalls = self._ledger.stalls
         for number in ended:
             if number >= self._ledger.runs.total():
                 _, coverage = self._outcome(number)
                 self._ledger.add_stalls(coverage)
-        self._table.tried.update(stalls.tried)
+        self._table.tried.update(stalls.tried)  # `__init__` moved the suspension points to the ledger.
         self._table.failing.update(stalls.failing)
         return self._table
 
@@ -102,6 +109,7 @@ class Scheduler:
         return self._kinds[number]
 
     def _is_independent(self, number: int) -> bool:
+        """A few late runs of external programs are independent. For Python nodes and services, most runs are."""
         if not self._has_independent_runs:
             return False
         if self._is_traced:

@@ -1,4 +1,8 @@
-"""The base class for crash-point, churn and suspension runs. It keeps a failure saved while reruns examine it."""
+"""The base class for crash-point, churn and suspension runs. It keeps a failure saved while reruns examine it.
+
+A campaign job calls `execute`, `localize` and `save`, in this order. To *localize* a failure is to find the crash
+point, steps or suspension point that it needs. A *control run* tests whether the search's own settings caused it.
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterator
@@ -103,6 +107,7 @@ class SearchRun(ABC):
         result = changed(result, record=replace(result.record, warnings=all_warnings, ignored=ignored), directory=None)
         if self._folder is not None and result.grade != "valid" and "risky-move" not in result.record.doubts:
             self._on_result(result)
+            # "-first" keeps the plain name free for the rerun in `save`.
             result = store(result, self._folder / f"{run_id(result.test)}-first")
         self._replace_result(result)
 
@@ -118,6 +123,7 @@ class SearchRun(ABC):
         self._ignored.append(IGNORED_PREFIX + explanation)
 
     def _replace_result(self, result: RunResult) -> None:
+        """Adopt the result as it is, and delete the directory of the previous one."""
         if self._saved_directory is not None and result.unwritten:
             return  # The disk is full, so the stored run stays the result.
         replaced, self._saved_directory = self._saved_directory, result.directory
@@ -127,6 +133,7 @@ class SearchRun(ABC):
             rmtree(replaced, ignore_errors=True)
 
     def _avoid(self, name: str) -> None:
+        """Tell the scheduler that later runs must not use this strategy, size or risky move."""
         self.coverage = replace(self.coverage, avoided=(*self.coverage.avoided, name))
 
     def _save_control(self, result: RunResult) -> str:

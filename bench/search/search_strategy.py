@@ -21,7 +21,7 @@ class SearchState:
     """The number of earlier runs of this strategy."""
     fixed: Collection[str]
     """The sizes of the test that must not change."""
-    ledger: WorkLedger
+    ledger: WorkLedger  # the work of each strategy so far, and the suspension points tried
     crash_points: CoverageTable
 
 
@@ -30,7 +30,7 @@ class PlannedRun:
     """A planned run. Failures with the `skip_localization` keys are not localized, because an earlier one was."""
 
     test: Test
-    effort: SearchCost
+    effort: SearchCost  # the strategy's name, and the sizes that it chose
     skip_localization: tuple[str, ...] = ()
 
 

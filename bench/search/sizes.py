@@ -1,4 +1,8 @@
-"""Chooses the *sizes* of a run, such as its numbers of operations, keys and servers, unless the user has set them."""
+"""Chooses the *sizes* of a run, such as its numbers of operations, keys and servers, unless the user has set them.
+
+The `for_…` functions return the fields of the test to change, such as `{"keys": 16}`. `earlier_runs` counts the runs of
+the same strategy, and `fixed` names the fields that must stay. A `traced` system consists of external programs.
+"""
 
 from collections import Counter
 from collections.abc import Collection
@@ -20,7 +24,7 @@ SIZES: Final = ("operations", "rate", "keys", "servers", "clients", "timeout")
 def explicit_sizes(test: Test) -> list[str]:
     """The sizes that are not the defaults of the test's system, or that the user has pinned."""
     default = with_default_sizes(test, SIZES)
-    pinned = ["operations"] if test.pins_operations else []
+    pinned = ["operations"] if test.pins_operations else []  # The user passed the default value explicitly.
     return [name for name in SIZES if name in pinned or getattr(test, name) != getattr(default, name)]
 
 
@@ -34,8 +38,9 @@ def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str]) -> dic
     """Shorten the first random-fault runs of external programs. Applications are exempt: they need long faults."""
     system, workload = resolve(test)
     operations = search_tuning.FIRST_OPERATIONS * (earlier_runs + 1)
+    # A test is `open_ended` unless it sets its time or requests.
     is_free = system.fault_model.traced and test.open_ended and {"operations", "rate"}.isdisjoint(fixed)
-    is_shorter = operations * workload.pace(test) < workload.lasts(test)
+    is_shorter = operations * workload.pace(test) < workload.lasts(test)  # `pace` is the time per operation.
     return {"operations": operations} if is_free and is_shorter and not system.fault_model.application else {}
 
 

@@ -17,7 +17,7 @@ def may_choose_workload(test: Test, fixed: Collection[str]) -> bool:
     """`fixed` names the fields of the test that the user has set, perhaps to their defaults."""
     if "workload" in fixed or not test.rules.varies_node_search or not leaves_faults_open(test) or is_traced(test):
         return False
-    offered = resolve(test)[0].workloads
+    offered = resolve(test)[0].workloads  # The first is the system's default.
     return "kv" in offered and test.workload == offered[0] == "register"
 
 

@@ -1,4 +1,8 @@
-"""Runs candidate tests within the shrinking budget, and keeps the smallest run that reproduces the failure."""
+"""Runs candidate tests within the shrinking budget, and keeps the smallest run that reproduces the failure.
+
+In this module, a test *fails* if it reproduces the original failure, which is the desired outcome. `try_in_order` stops
+at the first such test. `run_reduction` continues, and sends each outcome back to the generator (see passes.py).
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -47,7 +51,7 @@ class ShrinkAttempts:
         self.original = investigation.subject
         self.checkpoint = checkpoint
         self.result: RunResult | None = None
-        self._latest: RunResult | None = None
+        self._latest: RunResult | None = None  # the last attempt, whether or not it failed
         self.events_left = 0
         self.max_time_share = 1.0
         self._workers = workers
@@ -98,6 +102,7 @@ class ShrinkAttempts:
             for fails in self._with_each_seed(test, seeds, partial(copy, remaining)):
                 if fails:
                     return True
+                # A stale read may now look like a lost write. One more write and read can restore it.
                 if any(self._fails(extended, ()) for extended in with_later_value(self.original, self._latest)):
                     return True
         return False
@@ -164,6 +169,7 @@ class ShrinkAttempts:
 
 
 def _with_original_name(attempt: RunResult, original: RunResult) -> RunResult:
+    """One failure can be classified in several ways. Give the attempt the anomaly name of the original run."""
     if anomaly_of(attempt) == anomaly_of(original):
         return attempt
     verdicts = reclassify_as(Verdicts(attempt.verdicts), anomaly_of(original)).verdicts

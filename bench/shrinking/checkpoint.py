@@ -23,7 +23,7 @@ class Checkpoint(msgspec.Struct, kw_only=True):
     """The content of `shrinking.json`. It only saves work: the smallest test is run again before it is believed."""
 
     format: int = FORMAT
-    provenance: Provenance | None = None
+    provenance: Provenance | None = None  # the versions and hashes of the code under test
     event_log: str = ""
     """The hash of the run that is shrunk."""
     smallest: Test | None = None

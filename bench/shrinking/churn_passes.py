@@ -3,6 +3,9 @@
 Removing a fault changes all later elections, so faults with fixed times and servers would miss their targets. Scenes
 still work, because they wait for packets and select servers by role. They are therefore reduced first, and the other
 passes start from a small run.
+
+A *tail* is the last few scenes before the failure. A *lighter* scene has fewer writes, including the `stranded` ones
+that go to the server that is cut off.
 """
 
 from bisect import bisect_left
@@ -119,6 +122,7 @@ _SIMPLIFICATIONS: Final[tuple[Callable[[Scene], Scene], ...]] = (
 
 
 def _scenes_until(result: RunResult, time: int) -> int:
+    """Count the scenes completed by then. Each ends by starting exactly one fault that lasts `UNTIL_UNDONE`."""
     return sum(fault.lasts == UNTIL_UNDONE and fault.begins <= time for fault in result.timing.chosen)
 
 
@@ -143,6 +147,7 @@ def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:
         if len(tail := _startable(scenes[-length:])) < len(scenes):
             yield from ((tail, seed + offset) for offset in range(search_tuning.LOCALIZATION_SEEDS))
     failure = failure_of(result)
+    # The failure showed only after all faults had ended.
     shows_late = failure is not None and failure.time > (result.record.healed_at or failure.time)
     if shows_late and len(scenes) > 1:  # Any scene may have done the harm.
         yield scenes[: len(scenes) // 2], seed

@@ -43,6 +43,7 @@ def find_client_impact(result: RunResult, investigation: Investigation) -> tuple
         return result, ""
     prepared = prepare(test, result.plan)
     is_fixed = test.requests or test.schedule or test.trace or test.stop_on_violation or prepared.workload.script
+    # `monitors` are the system's declared invariants, and `finder` names the check that failed.
     if is_fixed or all(monitor.name != violation.finder for monitor in prepared.system.monitors):
         return result, ""
     named = families(test, prepared.system, prepared.deployment, prepared.kind)
@@ -53,6 +54,7 @@ def find_client_impact(result: RunResult, investigation: Investigation) -> tuple
     random = stream(test.seed, "carrying on")
     deadline = processor_time() + MAX_CPU_SECONDS
     reruns = 0
+    # The first rerun is exempt from MAX_CPU_SECONDS and MAX_TIME_SHARE.
     while reruns < MAX_RERUNS and not (reruns and processor_time() > deadline):
         if investigation.time_budget.share_after(result.cpu_seconds) > (MAX_TIME_SHARE if reruns else 1):
             break
@@ -63,6 +65,7 @@ def find_client_impact(result: RunResult, investigation: Investigation) -> tuple
             break
         reruns += 1
         failure = failure_of(rerun)
+        # A client got an incorrect response ("answer"), and the same invariant violation underlies it.
         if failure is not None and failure.kind == "answer" and violation.is_same(underlying_failure(rerun)):
             return rerun, (
                 f"The original run violated only the invariant {violation.finder}. "

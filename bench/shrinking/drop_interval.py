@@ -6,6 +6,9 @@
 
 With external programs, an attempt's cost grows with its duration, so such a cut also makes later attempts cheaper. A
 `test` argument must be a pinned version of `hints.run` (see pinned_test.py).
+
+`hints.spans` maps each fault's id to its start and end. Like the times of operations, these are on the mode's clock;
+subtracting `started_at` gives a time of the test. A request without a time (`at`) is sent after the faults.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -65,7 +68,7 @@ def prefixes_with_end(hints: FailureHints, test: Test) -> Iterator[Test]:
     """
     intervals = fault_intervals(hints, test)
     count = 1
-    while 4 * count <= len(intervals):
+    while 4 * count <= len(intervals):  # The prefix has at most a quarter of the intervals.
         if shorter := without_intervals(hints, test, (*intervals[count:-1], *long_waits(hints, test))):
             yield shorter
         count *= 3
@@ -90,6 +93,7 @@ def without_intervals(hints: FailureHints, test: Test, intervals: Collection[Int
         at = replace(at, after=shifted(at.after)) if isinstance(at, Trigger) else shifted(at)
         return replace(fault, at=at, lasts=max(1, shifted(start + fault.lasts) - shifted(start)))
 
+    # Faults during startup (`in_first_start`) always stay. Those during recovery (`after_heal`) are not moved.
     plain = with_timed_faults(hints, test).schedule
     faults = tuple(
         fault if fault.after_heal else moved(fault) for fault in plain if fault.in_first_start or stays(start_of(fault))

@@ -1,4 +1,9 @@
-"""Locates the failure in a run: its operations, its time interval and its faults."""
+"""Locates the failure in a run: its operations, its time interval and its faults.
+
+Shrinking uses these hints to guess what to keep. A *pinned* test lists its faults and requests explicitly. Its requests
+without a time (`at`) are sent after the faults. A *request fault* delays or drops one request of an application. A
+failure of the kind "check" comes from one of the system's own checks, so it has a message but no counterexample.
+"""
 
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -61,6 +66,7 @@ def hints_of(result: RunResult) -> FailureHints:
         last_fault_start, _ = spans[point_faults[-1]]
         begin = min(begin, last_fault_start)
     delays = {fault.unit: fault.delay for fault in result.plan.faults if fault.family in REQUESTS}
+    # A request fault ends `delay` after it hits. Its `count` is 0 if it never did.
     caught = {
         effect.unit: spans[effect.unit][1] - delays[effect.unit]
         for effect in begun
@@ -148,6 +154,7 @@ def operations_of_requests(result: RunResult, test: Test) -> dict[int, Operation
     """
     by_request: defaultdict[object, deque[Operation]] = defaultdict(deque)
     for op in result.history.operations:
+        # A thread's process number grows by `clients` whenever its client is replaced.
         by_request[op.process % result.test.clients, op.f, op.key, op.input].append(op)
     by_index: dict[int, Operation] = {}
     send_order = [(request.at is None, request.at or 0) for request in test.requests]
@@ -213,6 +220,7 @@ def _source_writes(evidence: Sequence[Operation], operations: Sequence[Operation
     sources = []
     for op in reversed(operations[: max((op.index for op in evidence), default=0)]):
         values = {(op.key, value) for value in atoms(op.input)}
+        # The output False is a compare-and-set that wrote nothing.
         if op.outcome == "ok" and op.output is not False and values & needed_values:
             needed_values |= values
             sources.append(op)

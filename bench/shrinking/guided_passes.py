@@ -2,6 +2,11 @@
 
 They yield candidates as in `passes.py`, but take the `FailureHints` of the smallest run so far. A *core* is a small set
 of the most suspect requests.
+
+`(yield test)` is true if the test still fails. `hints.evidence` has the counterexample's operations, `begin` and `end`
+bound the failure, and `spans` maps each fault id (`unit`) to its start and end. Subtracting `started_at` turns these
+times into those of the test. A *pinned* test lists its faults (`schedule`) and requests; a request without a time is
+sent after the faults. `without_orphans` drops the faults that refer to a removed one.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -81,6 +86,7 @@ def until_first_symptom(hints: FailureHints, test: Test) -> Test:
         return replace(test, stop_on_violation=True)
     failure = failure_of(hints.run)
     finder = failure and failure.finder
+    # Only a checker that runs during the test can stop it.
     is_streamed = any(
         isinstance(checker, StreamedChecker) and checker.name == finder for checker in resolve(test)[1].checkers
     )
@@ -150,6 +156,7 @@ def last_fault_by_site(hints: FailureHints) -> Candidates:
     for fault in test.schedule:
         if fault.unit in hints.point_faults[-1:] and isinstance(fault.at, Trigger) and fault.at.type:
             by_site = replace(fault, at=replace(fault.at, after=0, n=1))
+            # First try the fault alone, and then with the faults that target no point.
             moves = tuple(fault for fault in test.schedule if fault.unit not in hints.point_faults)
             for schedule in dict.fromkeys(((by_site,), (*moves, by_site))):
                 if schedule == test.schedule or (yield replace(test, schedule=without_orphans(schedule))):
@@ -217,6 +224,7 @@ def rerolled_cores(hints: FailureHints) -> Iterator[Test]:
     evidence, *groups = islice(suspected_requests(hints), MAX_GUESSES)
     if drawing := _requests_sharing_randomness(hints):
         groups.insert(0, drawing)
+    # Each core is the previous one plus the next group.
     cores = [core for core in accumulate((evidence, *groups), or_) if 0 < len(core) <= max_requests]
     for seed, core in enumerate(islice(cycle(cores), REROLLS)):
         in_flight = (_with_requests_in_flight(hints, test, cores[0], random) for _ in range(NEARBY_REQUESTS))
@@ -271,6 +279,7 @@ def fewer_requests(hints: FailureHints) -> Candidates:
     test = _with_actual_send_times(hints)
     evidence, *groups = suspected_requests(hints)
     others = (index for index in range(len(test.requests)) if index not in evidence)
+    # Each suspect group that contains a request doubles its weight.
     priors = _priors({index: 2 ** sum(index in group for group in groups) for index in others})
     priors |= dict.fromkeys(sorted(evidence), COUNTEREXAMPLE_PRIOR)
     yield from remove_by_probability(
@@ -327,7 +336,7 @@ def clients_of_same_servers(hints: FailureHints) -> Candidates:
     test, servers = hints.run.test, hints.run.test.servers
     numbers: dict[int, int] = {}
     for thread in sorted({request.thread or 0 for request in test.requests}):
-        free = range(thread % servers, thread + 1, servers)
+        free = range(thread % servers, thread + 1, servers)  # With three servers, c7 may become c1 or c4.
         numbers[thread] = next(number for number in free if number not in numbers.values())
     requests = tuple(changed(request, thread=numbers[request.thread or 0]) for request in test.requests)
     proposal = replace(test, requests=requests, clients=max(numbers.values()) + 1)
@@ -336,6 +345,7 @@ def clients_of_same_servers(hints: FailureHints) -> Candidates:
 
 
 def _with_suspects(hints: FailureHints) -> Iterator[Test]:
+    """Yield tests with the first group of suspect requests, the first two groups, and so on."""
     test = _with_actual_send_times(hints)
     included = set[int]()
     for indices in suspected_requests(hints):
@@ -396,6 +406,7 @@ def _with_dependencies(test: Test, units: Collection[int]) -> tuple[Fault, ...]:
 
 
 def _priors(weights: Mapping[T, int]) -> dict[T, float]:
+    """Scale weights to the probability that each item is required, so that they sum to at most EXPECTED_REQUIRED."""
     total = sum(weights.values())
     return {item: min(0.5, EXPECTED_REQUIRED * weight / total) for item, weight in weights.items()}
 

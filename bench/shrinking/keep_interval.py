@@ -1,6 +1,10 @@
 """Keeps only one time interval of a test (an *excerpt*), and moves it to the start.
 
 A `test` argument must be a pinned version of `hints.run` (see pinned_test.py).
+
+`hints.begin` and `hints.end` bound the failure, and `hints.spans` maps each fault id (`unit`) to its start and end.
+These times are on the mode's clock; subtracting `started_at` gives a time of the test. Requests without a time and
+`after_heal` faults belong to the recovery, and `in_first_start` faults to the startup.
 """
 
 from collections import Counter
@@ -37,7 +41,7 @@ def late_excerpt(hints: FailureHints, test: Test) -> Iterator[Test]:
     spans = sorted(((start, stop) for start, stop in hints.spans.values() if start <= hints.end), reverse=True)
     last_fault_start = max((start for start, _ in spans), default=hints.begin)
     begin = min(hints.begin, last_fault_start) - LEAD_NS
-    for start, stop in spans:
+    for start, stop in spans:  # Latest first: move `begin` back until it is outside every fault.
         if start - LEAD_NS < begin <= stop:
             begin = start - LEAD_NS
     started_at = hints.run.record.started_at
@@ -143,6 +147,8 @@ def _excerpt(hints: FailureHints, test: Test, begin: int, new_begin: int) -> Ite
     def moved(fault: Fault) -> Fault:
         if fault.after_heal or fault.in_first_start:
             return fault
+        # A trigger counts events from the time `after`, and from the start of the fault that it `follows`. It stays if
+        # the excerpt has that starting point. Otherwise the recorded time replaces it, if that is precise enough.
         if fault.until is not None and fault.until.follows not in (None, *units):
             fault = replace(fault, until=None)
         at = fault.at

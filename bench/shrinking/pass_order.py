@@ -3,6 +3,10 @@
 Once faults and requests are pinned, the seed determines only message delays and the random choices within a fault. A
 failure that needs a certain message order is lost with any change, but often returns with another seed. With external
 programs, another seed elects another leader, so it rarely helps once few clients are left.
+
+To *pin* a test is to list the run's faults and requests explicitly. A *cut* (guided_passes.py) uses the location of the
+failure and keeps the seed. A *round* applies the reductions of passes.py, which see only the test, with extra seeds. A
+churn plan (`plan.walk`) is shortened before it is pinned.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -76,7 +80,7 @@ def ordered_passes(seeds: int) -> list[Pass]:
         _specific_messages,
         _restart_while_large,
     ]
-    if not seeds:
+    if not seeds:  # Attempts are costly, as with external programs.
         return [*passes, _cuts(guided_passes.easier_to_read)]
     few = min(FEW_SEEDS, seeds)
     return [
@@ -255,6 +259,7 @@ def _until_stable(once: Pass) -> Pass:
 
 
 def _has_requests(attempts: ShrinkAttempts) -> bool:
+    """Whether a pinned test has reproduced the failure. Until then, cuts and rounds have nothing to remove."""
     return attempts.result is not None and bool(attempts.result.test.requests)
 
 

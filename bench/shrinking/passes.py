@@ -6,6 +6,9 @@ caller sends back whether each candidate still fails:
     candidates = fewer_faults(test)
     candidate = next(candidates)
     candidate = candidates.send(fails(candidate))  # and so on, until StopIteration
+
+The test lists its faults (`schedule`) and requests explicitly. A request without a time (`at`) is sent after the
+faults.
 """
 
 import re
@@ -54,7 +57,7 @@ def shorter_waits(test: Test) -> Candidates:
     times = sorted(time for time in planned if time < test.time)
     waits = sorted(((after - before, after) for before, after in pairwise(times)), reverse=True)
     for length, end in waits:
-        for eighths in (8, 6, 4):
+        for eighths in (8, 6, 4):  # Remove all of the gap, three quarters, or half.
             if length > MIN_GAP_NS and (yield _shifted_earlier(test, end, length * eighths // 8)):
                 return
 
@@ -70,7 +73,7 @@ def fewer_faults(test: Test) -> Candidates:
 
 def fewer_clients(test: Test) -> Candidates:
     """Merge clients by reassigning one client's requests to another."""
-    test = _with_threads(test, {})
+    test = _with_threads(test, {})  # First drop the clients that have no requests.
     yield test
     for removed in range(test.clients - 1, 0, -1):
         for other in range(removed):
@@ -115,6 +118,7 @@ def fewer_keys(test: Test) -> Candidates:
 
 def simpler_values(test: Test) -> Candidates:
     """Replace positive integers with 1, 2, 3, …, preserving equality and order. An `$ID` stays large."""
+    # Its inputs are the `$ID`s of test programs, which must not look like a count, port or status.
     if test.workload == TESTS:
         return
     numbers = sorted({number for request in test.requests for number in _numbers(request.input) if number > 0})
@@ -192,6 +196,7 @@ def numbered_faults(test: Test) -> Candidates:
     numbers = {fault.unit: index for index, fault in enumerate(test.schedule)}
 
     def selector(text: str) -> str:
+        """Renumber a reference such as `unit:3`, which selects the servers that fault 3 hit."""
         return re.sub(r"\b(unit|others|rest):(\d+)", lambda match: f"{match[1]}:{numbers[int(match[2])]}", text)
 
     def trigger(when: T) -> T:
@@ -252,6 +257,8 @@ def remove_by_probability(probabilities: Mapping[T, float], make: Callable[[set[
     probabilities = dict(probabilities)
     while undecided := [item for item in reversed(probabilities) if probabilities[item] < 1]:
         undecided.sort(key=probabilities.__getitem__)
+        # `none_needed[i]` is the probability that the first i + 1 items can all go. For 0.1, 0.2 and 0.5, omitting one,
+        # two or three items gains 0.9, 2 * 0.72 or 3 * 0.36 items on average, so two are omitted.
         none_needed = list(accumulate((1 - probabilities[item] for item in undecided), mul))
         count = max(range(len(undecided), 0, -1), key=lambda count: count * none_needed[count - 1])
         omitted = undecided[:count]

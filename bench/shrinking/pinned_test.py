@@ -1,4 +1,8 @@
-"""Converts a run into a *pinned test*, whose faults and requests are fixed data while its delays stay random."""
+"""Converts a run into a *pinned test*, whose faults and requests are fixed data while its delays stay random.
+
+After the fault phase, *probes* test that each client is served again. An *absence* then stops some servers, to test
+that the others still serve. An *outage* is a fault that lasts until a failover, and postpones the other faults.
+"""
 
 import dataclasses
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -41,6 +45,7 @@ def pinned_tests(result: RunResult) -> Iterator[Test]:
 
     # The faults that started belong to the fault phase, or are *absences* during the recovery.
     effects = {effect.unit: effect for effect in record.effects if effect.started is not None}
+    # `timing.chosen` is set if the run chose faults as it went, as in crash-point injection.
     started = [fault for fault in result.timing.chosen or result.plan.faults if fault.unit in effects]
     absences = [_unconditional(fault) for fault in started if fault.after_heal]
     timeline = [
@@ -55,6 +60,7 @@ def pinned_tests(result: RunResult) -> Iterator[Test]:
 
     # 2. After a liveness failure, also the probes that show it.
     if absences and record.liveness.since is not None:
+        # One probe for the recovery and for each absence. `since` is the time of the first unserved request.
         starts = [healed_at, *(effects[fault.unit].started or 0 for fault in absences[:-1]), record.liveness.since]
         first_probes = [next(_request(test, op) for op in after_heal if op.invoked >= start) for start in starts]
         yield from _pinned(result, under_faults + first_probes, (*faults, *absences), healed_at)
@@ -121,6 +127,7 @@ def _with_recorded_timing(fault: Fault, effect: Effect, result: RunResult, heale
         fault = replace(fault, lasts=result.timing.lasted(effect, healed_at))
     due = result.timing.due_at[fault.unit] - started_at
     at = due if isinstance(fault.at, int) else replace(fault.at, after=max(0, due))
+    # The deadline `by` moves with the start. 0 means that there is none.
     return replace(fault, at=at, by=fault.by and fault.by + due - fault.begins)
 
 
@@ -134,6 +141,7 @@ def _self_contained(plan: Sequence[Fault], effects: Mapping[int, Effect], starte
         ends = fault.until is None or fault.until.follows is None or fault.until.follows in effects
         at = fault.at
         effect = effects[fault.unit]
+        # This trigger waits for any rare sequence of disk writes.
         if isinstance(at, Trigger) and at.moment == "writes" and not at.type:
             started = (effect.started or 0) - started_at
             if effect.writes:
@@ -181,6 +189,7 @@ def _operations_on_new_clients(operations: Sequence[Operation], clients: int) ->
         thread = operation.process % clients
         if operation.process != expected[thread]:
             indices.add(operation.index)
+        # After an unknown outcome ("info"), a thread always continues as a new process.
         expected[thread] = operation.process + (clients if operation.outcome == "info" else 0)
     return indices
 

@@ -1,4 +1,9 @@
-"""Writes a failing test as a file for pytest, which needs no run directory."""
+"""Writes a failing test as a file for pytest, which needs no run directory.
+
+The file has a docstring with the failure, a constant `TEST = Test(...)`, and a function such as `test_stale_read` that
+calls `verify(TEST, kept_for="linearizable: stale read")`. Expressions are built as `Code`: a string, or a `Bracketed`
+list of items, which `folded` breaks into lines.
+"""
 
 import os
 import re
@@ -70,6 +75,7 @@ def regression_test_source(result: RunResult, folder: Path = Path(), original: T
     if original is not None and not original.requests and original != test and runtime_kind_for(test).is_expensive:
         tests["ORIGINAL"] = original
         search = command(replace(original, plan=None, heal_on_violation=False))
+        # The indentation and the comment sign take 6 columns.
         comment = (*wrap(WHY_ORIGINAL, MAX_LINE_LENGTH - 6), f"  {search} --until-failure")
         functions.append(_function(f"{name}_in_the_original_run", "ORIGINAL", original, failure.key, folder, comment))
     # The tests are defined outside the functions, because pytest prints the source of a failing function.
@@ -159,7 +165,7 @@ def _docstring(result: RunResult) -> str:
 
 def _summary(sentence: str) -> tuple[str, str]:
     """Split a sentence into a one-line summary and the rest."""
-    if len(sentence) <= MAX_LINE_LENGTH - 6:
+    if len(sentence) <= MAX_LINE_LENGTH - 6:  # The docstring's quotes take 6 columns.
         return sentence, ""
     for separator in ("; ", ": "):
         parts = re.fullmatch(rf"((?:\S+: )?.+?){separator}(.+)", sentence, re.DOTALL)  # a name alone says too little
@@ -198,6 +204,7 @@ def _arguments(test: Test) -> Iterator[Code]:
         is_implied = (name == "faults" and test.schedule) or (name == "operations" and test.requests)
         if name not in SEPARATE_FIELDS and not is_implied:
             yield _keyword_argument(*as_keyword(name, value))
+    # A fault's id (`unit`) defaults to its position in the schedule.
     is_numbered = all(fault.unit == index and _has_no_tiny_times(fault) for index, fault in enumerate(test.schedule))
     implied_field = "unit" if is_numbered else ""
     for name, parts in (("schedule", test.schedule), ("requests", test.requests)):
@@ -223,7 +230,7 @@ def _call(part: Part, prefix: str = "", without: str = "") -> Code:
             positional = 3
     else:
         values = {name: getattr(part, name) for name in part.__struct_fields__}
-        defaults = part.__struct_defaults__
+        defaults = part.__struct_defaults__  # These belong to the last fields.
         default_values = dict(zip(part.__struct_fields__[-len(defaults) :], defaults, strict=True))
         positional = 0
     if isinstance(part, Fault) and not _has_no_tiny_times(part):

@@ -66,8 +66,9 @@ def shrink(
     if result.test.trace or workload.script:
         return ShrinkResult(None, 0, finished=True)  # A trace was shortened by its search, and a script has no parts.
     deployment = deploy(system, result.test)
-    is_service = isinstance(deployment.platform, Programs)
-    is_costly = runtime_kind_for(result.test).is_expensive
+    is_service = isinstance(deployment.platform, Programs)  # an asyncio service, as opposed to Python nodes
+    is_costly = runtime_kind_for(result.test).is_expensive  # Even a short run takes seconds.
+    # A client crashed, in the user's session code.
     if is_service and any(crash.node not in ("", *deployment.servers) for crash in result.record.crashes):
         return ShrinkResult(None, 0, finished=True)  # The session is wrong, and its traceback says where.
 
@@ -86,6 +87,7 @@ def shrink(
             run_final_passes(attempts)
         except (KeyboardInterrupt, OutOfTime) as ending:
             return ShrinkResult(attempts.result, len(attempts.checkpoint.tried), isinstance(ending, KeyboardInterrupt))
+    # The final passes try the test without each fault, but only if it has explicit requests and the budget lasts.
     is_minimal = attempts.result is not None and bool(attempts.result.test.requests) and attempts.events_left > 0
     return ShrinkResult(attempts.result, len(attempts.checkpoint.tried), minimal=is_minimal, finished=is_complete)
 

@@ -86,7 +86,7 @@ def _may_belong_to(message: AffectedMessage, operations: Sequence[Operation], hi
     """Whether it was sent during one of the operations, between servers or on a link of that operation's client."""
     clients = {message.src, message.dst} & {f"c{thread}" for thread in range(hints.run.test.clients)}
     running = (op for op in operations if op.invoked <= message.sent <= (op.completed or message.sent))
-    return any(clients <= {op.node} for op in running)
+    return any(clients <= {op.node} for op in running)  # `clients` is empty for a message between servers.
 
 
 def _specific_faults(fault: Fault, messages: Sequence[AffectedMessage], hints: FailureHints) -> Iterator[Fault]:

@@ -44,7 +44,7 @@ class StoredRunShrinker:
         self._directory = directory
         self._investigation = investigation
         self._is_costly = runtime_kind_for(recorded.test).is_expensive
-        self._client_impact = ""
+        self._client_impact = ""  # the report's note on whether an invariant violation can reach clients
 
     def search(self, processes: int, on_result: Callable[[RunResult], None] = lambda _: None) -> ShrinkResult:
         """Try to make an invariant violation client-visible, then shrink. `on_result` gets each smaller run."""
@@ -145,6 +145,7 @@ def _save_smallest(
     if not shrunk.interrupted:
         small = shrinker.smallest
         recording = shrinker.recording(destination, minimal=shrunk.minimal)
+        # With `trials`, further reruns find the faults that the failure requires.
         has_time = shrunk.finished and investigation.time_budget.share_after() < MAIN_PASSES_TIME_SHARE
         saved = investigation.save(small, lambda: run(small.test, destination, recording=recording, trials=has_time))
         if not isinstance(saved, NotSaved):

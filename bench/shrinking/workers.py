@@ -50,11 +50,11 @@ class Workers:
             for candidate in upcoming:
                 has_room = len(self._running) < self._processes or candidate is test
                 if has_room and candidate not in self._running and candidate not in self._done:
-                    with blocked():
+                    with blocked():  # SIGINT stays blocked in the child until `_serve` can handle it.
                         self._running[candidate] = _Fork(candidate)
             self._collect()
             if test not in self._done:
-                on_progress(Progress("faults", 0, 0))
+                on_progress(Progress("faults", 0, 0))  # The time budget may abort a run in this phase.
         return self._done.pop(test)
 
     def close(self) -> None:

@@ -74,9 +74,9 @@ class Results(msgspec.Struct, frozen=True, kw_only=True):
     format: int = 1
     record: RunRecord
     operations: int = 0
-    cause: str = ""
+    cause: str = ""  # the failure's message without details
     violation: Violation | None = None
-    origin: Origin | None = None
+    origin: Origin | None = None  # identifies the failure, for grouping
 
     @property
     def size(self) -> Size:
@@ -200,9 +200,10 @@ def run_path(runs: Path, campaign: str, test: Test) -> Path:
 def link_latest(runs: Path, directory: Path | None) -> None:
     """Point `runs/latest` at the run, if it was saved. Without symbolic links, write a file with the run's path."""
     link = runs / LATEST
-    fresh = runs / f".latest.{os.getpid()}"
+    fresh = runs / f".latest.{os.getpid()}"  # Renaming it replaces the link atomically.
     if directory is not None and not link.is_symlink() and (link / TEST).is_file():
         _move_aside(link)
+    # Never replace a file or folder `latest` that is not a pointer to a run.
     if directory is None or (link.exists() and not link.is_symlink() and _pointer_target(link) is None):
         return
     with suppress(OSError, ValueError):
@@ -248,7 +249,7 @@ def read_recorded(directory: Path, rewrite: Callable[[bytes], bytes] = bytes) ->
     """The test of a run directory. Raises RunDirectoryError if there is none, or it cannot be read."""
     path = directory / TEST
     try:
-        return _decode_test(rewrite(path.read_bytes()))
+        return _decode_test(rewrite(path.read_bytes()))  # `rewrite` adapts the paths to an unpacked bundle.
     except FileNotFoundError:
         raise RunDirectoryError(f"{directory}: not a run directory: it has no test.json") from None
     except OSError as error:
@@ -288,6 +289,7 @@ def read_results(directory: Path) -> Results | None:
     if results is None:
         return None
     record = results.record
+    # Earlier releases stored `doubts`, `ignored` and the violation's name only as part of their messages.
     if not (record.doubts or record.ignored):
         record = msgspec.structs.replace(record, **stored_text.states_of(record.sentence, record.warnings))
         results = msgspec.structs.replace(results, record=record)
@@ -433,7 +435,7 @@ def _claim_directory(preferred: Path, test: str) -> tuple[Path, Path | None]:
                 (path / TEST).unlink(missing_ok=True)
                 path.rmdir()
             raise
-        if len(os.listdir(path)) > 1:
+        if len(os.listdir(path)) > 1:  # The folder already had other files.
             (path / TEST).unlink()
             raise RunDirectoryError(f"{path}: exists and is not a run directory: move it or choose a different path")
         return path, previous

@@ -1,4 +1,8 @@
-"""Lists run directories with their verdicts, without loading their histories."""
+"""Lists run directories with their verdicts, without loading their histories.
+
+The private structs have only those fields of `test.json` and `results.json` that a listing needs. Decoding a complete
+`Test` would import its system.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -27,7 +31,7 @@ class SavedRun:
     grade: str
     sentence: str
     cause: str
-    violation: str
+    violation: str  # the violation's own message, or "". `sentence` explains the run's verdict.
     bug: str | None = None
     options: tuple[tuple[str, str], ...] = ()
     operations: int = 0
@@ -71,6 +75,7 @@ def load_saved_run(directory: Path) -> SavedRun | None:
         bug=test.bug,
         options=test.options,
         operations=results.operations,
+        # The fact may read "NAME (SYSTEM)", as in "store (tested:system)".
         name=dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})"),
         failure=(violation.name or stored_text.name_of_run(results.cause)) if violation else "",
         origin=results.origin,
@@ -101,7 +106,7 @@ class _Violation(msgspec.Struct):
 
 class _Results(msgspec.Struct):
     record: _Record
-    cause: str = ""
+    cause: str = ""  # the failure's message without details
     violation: _Violation | None = None
     origin: Origin | None = None
     operations: int = 0

@@ -1,6 +1,9 @@
 """The bundles that campaigns keep with their failures, as `runs/bundles/<SHA-256>.zip`.
 
 A run finds its bundle by the file hashes in its `test.json`, so copies, replays and shrunk runs find it too.
+
+A *bundle* is an archive of the user's files that a test needs. A run's `Provenance` has the hashes of its code
+(`files`), and of the other project files that its programs read (`inputs`).
 """
 
 import posixpath
@@ -87,6 +90,7 @@ def _best(manifests: dict[Path, Manifest], recorded: Provenance) -> Path | None:
     ranks = {}
     for path, manifest in manifests.items():
         inputs = _bundled_inputs(manifest, recorded)
+        # A run records only a prefix of each hash.
         has_same_inputs = all(digest.startswith(recorded.inputs[name]) for name, digest in inputs.items())
         if recorded.files and recorded.files in manifest.recorded_hashes and has_same_inputs:
             has_same_commit = manifest.commits.get("project") in recorded.commits.values()

@@ -60,8 +60,9 @@ class _Evidence(msgspec.Struct):
     def restored(self, operations: Mapping[int, Operation]) -> Evidence:
         fields = msgspec.structs.asdict(self)
         fields["operations"] = tuple(operations[op.index] for op in self.operations)
+        # These are modified copies of operations, so the history does not have them.
         fields["relaxed"] = tuple(map(_operation, self.relaxed))
-        fields["key"] = to_value(self.key)
+        fields["key"] = to_value(self.key)  # JSON lists become tuples again.
         fields["elements"] = to_value(self.elements)
         return Evidence(**fields)
 

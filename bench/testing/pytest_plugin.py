@@ -87,7 +87,7 @@ class TimeShares:
 
     def __init__(self, seconds: float) -> None:
         self._seconds_left = seconds
-        self._test_of: dict[str, str] = {}
+        self._test_of: dict[str, str] = {}  # Maps each seed's node id to that of its test's first seed.
         self._shares: dict[str, float] = {}
         """The remaining seconds of each test that has begun."""
 
@@ -171,6 +171,7 @@ def _seeds_by_test(session: pytest.Session) -> list[list[str]]:
     tests = defaultdict(list)
     for item in session.items:
         if isinstance(item, pytest.Function) and hasattr(item.function, SEEDS) and hasattr(item, "callspec"):
+            # Each combination of the other parameters is a separate test. Their values may be unhashable.
             others = (id(value) for name, value in item.callspec.params.items() if name != "seed")
             tests[item.parent, item.originalname, *others].append(item.nodeid)
     return list(tests.values())

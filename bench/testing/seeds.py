@@ -45,7 +45,7 @@ def seeds(chosen: int | Iterable[int]) -> Callable[[F], F]:
 
     def mark(function: F) -> F:
         setattr(function, SEEDS, values)
-        scope = function.__qualname__.rpartition(".")[0]
+        scope = function.__qualname__.rpartition(".")[0]  # the class, if the function is a method
         return _as_method(function) if scope and not scope.endswith("<locals>") else function
 
     return mark

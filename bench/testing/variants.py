@@ -4,6 +4,9 @@ change                 effect                     variant
 a file is renamed      the crash point is gone    use the current crash points
 one more random draw   another server leads       permute the servers
 a longer timeout       a fault ends too early     stretch all times, and use different seeds
+
+A *site* is the name of a crash or suspension point. A shrunk test has explicit `requests`, and names its sites in the
+triggers of its `schedule`. A test from a search has a `plan` instead, which names them in `blamed`.
 """
 
 import re
@@ -63,6 +66,7 @@ def retargeted_runs(result: RunResult, run: Run) -> Iterator[RunResult]:
             for offset in range(MAX_RETARGETED_RUNS)
         )
         return
+    # The sites that servers reached in this run.
     present = sorted({each.type for each in result.moments if each.moment == "point"})
     for site in get_close_matches(lost, present, NEAREST_SITES, cutoff=0):
         schedule = (_at_site(each, site) if _site_of(each) == lost else each for each in test.schedule)
@@ -126,6 +130,7 @@ def _with_other_servers(test: Test) -> Iterator[Test]:
         return
     indexes = range(len(groups))
     rotations = ((*indexes[first:], *indexes[:first]) for first in indexes)
+    # The first order is the original one.
     _, *orders = permutations(indexes) if len(indexes) <= MAX_PERMUTED_SERVERS else rotations
     yield from (_permuted(test, [*groups], order) for order in orders)
 

@@ -74,11 +74,14 @@ def verify(
     runs = Path(runs_dir)
     try:
         test = _test_of(system, options)
+        # A regression test stores its date, on which a renewed certificate is not valid yet. It then runs on today's.
         result = with_date_fallback(lambda each: _run(each, runs), test, _note) if kept_for else _run(test, runs)
+        # A pass may only mean that the bug has moved. `lost_sites` are targeted crash or suspension points that the run
+        # did not hit.
         if not result.found_by and result.record.is_complete and (kept_for or lost_sites(result)):
             result = _with_variants(result, kept_for)
     except SplitbrainError as error:
-        raise type(error)(*error.args) from None
+        raise type(error)(*error.args) from None  # Drops Splitbrain's frames from the traceback.
 
     record = result.record
     if record.grade == "interrupted":
@@ -98,7 +101,7 @@ def verify(
         raise inconclusive("; ".join((record.sentence, *record.ignored)))
 
     lines: list[str] = []
-    with VerdictGuard("its explanation") as guard:
+    with VerdictGuard("its explanation") as guard:  # After an error or Ctrl-C, `lines` stays empty.
         if result.interrupted:
             raise KeyboardInterrupt
         lines = list(_message(result, runs, is_regression_test=bool(kept_for)))
@@ -124,6 +127,7 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
     varied = map(_run_variant, variants(passed.test)) if kept_for else ()
     for result in chain(moved, varied):
         failure = failure_of(result)
+        # A different failure counts too, unless the requests that shrinking removed may explain it.
         is_wrong = failure is not None and (failure.has_key(kept_for) or not may_lack_requests(result))
         may_be_wrong = "risky-move" in result.record.doubts or "unclear-response" in result.record.doubts
         if is_wrong or may_be_wrong or result.grade == "interrupted":

@@ -2,6 +2,9 @@
 
 The page has a `History` for each campaign name, from its latest failure database. It also has a `Section` for each
 campaign run, and one for all other runs. A section sorts its runs (`Entry`) into a `Group` per outcome.
+
+A *kind* is a `GroupKey`. A failure is *known* if the campaign lists it as one that does not fail the campaign. The
+*failure database* tracks failure groups across the runs of a campaign. `History` is unrelated to operation histories.
 """
 
 import threading
@@ -248,6 +251,7 @@ class RunIndex:
 
         all_sections, databases = self._scan()
         listed = (run for section in all_sections for run in section.runs if system in ("", run.kind.system))
+        # The filter's choices include the current one, even if no run has it.
         failure_names = {cause: cause} | {run.kind.cause: run.name for run in listed}
         system_names = {
             group.kind.system: section.name_of(group.kind.system)
@@ -274,7 +278,7 @@ class RunIndex:
             "histories": histories,
             "headline": headline(sum((database.counts for database in databases.values()), Counter())),
             "sections": sorted(others, key=lambda section: (not section.failed, -section.ended)),
-            "nights": sorted(in_histories, key=lambda section: -section.ended),
+            "nights": sorted(in_histories, key=lambda section: -section.ended),  # campaign runs
             "systems": system_names,
             "causes": {key: name for key, name in sorted(failure_names.items()) if key},
             "system": system,
@@ -310,6 +314,7 @@ class RunIndex:
 
     def _filtered(self, section: Section, groups: Sequence[Group]) -> Section:
         """The section with only these groups. Failure rates still refer to all of its runs."""
+        # If the section has an `outcome`, its `History` already shows the failures.
         failed = (each for each in groups if not (section.outcome or each.passed or each.kind.grade in INCONCLUSIVE))
         return replace(section, groups=groups, failures=[self._failure(section, each) for each in failed if each.runs])
 
@@ -371,6 +376,7 @@ class RunIndex:
     def _read_runs(self) -> Iterator[tuple[Path, Entry]]:
         for folder in self._folders(TEST, ("", "*/", "*/*/")):
             results = self.find(folder / RESULTS)
+            # Skip a shrunk copy of a run, and results that `find` refuses, such as a link out of the root.
             if folder.name == SHRUNK_DIR or (results is None and (folder / RESULTS).exists()):
                 continue
             with suppress(OSError):
@@ -410,6 +416,7 @@ def _standalone_section(runs: Sequence[Entry], names: Mapping[str, str], campaig
 def _newest_databases(campaigns: Mapping[Path, Campaign]) -> dict[Path, FailureDatabase]:
     """Return the failure database of the latest finished campaign of each name, by folder, failing ones first."""
     newest = {}
+    # Sorting by length first puts "nightly-10" after "nightly-9". Later campaigns replace earlier ones.
     for folder in sorted(campaigns, key=lambda each: (len(each.name), each.name)):
         if failure_db := campaigns[folder].failure_db:
             newest[folder.parent, failure_db.name] = folder, failure_db
@@ -427,4 +434,5 @@ def _groups(counts: Counter[GroupKey], entries: Iterable[Entry], known: Containe
     for entry in sorted(entries, key=_entry_rank):
         runs[entry.kind].append(entry)
     groups = (Group(kind, count, runs[kind][:MAX_LISTED], kind in known) for kind, count in counts.items())
+    # `kind[:-1]` omits the origin, which may be None and cannot be compared.
     return sorted(groups, key=lambda each: (each.passed, each.known, not each.failed, -each.count, each.kind[:-1]))

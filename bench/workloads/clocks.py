@@ -29,6 +29,7 @@ def broadcasts(test: Test, random: random.Random) -> Calls:
     return Calls(
         faults=Mix(random, (1, Repeat(add)), (1, Repeat(read))),
         probes=(add, read),
+        # The input of a read names the server that must respond.
         final=tuple(Request("read", input=f"s{number}") for number in range(1, test.servers + 1)),
         settle=SETTLE_NS,
     )
@@ -46,5 +47,6 @@ def times(test: Test, random: random.Random) -> Calls:
 CAUSAL_BROADCAST = Workload(
     "causal_broadcast", "broadcasts that must be delivered in causal order", broadcasts, (causal_order, converged_set)
 )
+# `expires` keeps the search from skipping time, which would change the responses.
 TIME = Workload("time", "clocks that must stay within their stated error", times, (clock_bounds,), expires=True)
 TIME_TOGETHER = Workload("time_together", "clocks that must not be far apart", times, (clocks_together,), expires=True)

@@ -2,6 +2,10 @@
 
 Each client polls some of the logs at a time, and continues each log after the last offset that it received. It commits
 an offset right after receiving it, and commits no other offsets.
+
+A `poll` takes (log, first offset) pairs, and returns (offset, message) records for each log. `commit` stores (log,
+offset) pairs, and `committed` fetches them. The runner calls `next` when a client (`thread`) is free, and `update` at
+each invocation and completion.
 """
 
 from collections import defaultdict
@@ -36,7 +40,7 @@ class Consumers:
         self._next_offsets: dict[tuple[int, Value], int] = defaultdict(int)
         """The next offset for each (client, log)."""
         self._uncommitted: dict[int, tuple[tuple[Value, int], ...]] = {}
-        self._sent: dict[Value, Value] = {}
+        self._sent: dict[Value, Value] = {}  # the log of each acknowledged message
         self._received: set[Value] = set()
 
     @property
@@ -131,6 +135,7 @@ class CatchUp:
         if completion is not None and completion.outcome == "ok":
             self._unread_logs[thread] = [log for log, records in results_by_log(completion) if records]
         elif completion is not None:
+            # Give up one log per failed poll, so that the round ends. Logs with missing messages are retried.
             self._unread_logs[thread] = self._unread_logs[thread][1:]
 
     def _begin(self, thread: int, keys: Sequence[Value]) -> None:

@@ -1,4 +1,7 @@
-"""Register and transaction workloads for eventually or weakly consistent stores."""
+"""Register and transaction workloads for eventually or weakly consistent stores.
+
+A final read names the server that must respond, in place of an input.
+"""
 
 import random
 from functools import partial

@@ -1,4 +1,7 @@
-"""The workloads of the Gossip Glomers: broadcasts, counters, unique ids, and logs like Kafka's."""
+"""The workloads of the Gossip Glomers: broadcasts, counters, unique ids, and logs like Kafka's.
+
+Gossip Glomers is a series of exercises for Maelstrom. A final read's input names the server that must respond.
+"""
 
 import random
 from collections.abc import Callable
@@ -77,12 +80,13 @@ def _for_database(test: Test, calls: Calls) -> Calls | None:
     system = catalogue.system(test.system, test.world, test.workload, test.options)
     if system.database is None:
         return None
-    groups = system.deploy(test.servers, None).groups
+    groups = system.deploy(test.servers, None).groups  # the group of each server
     declared = system.database.groups
+    # The servers that clients connect to.
     targets = [name for name, group in groups.items() if not declared or declared[group].clients] or list(groups)[:1]
     if not system.fault_model.application:
         own = tuple(Request("read", input=name, thread=index) for index, name in enumerate(targets[: test.clients]))
-        return replace(calls, final=own) if test.rules.reads_each_server else None
+        return replace(calls, final=own) if test.rules.reads_each_server else None  # The flag is off in old runs.
     final = tuple(Request("read", input=name) for name in targets)
     return replace(calls, final=final, settle=max(SETTLE_NS, system.fault_model.liveness or 0))
 
@@ -127,4 +131,5 @@ def logs(test: Test, random: random.Random) -> Calls:
 BROADCAST = Workload("broadcast", "values that must reach every server", broadcasts, (converged_set,))
 COUNTER = Workload("counter", "a counter that is changed at every server", additions, (converged_counter,))
 IDS = Workload("unique_ids", "ids that must be unique", ids, (unique_ids,), interval=10 * MILLISECOND)
+# `expires` keeps the search from skipping time, after which retention could delete messages.
 LOGS = Workload("kafka", "logs with offsets", logs, (log,), expires=True)

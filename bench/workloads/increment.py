@@ -15,7 +15,7 @@ from ..definition.workload import Calls, Workload
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
     """Increment the counter, and output the new count."""
     assert isinstance(state, int)
-    return ((state + 1, state + 1),)
+    return ((state + 1, state + 1),)  # the only allowed (output, next state)
 
 
 def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:

@@ -2,6 +2,9 @@
 
 Keys are integers from 0 and values are integers from 1. Each value is written only once to its key, so that a read
 identifies the transaction that wrote it.
+
+A step is (function, key, value), such as `("append", 3, 1)` or `("r", 3, None)`. The key of a `scan` is a range (low,
+high). `w-if-empty` writes only if the transaction's scan found no rows.
 """
 
 from collections.abc import Callable, Iterator
@@ -77,7 +80,7 @@ def range_steps(random: Random) -> Iterator[Steps]:
     """
     for low in count(0, RANGE_SIZE):
         scan = "scan", (low, low + RANGE_SIZE), None
-        before = "scan", (max(0, low - RANGE_SIZE), low + RANGE_SIZE), None
+        before = "scan", (max(0, low - RANGE_SIZE), low + RANGE_SIZE), None  # this range and the previous one
         free = random.sample(range(low, low + RANGE_SIZE), RANGE_SIZE)
         for _ in range(2):
             first, second, third, fourth = (free.pop() for _ in range(4))
@@ -93,7 +96,7 @@ def range_steps(random: Random) -> Iterator[Steps]:
 def range_calls(test: Test, random: Random) -> Calls:
     """The transactions on ranges. Final scans show lost inserts and deletes."""
     transactions = range_steps(random)
-    end = 0
+    end = 0  # the end of the highest range so far. `final` is a generator, so it reads this after the faults.
 
     def transaction() -> Request:
         nonlocal end
@@ -127,6 +130,7 @@ def calls(pattern: Pattern, test: Test, random: Random) -> Calls:
 
 
 def _workload(name: str, summary: str, requests: Callable[[Test, Random], Calls]) -> Workload:
+    # The option `consistency` selects the level. With `echoed`, a response must repeat its request's steps.
     by_level = {level: (Isolation(level, echoed=True),) for level in EVERY}
     return Workload(name, summary, requests, (Isolation(echoed=True),), weaker=by_level)
 

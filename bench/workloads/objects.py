@@ -1,4 +1,8 @@
-"""Clients get, put and delete objects, most often on a condition. Every content is unique."""
+"""Clients get, put and delete objects, most often on a condition. Every content is unique.
+
+A *tag* identifies an object's content, like an HTTP ETag. `put-if` and `delete-if` succeed only if the object has the
+given tag, and `create` only if it is absent.
+"""
 
 import random
 from collections.abc import Iterator
@@ -31,7 +35,7 @@ class ConditionalWrites:
     def next(self, context: Context) -> Step:
         (f,) = self._random.choices([*WEIGHTS], [*WEIGHTS.values()])
         tag = self._latest_tag if self._random.random() < 0.8 else self._previous_tag
-        return request(f, None, tag, self._contents)
+        return request(f, None, tag, self._contents)  # `PerKey` sets the key.
 
     def update(self, update: Update) -> None:
         if update.completion is None or update.completion.outcome != "ok":

@@ -27,6 +27,7 @@ def calls(test: Test, random: random.Random) -> Calls:
     return Calls(
         faults=Mix(random, (1, Repeat(enqueue)), (1, Repeat(dequeue))),
         probes=(enqueue, dequeue),
+        # A `drain` dequeues all remaining elements.
         final=tuple(Request("drain", thread=thread) for thread in range(test.clients)),
         settle=SETTLE_NS,
     )
@@ -34,7 +35,7 @@ def calls(test: Test, random: random.Random) -> Calls:
 
 WORKLOAD = Workload(
     name="queue",
-    expires=True,
+    expires=True,  # Elements may expire, so the search must not skip time.
     summary="enqueue and dequeue, and a drain at the end",
     calls=calls,
     checkers=(total_queue(at_most_once=False),),

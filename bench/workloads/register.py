@@ -37,7 +37,7 @@ class CompareAndSet:
         elif op.f == "write":
             self._seen = op.input
         elif completion.output is True and isinstance(op.input, tuple):
-            self._seen = op.input[1]
+            self._seen = op.input[1]  # A compare-and-set succeeded. Its input is (expected, new).
 
 
 def calls(test: Test, random: random.Random) -> Calls:

@@ -27,6 +27,7 @@ _TIMED_OUT: Final = "timed out"
 def check_master(history: History, budget: Budget) -> Iterator[Verdict]:
     """The verdict on the master's operations in the history, and then the same with a counterexample."""
     operations = history.with_operations(op for op in history if op.f in MODEL.functions)
+    # The first stage has only the verdict, without the cost of a counterexample.
     narrow = next(stages(linearizable(_NARROW), _with_deadlines(operations), budget))
     if narrow.validity is Validity.VALID:
         yield narrow
@@ -49,11 +50,11 @@ def _with_deadlines(history: History) -> History:
 
 def _narrow_step(state: Assignment, operation: Operation) -> tuple[Step, ...]:
     """The second guess: among equally good assignments, the master chooses as the bundled one does."""
-    steps = step(state, operation)
+    steps = step(state, operation)  # the allowed (output, next state) pairs
     if len(steps) > 1:
         steps = (min(steps, key=lambda transition: _tie_break(state, transition[1])),)
     if operation.output == _TIMED_OUT:
-        return ((ANY, state), *((ANY, after) for _, after in steps))
+        return ((ANY, state), *((ANY, after) for _, after in steps))  # It had no effect, or its usual one.
     return steps
 
 
@@ -70,5 +71,6 @@ _NARROW: Final = replace(
     MODEL,
     initial=INITIAL._replace(owners=min(balanced_assignments(INITIAL.members))),
     step=_narrow_step,
+    # `_narrow_step` reads this besides `f` and `input`, so the checker must not treat such operations as equal.
     beside=lambda operation: operation.output == _TIMED_OUT,
 )

@@ -2,6 +2,9 @@
 
 It follows the specification, and shares no code with the bundled master. After a `join` or `leave` it allows every
 balanced assignment that moves the fewest shards, so a lab solution may break ties differently.
+
+The master assigns each shard to one of the replica groups that have joined (`members`). A change returns True and
+creates the next numbered configuration, or returns False and has no effect.
 """
 
 from collections.abc import Hashable
@@ -34,6 +37,7 @@ class Assignment(NamedTuple):
 
 Steps: TypeAlias = tuple[tuple[Hashable, Assignment], ...]
 
+# All groups but the last have joined at the start, and each join created one configuration.
 INITIAL: Final = Assignment(len(GROUPS) - 1, (), GROUPS[:-1])
 
 
@@ -88,6 +92,7 @@ def balanced_assignments(members: tuple[str, ...]) -> list[tuple[str, ...]]:
 
 
 def _agrees(output: Value, allowed: Hashable) -> bool:
+    """Compare a recorded output with one from `step`. The model does not track the servers of a group."""
     if not isinstance(allowed, Assignment) or output is None:
         return same(output, allowed)
     number, owners, groups = cast("QueryOutput", output)
@@ -100,6 +105,6 @@ MODEL: Final = Model(
     initial=INITIAL,
     step=step,
     is_read=lambda operation: operation.f == "query" or operation.output is False,
-    partition=one_object,
+    partition=one_object,  # All operations act on the same state, whatever their key.
     agrees=_agrees,
 )

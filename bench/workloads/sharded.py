@@ -49,7 +49,7 @@ def calls(test: Test, random: random.Random) -> Calls:
             lambda: Request("query", CONFIGURATION, NEWEST),
         ),
         final=tuple(Request("get", key) for key in key_names(test)),
-        reconfigure=lambda: move(random),
+        reconfigure=lambda: move(random),  # Quorum churn sends these during failovers.
     )
 
 
@@ -74,6 +74,7 @@ def master_requests(random: random.Random) -> Generator:
 
 def invented_configurations(history: History) -> list[findings.ValueAnomaly]:
     """Find impossible `query` responses, such as too high a number, or an unknown group or server."""
+    # An upper bound: each initial join and each requested change creates at most one configuration.
     newest = len(GROUPS) + sum(op.f in MASTER_SIGNATURES and op.f != "query" for op in history)
     anomalies = []
     for op in history:
@@ -106,6 +107,7 @@ class ShardedChecker:
         return verdict
 
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
+        """Yield the verdict as soon as it is known, and again as its explanation grows."""
         if wrong := invented_configurations(history):
             yield findings.verdict("configurations", wrong, "")
             return

@@ -1,4 +1,9 @@
-"""Clients request snapshots. Each must contain all tokens, and the send of every message that it shows as received."""
+"""Clients request snapshots. Each must contain all tokens, and the send of every message that it shows as received.
+
+Servers keep passing tokens to each other. A snapshot has one part per server. For example, `("s1", 7, (("s2", 3),),
+(("s2", 1),), (("s2", (2, 4)),))` means that s1 holds 7 tokens, has sent 3 messages to s2 and received 1 from it, and
+that two more from s2, with 2 and 4 tokens, are in flight.
+"""
 
 import random
 from typing import TypeAlias

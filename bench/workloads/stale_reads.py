@@ -28,10 +28,12 @@ def calls(test: Test, random: random.Random) -> Calls:
     """Build the requests. Clients are assigned to servers round-robin, so the first ones do the final reads."""
     system = catalogue.system(test.system, test.world, test.workload, test.options)
     declared = system.database.groups if system.database else {}
+    # Count the servers that clients connect to. Without declared groups, that is all of them.
     servers = sum(
         not declared or declared[group].clients for group in system.deploy(test.servers, None).groups.values()
     )
     served = catalogue.supported_workloads(system)
+    # Use `get` and `put` of strings if the system offers those instead of `read` and `write`.
     requests = _NewKeys(random, has_strings="kv" in served and "read_write" not in served)
     return Calls(
         faults=requests,
@@ -77,9 +79,9 @@ class _FinalReads:
 
     def __init__(self, read: Request, keys: Sequence[Value], readers: int) -> None:
         self._read = read
-        self._keys = keys
+        self._keys = keys  # Shared with `_NewKeys`, which fills it during the run.
         self._next_try = dict.fromkeys(range(readers), 0)
-        self._done: Counter[int] = Counter()
+        self._done: Counter[int] = Counter()  # the number of keys that each thread has read
         self._failures: Counter[int] = Counter()
 
     def next(self, context: Context) -> Step:

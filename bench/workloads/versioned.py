@@ -1,4 +1,7 @@
-"""Values with versions: get, and put conditional on the last version seen, every written value unique."""
+"""Values with versions: get, and put conditional on the last version seen, every written value unique.
+
+`get` returns (value, version). `put` takes (value, expected version), and returns True if it wrote the next version.
+"""
 
 import random
 from collections.abc import Iterator
@@ -49,6 +52,7 @@ def calls(test: Test, random: random.Random) -> Calls:
         faults=PerKey(random, {key: value() for key in key_names(test)}),
         probes=(
             lambda: Request("get", next(keys)),
+            # A new key has version 0, so this put's condition holds.
             lambda: Request("put", f"new-{(value := next(values))}", (value, 0)),
         ),
         final=tuple(Request("get", key) for key in key_names(test)),

@@ -1,4 +1,9 @@
-"""Half of the clients write, delete and compact. The others follow the changes, hang up, and resume."""
+"""Half of the clients write, delete and compact. The others follow the changes, hang up, and resume.
+
+Each put or delete returns a *revision*, which grows with every change. `compact` lets the store discard the changes
+before a revision. `watch` opens a stream at a revision, and `follow` continues an open one. `drain` is a last `follow`,
+whose empty result asserts that there are no more changes.
+"""
 
 import random
 from collections import defaultdict
@@ -50,23 +55,23 @@ class Watchers:
     """Follows each client's stream, and sometimes reopens it at the same or an earlier revision."""
 
     def __init__(self, writers: Writers, random: random.Random) -> None:
-        self.positions: defaultdict[int, int] = defaultdict(lambda: 1)
+        self.positions: defaultdict[int, int] = defaultdict(lambda: 1)  # each client's next revision
         self._writers = writers
         self._random = random
 
     def next(self, context: Context) -> Step:
         thread = context.free[0]
         draw = self._random.random()
-        if draw < 0.07:
+        if draw < 0.07:  # 7% reopen at an earlier revision, 3% reopen at the same one, and the rest follow.
             earlier = self._random.choice(self._writers.revisions[-2 * RECENT_REVISIONS :] or [1])
             self.positions[thread] = min(self.positions[thread], earlier)
         return Request("watch" if draw < 0.1 else "follow", input=self.positions[thread], thread=thread)
 
     def update(self, update: Update) -> None:
         match update.completion and update.completion.output:
-            case int() as first:
+            case int() as first:  # The position was compacted, and this is the first revision left.
                 self.positions[update.thread] = first
-            case (*_, (int() as revision, _, _)):
+            case (*_, (int() as revision, _, _)):  # changes as (revision, key, value)
                 self.positions[update.thread] = revision + 1
 
 
@@ -84,6 +89,7 @@ class CatchUp:
     def next(self, context: Context) -> Step:
         if self._end is None:
             self._end = context.now + CATCH_UP_NS
+        # After `_end`, the drains get half as much time again.
         if self._drained.issuperset(context.threads) or context.now > self._end + CATCH_UP_NS // 2:
             return DONE
         thread = next((candidate for candidate in context.free if candidate not in self._drained), None)
@@ -126,7 +132,7 @@ def calls(test: Test, random: random.Random) -> Calls:
 
 WORKLOAD = Workload(
     name="watch",
-    expires=True,
+    expires=True,  # Old changes may expire, so the search must not skip time.
     summary="clients follow a change stream and resume it, while others write, delete and compact",
     calls=calls,
     checkers=(watches(),),

@@ -51,6 +51,8 @@ def find_accepting_model(history: History, model: Model, verdict: Verdict, budge
     if model.name.partition(":")[0] == "kv" and _is_after_a_write(history, verdict.evidence[0]):
         return None
     seconds = CHECK_TIMEOUT_SECONDS if budget.seconds is None else min(CHECK_TIMEOUT_SECONDS, budget.seconds)
+    # A model's hints decide which operations a counterexample may omit. The alternatives of a register (a model with
+    # `access`) or a bank have the same hints, so rechecking the counterexample can rule them out cheaply.
     same_hints = model.access is not None or model.name.partition(":")[0] == "bank"
     for name in _alternative_names(model, verdict.evidence):
         other = by_name(name)
@@ -102,7 +104,7 @@ def _alternative_names(model: Model, evidence: Sequence[Evidence]) -> Sequence[s
     if kind == "bank":
         separator = "," if ":" in model.name else ":"
         return [] if "overdraft" in model.name else [f"{model.name}{separator}overdraft"]
-    if kind not in MODELS or MODELS[kind].told is None:
+    if kind not in MODELS or MODELS[kind].told is None:  # The model takes no argument, unlike `register:0`.
         return ()
     values: dict[object, Value] = {
         canonical(value): value for value in _initial_value_candidates(kind, model, evidence[0])
@@ -115,14 +117,14 @@ def _initial_value_candidates(kind: str, model: Model, evidence: Evidence) -> It
     completed = [operation for operation in evidence.operations if operation.outcome == "ok"]
     if kind == "counter":
         yield from _initial_sums(evidence.operations)
-    elif kind == "versioned":
+    elif kind == "versioned":  # A read returns (value, version), and version 0 is the initial one.
         yield from (each.output[0] for each in completed if isinstance(each.output, tuple) and each.output[1:] == (0,))
     elif model.access is None:
         yield from (operation.output for operation in completed if operation.f in ("get", "read"))
     else:
         for operation in completed:
             value = model.access(operation).reads
-            if value is not ANY:
+            if value is not ANY:  # a read, or a compare-and-set with the input (expected, new)
                 yield operation.output if operation.f == "read" else operation.input[0]  # type: ignore[index]  # a pair
 
 

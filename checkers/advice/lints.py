@@ -1,4 +1,9 @@
-"""Signs that a history was recorded in a way that makes verdicts wrong or weak. Warnings, never a verdict."""
+"""Signs that a history was recorded in a way that makes verdicts wrong or weak. Warnings, never a verdict.
+
+For speed, the lints use `Columns`: one integer array per field, with one row per operation. `f`, `key`, `input`,
+`output` and `error` hold *ids*, which are indices into `columns.values`. Equal values may have different ids. `call`
+and `return_` are positions in the event order, while `invoked` and `completed` are timestamps.
+"""
 
 import re
 from array import array
@@ -103,6 +108,7 @@ def failures_at_the_deadline(columns: Columns) -> Iterator[str]:
     durations: dict[int, list[int]] = {OK: [], FAIL: []}
     for f, outcome, error, invoked, completed in rows:
         is_harmless = outcome == FAIL and (f in reads or str(columns.values[error]).startswith(UNSENT_ERROR_PREFIXES))
+        # `timeouts_that_failed` already reports the `doubtful` errors.
         if outcome in durations and error not in doubtful and completed != NO_TIME and not is_harmless:
             durations[outcome].append(completed - invoked)
     longest = max(durations[FAIL], default=0)
@@ -174,12 +180,13 @@ def values_reused(columns: Columns) -> Iterator[str]:
     mutators = {f for f in distinct(columns.f) if columns.values[f] in names}
     rows = rows_with(columns.f[:MAX_SAMPLED_OPERATIONS], mutators)
     input_ids = take_rows(columns.input, rows)
+    # `written` has one value per distinct id, and `group_of_row` has each write's index into it.
     group_of_row, first_rows = group_equal_rows(input_ids)
     written = all_canonical([columns.values[number] for number in take_rows(input_ids, first_rows)])
     if len({*written}) < len(written):  # Equal values have different ids.
         numbers = {value: number for number, value in enumerate(written)}
         input_ids = take_rows(array("i", map(numbers.__getitem__, written)), group_of_row)
-    elif len(written) == len(rows):
+    elif len(written) == len(rows):  # Every write has its own value.
         return
     _, distinct_writes = group_equal_rows(take_rows(columns.key, rows), input_ids)
     total = len(rows)
@@ -224,6 +231,7 @@ def clock_backwards(columns: Columns) -> Iterator[str]:
     if index is None:
         return
     intervals = list(islice(zip(columns.call, columns.return_, strict=True), MAX_SAMPLED_OPERATIONS))
+    # `ranks[i]` is the position of the event with the timestamp `times[i]`.
     ranks = sorted({rank for each in intervals for rank in each} - {NEVER})
     row = next(row for row, (call, end) in enumerate(intervals) if ranks[index] in (call, end))
     yield (

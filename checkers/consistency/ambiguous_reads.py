@@ -2,6 +2,9 @@
 
 A *read map* assigns a source write to each read. The guarantee holds if it holds under some read map. Assigning another
 read can only add violations, so the search assigns one read at a time, and backtracks at the first violation.
+
+For example, after `write 1`, `write 2`, `write 1`, a read of 1 has two possible sources. The source None is the initial
+value. Each `Versions` in `registers` holds the operations of one key.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -58,7 +61,7 @@ def decide(
     certain, unclear = search.check_read_map({})
     if certain.validity is not Validity.VALID or not unclear:
         return certain
-    if certain.holds:
+    if certain.holds:  # The reads with a single source pass, so the others decide.
         if is_implied():
             return certain
         with suppress(_LimitReachedError):
@@ -94,6 +97,7 @@ class _Search:
         self._maps = maps
         self._check = check
         self._deadline = None if budget.seconds is None else monotonic() + budget.seconds
+        # Each attempt checks all `len(maps)` operations. Even the longest history gets two attempts.
         self._attempts_left = 2 + MAX_CHECKED_OPERATIONS // max(len(maps), 1)
 
     def check_read_map(self, chosen: ReadMap) -> tuple[Finding, list[Operation]]:

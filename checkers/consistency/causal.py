@@ -98,10 +98,10 @@ def unwritten_reads(operations: Sequence[Operation]) -> list[ValueAnomaly]:
 def causal_anomalies(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find a cycle in the causal order or, if there is none, the reads of causally overwritten values."""
     past = CausalPast(operations)
-    if past.unordered:
+    if past.unordered:  # the operations on or after a cycle
         return [ValueAnomaly("cycle in the causal order", None)]
     anomalies = []
-    for newer, read in past.missed():
+    for newer, read in past.missed():  # the positions of a write or delete, and of a read that missed it
         value = operations[read].output
         name = f"{'initial' if value is None else 'overwritten'} value read causally after it was replaced"
         anomalies.append(ValueAnomaly(name, value, (operations[newer], operations[read])))

@@ -7,6 +7,9 @@ A *chain* is a path in the causal order. This one ends in a stale read:
 
 The *write guarantees* are monotonic writes and writes-follow-reads. The chain above relies only on the first, because
 it passes from a write to a later write of the same process, but never from a read to a write.
+
+A *step* is one read or write, identified by its position in `_steps`. The two steps of a compare-and-set share an
+`index`. In `CausalPast`, `following` has each step's direct successors, and `unordered` the steps on or after a cycle.
 """
 
 from collections.abc import Iterator, Sequence
@@ -58,7 +61,7 @@ class CausalChains:
                 )
             if required in (0, ALL_GUARANTEES, chain.guarantees):
                 return Finding(Validity.INVALID, evidence=chain.evidence)
-            if required in chain.guarantees:
+            if required in chain.guarantees:  # The chain relies on both guarantees, so either may be at fault.
                 inconclusive_reason = (
                     f"it cannot hold together with the other write guarantee: {chain.evidence.sentences[0]}"
                 )
@@ -105,6 +108,7 @@ class CausalChains:
     def _is_in_session(self, one: int, other: int) -> bool:
         """Return whether process order has the steps in this order. An edge to a read can also point backwards."""
         first, second = self._steps[one], self._steps[other]
+        # An operation with an unknown outcome may take effect after later operations of its process.
         has_taken_effect = first.outcome == "ok" or first.index == second.index
         return one < other and first.process == second.process and has_taken_effect
 
@@ -131,8 +135,8 @@ def _traced_steps(register: Versions) -> Iterator[Operation]:
     """Yield the reads and writes that certainly took effect, with each value replaced by the index of its write."""
     for operation in filter(register.happened, register.operations):
         access = register.access[operation.index]
-        if access.reads in register.writers:
-            writer = register.writers[access.reads]
+        if access.reads in register.writers:  # It read a value with a single source.
+            writer = register.writers[access.reads]  # None for the initial value
             yield structs.replace(operation, f="read", output=writer and writer.index)
         if access.writes is not ANY:
             yield structs.replace(operation, f="write", input=operation.index)

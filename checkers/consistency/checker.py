@@ -39,7 +39,7 @@ _WRITE_GUARANTEES: Final = Guarantee.MONOTONIC_WRITES | Guarantee.WRITES_FOLLOW_
 _GUARANTEES_BY_LEVEL: Final = {
     **{guarantee.title: guarantee for guarantee in Guarantee},
     SESSIONS: Guarantee(ALL_GUARANTEES),
-    "causal": Guarantee(0),
+    "causal": Guarantee(0),  # Only causal chains are checked, and any chain counts.
 }
 _VERDICT_PHRASES: Final = {Validity.VALID: "holds", Validity.INVALID: "is violated", Validity.UNKNOWN: "is undecided"}
 _TITLES: Final = {
@@ -51,7 +51,7 @@ _TITLES: Final = {
 
 def consistency(model: Model, level: str) -> Checker:
     """Return the checker for a level in levels.py. Raise UsageError if the model does not support the level."""
-    if model.access is None and level != "sequential":
+    if model.access is None and level != "sequential":  # Only models of a single value have `access`.
         why = "can only be checked for registers with a single initial value"
         raise UsageError(f"the level {level} {why}, not for the model {model.name}: try --level sequential")
     return _Consistency(model, level)
@@ -65,7 +65,7 @@ class _Consistency(Struct, frozen=True):
         return dict.fromkeys(self.model.functions, Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        with without_collector():
+        with without_collector():  # pauses garbage collection
             finding = self._check_level(history, budget)
             if finding.validity is Validity.VALID and (reason := self._inconclusive_reason(history, budget)):
                 finding = Finding(Validity.UNKNOWN, reason)
@@ -112,6 +112,7 @@ class _Consistency(Struct, frozen=True):
         if not is_causal:
             for register in registers:
                 violations += find_violations(register, version_graph(register))
+        # These hold for every version order. The others assume real-time order, which these levels do not require.
         in_any_order = [broken for broken in violations if broken.order == "any"]
         for broken in in_any_order:
             if _breaks(broken, required):
@@ -137,5 +138,7 @@ def _premises(required: Guarantee) -> Guarantee:
 
 def _breaks(broken: SessionViolation, required: Guarantee) -> bool:
     """Return whether the violation breaks the required guarantee, assuming its premises."""
+    # `broken.guarantees` is a minimal set of flags that cannot hold together, and `in` tests for a subset. If it is
+    # empty, no version order exists at all, which breaks every guarantee.
     in_force = required | _premises(required)
     return broken.guarantees in in_force and (not broken.guarantees or bool(broken.guarantees & required))

@@ -1,4 +1,8 @@
-"""Rejoins the operations of a client that the history loader split across several processes."""
+"""Rejoins the operations of a client that the history loader split across several processes.
+
+A process runs one operation at a time, and ends at an unknown outcome. If a client in a file continues anyway, the
+loader gives it a new process. `labels.clients` has a (process, client) pair for each process that the loader numbered.
+"""
 
 from itertools import count
 
@@ -11,7 +15,7 @@ from splitbrain.histories.operation import Operation
 def is_split(history: History) -> bool:
     """Return whether the loader split a client into several processes, and thus into several sessions."""
     clients = [client for _, client in history.labels.clients]
-    has_renumbered_client = int in map(type, clients)
+    has_renumbered_client = int in map(type, clients)  # A numbered client is listed only for its further processes.
     has_repeated_name = len({*clients}) < len(clients)
     return has_renumbered_client or has_repeated_name
 

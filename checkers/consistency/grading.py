@@ -99,6 +99,7 @@ def _check_weaker_levels(history: History, model: Model, budget: Budget, suspect
     graphs = {register.key: (register, version_graph(register)) for register in registers}
     violations: list[SessionViolation] = []
     for register, graph in graphs.values():
+        # Kinds of violations that an earlier key has shown are skipped.
         known = [(violation.guarantees, violation.order) for violation in violations]
         violations += find_violations(register, graph, known)
 
@@ -129,6 +130,7 @@ def _check_weaker_levels(history: History, model: Model, budget: Budget, suspect
 
 
 def _count_repeated_writes(register: Versions) -> int:
+    """Count the acknowledged writes whose value is not unique. `value_written` is ANY for those."""
     writes = (each for each in register.operations if register.access[each.index].writes is not ANY)
     return sum(each.outcome == "ok" and register.value_written(each) is ANY for each in writes)
 
@@ -138,7 +140,7 @@ def _select_keys(
 ) -> tuple[Mapping[Value, Sequence[Operation]], int]:
     """Return the operations of each key to check, and the number of suspect keys that exceed the limit."""
     objects: dict[Value, list[Operation]] = {}
-    if model.partition is not Model.partition:
+    if model.partition is not Model.partition:  # The model defines its own objects, instead of one per key.
         for operation in history.operations:
             objects.setdefault(model.partition(operation), []).append(operation)
     counts = {key: len(operations) for key, operations in objects.items()} or sizes(history)
@@ -214,6 +216,7 @@ def headline(graded: Graded) -> str:
     if not graded.staleness:
         return text
 
+    # `least` is a lower bound on the age of the stalest read, so 0 means that no read is certainly stale.
     has_wrong_read = any(staleness.least or staleness.unexplained for staleness in graded.staleness)
     is_fully_traced = not graded.untraced and not graded.repeated
     if has_wrong_read or is_fully_traced:
@@ -251,6 +254,7 @@ def _describe_guarantees(graded: Graded) -> str:
 
 
 def _describe_conflict(state: str) -> str:
+    """Turn the status "not-with:A,B" into "conflicts with A and B"."""
     return state.replace("not-with:", "conflicts with ").replace(",", " and ")
 
 

@@ -42,6 +42,7 @@ class TrafficLog:
 
     def connect(self, ends: Iterable[int], dialler: str, port: int) -> None:
         """Register a new connection between two nodes."""
+        # Each connection has two entries, one per end. Connections are numbered from 1.
         self._connections |= dict.fromkeys(ends, Connection(len(self._connections) // 2 + 1, dialler, port))
 
     def connection_of(self, end: int) -> int:
@@ -59,6 +60,7 @@ class TrafficLog:
         port = int.from_bytes(packet[_PORT])
         data = packet[_PAYLOAD]
         recorded = self._simulation.truncate_for_report("transfer", data)
+        # Connection 0 marks a datagram. `datagram_delivered` corrects the arrival time and `is_late`.
         self._datagrams[number] = Transfer(0, src, port, src, dst, len(data), sent, sent, False, recorded)
         return number
 
@@ -91,11 +93,13 @@ class WireTap:
     capture: PacketCapture | None
 
     def arrived(self, packet: Packet, *, is_lost: bool) -> None:
+        """Record a packet that reached `dst`. It `is_lost` if no program there can receive it."""
         if self.capture is not None:
             self.capture.segment(packet)
         if self.log is not None:
             self.log.add(self.src, self.dst, packet, is_lost=is_lost)
 
     def lost(self, packet: Packet) -> None:
+        """Record a packet that a fault dropped on the way. The capture has only packets that arrived."""
         if self.log is not None:
             self.log.add(self.src, self.dst, packet, is_lost=True)

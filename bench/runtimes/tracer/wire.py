@@ -1,6 +1,11 @@
 """Applies network faults to a *wire*: one direction of the link between two traced machines.
 
 While a wire has no fault, the native loop delivers its TCP packets without calling Python (_native/loop/).
+
+The base class `Link` stores the active faults by id (`unit`): `cuts` has the partitions, `_rules` the packet delays,
+losses, resets and bandwidth limits, and `valve` the `links.hold` faults, which buffer data and may then release it at a
+limited rate. Its `stops()` and `rejects()` also count the current packet as affected. A partition queues TCP packets,
+because TCP would retransmit them, but drops datagrams.
 """
 
 from collections.abc import Callable, Sequence
@@ -30,7 +35,7 @@ REFUSAL_DELAY_NS: Final = 25 * MILLISECOND
 class Flag(IntEnum):
     """The TCP packet types."""
 
-    SYN, SYN_ACK, DATA, FIN, RST, ACK, PROBE = b"SADFRKP"
+    SYN, SYN_ACK, DATA, FIN, RST, ACK, PROBE = b"SADFRKP"  # One letter each. PROBE is a keepalive.
 
 
 class Packet(Struct, frozen=True, gc=False):
@@ -129,7 +134,7 @@ class Wire(Link):
     def disturb(self, fault: Fault, random: Random) -> None:
         super().disturb(fault, random)
         self._update_loop()
-        for packet in self._queue:
+        for packet in self._queue:  # A new hold also affects the packets that are already waiting.
             self.valve.count(packet.receiver, fault.unit)
 
     def restore(self, unit: int, now: int) -> None:
@@ -161,7 +166,7 @@ class Wire(Link):
             if packet.is_control or not is_unsent or receiver not in (None, packet.receiver):
                 self._queue.append(packet)
             else:
-                self._loop.leave_gap(packet.receiver)
+                self._loop.leave_gap(packet.receiver)  # That end accepts no later data.
                 self._lose(packet)
 
     def depart(self, receiver: int, flag: int, data: bytes, sent: int) -> int | None:
@@ -199,6 +204,8 @@ class Wire(Link):
         self._tap.arrived(Packet(receiver, flag, data, sent), is_lost=is_lost)
 
     def signal(self, receiver: int, flag: int) -> None:
+        """Send a TCP packet that is never retransmitted, such as a keepalive. Faults treat it like a datagram."""
+
         def arrive() -> None:
             if self._tap is not None:
                 self._tap.arrived(Packet(receiver, flag), is_lost=False)
@@ -211,7 +218,7 @@ class Wire(Link):
 
         def arrive() -> None:
             if not self.stops() and self._has_power:
-                self._loop.record(self.number, datagram)
+                self._loop.record(self.number, datagram)  # Adds it to the run's hash.
                 deliver()
                 if self._listener is not None:
                     self._listener(sent)
@@ -227,6 +234,7 @@ class Wire(Link):
         return self.is_blocked or bool(self._queue or self._held_receivers) or not self.valve.idle(self._timers.now)
 
     def _update_loop(self) -> None:
+        """Tell the native loop whether it must call `depart` and `arrive` for this wire's packets."""
         sees_arrivals = self._may_delay or self._listener is not None or self._passes is not None
         sees_departures = bool(self._rules) or self._send_listener is not None
         self._loop.set_faults(self.number, self.is_blocked, sees_departures, sees_arrivals)

@@ -1,4 +1,9 @@
-"""Runs an adapter's workers under the tracer. They share their launcher's machine, and each takes an address."""
+"""Runs an adapter's workers under the tracer. They share their launcher's machine, and each takes an address.
+
+A *worker* is a process that runs the adapter's client code, and the *launcher* forks the workers. The bench is not
+traced, and talks to them over Unix sockets. It must never block on one: a traced machine runs only during a *slice*, a
+period that the bench's event loop grants it.
+"""
 
 import os
 import pickle
@@ -67,10 +72,11 @@ class TracedLauncher:
             self.machine.start([command], directory, log, environment)
             self.machine.wake()
             self.control: MessagePipe = self.line(self._accept(listener, log))
-            self.descriptors = self._accept(listener, log)
+            self.descriptors = self._accept(listener, log)  # Passes file descriptors to the launcher.
         simulation.loop.report_all(self.machine.number, False)
 
     def line(self, end: socket.socket) -> MessagePipe:
+        """Take over the bench's end of a socket, and return it as a pipe."""
         line = TracedPipe(socket.socket(fileno=end.detach()), self._clock, self.machine.wake)
         self._pipes[line.fileno()] = line
         self._poll.register(line, select.EPOLLIN | select.EPOLLOUT | select.EPOLLRDHUP | select.EPOLLET)
@@ -109,7 +115,7 @@ class TracedPipe:
         self._socket = end
         self._clock = clock
         self._wake = wake
-        self._alarm: Callable[[], None] | None = None
+        self._alarm: Callable[[], None] | None = None  # Ends the wait of a thread that is in `poll`.
         self._unsent = bytearray()
         self._unread = bytearray()
         self._messages: deque[bytes] = deque()
@@ -168,6 +174,8 @@ class TracedPipe:
         try:
             while data := self._socket.recv(MAX_PACKET_BYTES):
                 self._unread += data
+                # A short read has emptied the socket. After a hang-up, read on to see the end of the stream, because
+                # epoll is edge-triggered and does not report it again.
                 if len(data) < MAX_PACKET_BYTES and not may_end:
                     break
             self._has_ended = not data

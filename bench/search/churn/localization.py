@@ -26,6 +26,7 @@ def localize_scenes(investigation: Investigation, on_result: Callable[[RunResult
             break
         tried.add((test.plan, test.seed))
         rerun = investigation.rerun(test)
+        # The budget is counted in steps (`plan.walk`). Starting the servers costs as much as a few steps.
         budget -= len(rerun.plan.walk) + search_tuning.SCENES_OF_START
         if investigation.is_reproduction(rerun):
             result = rerun

@@ -2,6 +2,11 @@
 
 Consecutive steps share a *style*, a set of probabilities, because a deep bug usually needs the same kind of step
 several times in a row.
+
+A step waits for `writes` writes, and then for an event (`ends_at`): a server's "broadcast" as it is elected, its
+"response" as it commits, or any "packets". Then one server leaves, and an absent one `returns`. The one that left still
+gets `stranded` writes, and then `hides` from clients. A `rule` adds a fault during the step, such as a restart after
+each reply of one class. With `races`, all servers first pause, so that their timers fire together.
 """
 
 from collections.abc import Collection, Iterator
@@ -41,9 +46,11 @@ def _plain_style(endings: dict[Ending, int], servers: int, random: Random) -> It
         yield Scene(
             writes=random.randint(1, max_writes) if random.random() < write_probability else 0,
             ends_at=ending,
+            # An election involves the `servers // 2` followers of a smallest majority.
             packets=random.randint(1, search_tuning.ELECTION_PACKETS * (servers // 2)) if ending == "packets" else 1,
             stranded=stranded,
             hides=random.random() < hide_probability,
+            # Only with five or more servers can several be absent.
             returns=random.choice(("first", "last")) if servers > 4 else "first",
         )
 
@@ -60,6 +67,7 @@ def _mixed_style(families: Collection[str], servers: int, random: Random) -> Ite
     keeps_key = random.random() < search_tuning.KEEPS_KEY
     for scene in _plain_style(random.choice(search_tuning.ENDINGS), servers, random):
         fault_type = weighted(fault_weights, random)
+        # Only a partition allows a concurrent restart.
         has_restart = fault_type == "partition" and random.random() < restart_probability
         yield replace(
             scene,

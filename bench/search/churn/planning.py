@@ -1,4 +1,10 @@
-"""Plans a quorum churn run by generating its steps: the `Scene`s of `Plan.walk`."""
+"""Plans a quorum churn run by generating its steps: the `Scene`s of `Plan.walk`.
+
+A step waits for `writes` writes and then for `packets` packets. Then one server `leaves`, and an absent one `returns`.
+The one that left still gets `stranded` writes, which it cannot commit. A step without writes is *cut short*: it may end
+in the middle of an election. With *triggers*, only packets that cause an election or a commit count (`ends_at`). This
+module generates the steps for external (`traced`) programs, and node_planning.py the others.
+"""
 
 from collections import Counter
 from collections.abc import Collection, Iterator
@@ -43,7 +49,7 @@ def supports_churn(test: Test) -> bool:
     """Return whether quorum churn applies: a group may be partitioned, and its majority should keep serving."""
     if not leaves_faults_open(test) or not (is_traced(test) or _supports_node_churn(test)):
         return False
-    has_failovers = resolve(test)[0].fault_model.failover != 0
+    has_failovers = resolve(test)[0].fault_model.failover != 0  # None means that the failover time is unknown.
     return has_failovers and is_store(test) and "partition" in _families(test) and bool(_churn_groups(test))
 
 
@@ -58,6 +64,7 @@ def with_churn_plan(test: Test, scenes: int, *, has_triggers: bool = False) -> T
         steps = _scenes(_families(test), size, random)
     else:
         families = _families(test)
+        # Asyncio services exchange bytes over `sockets`. Only Python nodes have message classes.
         steps = node_scenes(families, size, random, has_message_classes=not model.sockets)
         if test.rules.varies_node_search:
             steps = with_variations(steps, families, size, test.seed, has_message_classes=not model.sockets)
@@ -67,6 +74,7 @@ def with_churn_plan(test: Test, scenes: int, *, has_triggers: bool = False) -> T
 
 def _supports_node_churn(test: Test) -> bool:
     """Churn sends its own reads and writes, so it needs a key-based workload, and no fixed run length or rate."""
+    # `rules` turns features off for earlier releases. A test is `open_ended` unless it sets its time or requests.
     if not test.rules.walks_nodes or not test.open_ended or {"operations", "rate"}.intersection(explicit_sizes(test)):
         return False
     if is_users(test.workload):  # It may rely on the order of its requests.
@@ -86,18 +94,20 @@ def _churn_groups(test: Test) -> list[tuple[str, int]]:
     return [
         (name if len(sizes) > 1 else "", size)
         for name, size in sizes.items()
+        # Each server needs a client, and the group must tolerate partitions (`cut`).
         if 3 <= size <= test.clients and system.fault_model.tolerance(name).cut
     ]
 
 
 def _families(test: Test) -> set[str]:
+    """Return the fault types that the test selects and the system tolerates."""
     system, _ = resolve(test)
     model = system.fault_model.among(deploy(system, test).groups)
     names = set(parse(test.faults, model))
-    if is_swarm(test.faults):
+    if is_swarm(test.faults):  # the default selection
         names.update(("kill", "pause", "power"))
     if not model.traced:
-        names.update(demanded(test.faults, model))
+        names.update(demanded(test.faults, model))  # such as `old-messages`
     if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
         names.discard("power")
     return names.intersection(allowed(model))
@@ -163,6 +173,7 @@ def _scene(style: _Style, previous: Scene | None, followers: int, random: Random
     return Scene(
         writes=writes,
         packets=packets,
+        # The exponent is 1 for three servers and 4 for five, so followers leave more often in a larger group.
         leaves="leader" if random.random() < search_tuning.LEADER_LEAVES ** (followers**2) else "follower",
         by=fault_type,
         stranded=random.randint(1, style.max_stranded) if style.max_stranded and fault_type == "partition" else 0,
@@ -172,6 +183,7 @@ def _scene(style: _Style, previous: Scene | None, followers: int, random: Random
 
 
 def _chance_to_cut_short(style: _Style, before: Scene | None) -> float:
+    """The chance is lower after a restart, whose damage needs writes, and if the leader stayed (no election)."""
     if before is None:
         return 0
     if before.restarts != "nobody":

@@ -44,7 +44,7 @@ class ChurnRun(SearchRun):
                 raise
             self.execute(self._abandon_size(choices[0], test, str(error), command(_without_faults(test))))
             return
-        if result.found_by and choices:
+        if result.found_by and choices:  # `found_by` names the failed checks.
             self._set_provisional_result(result)
             if (control := self._failing_control(test)) is not None:
                 self.execute(self._abandon_size(choices[0], test, control.record.sentence, self._save_control(control)))
@@ -58,6 +58,7 @@ class ChurnRun(SearchRun):
         failure = failure_of(self.result)
         if failure is None or not self.result.plan.walk:
             return
+        # Later churn runs get this key in `skip_localization`.
         self.coverage = replace(self.coverage, unplaced=failure.key)
         if failure.key not in skip_localization:
             with self._localizing():
@@ -80,6 +81,7 @@ class ChurnRun(SearchRun):
     def _abandon_size(self, name: str, test: Test, sentence: str, replay_command: str) -> Test:
         """Report an unsupported size, avoid it from now on, and return the test with its default value."""
         chosen = dict(self.effort.sizes)
+        # The number of clients was chosen to suit the number of servers.
         names = chosen.keys() & ({"servers", "clients"} if name == "servers" else {name})
         usual = with_default_sizes(test, names)
         self.effort = replace(
@@ -126,4 +128,5 @@ def has_tested_little(result: RunResult) -> bool:
     if result.grade not in ("vacuous", "inert") or healed_at is None:
         return False
     late = [op for op in result.history.operations if op.invoked >= healed_at]
+    # Recovered: each operation type that was tried after the faults had an attempt without an error.
     return {op.f for op in late} == {op.f for op in late if op.outcome == "ok" or not op.error}

@@ -27,11 +27,13 @@ class QuorumChurn(SearchStrategy):
         scenes = min(search_tuning.MAX_SCENES, search_tuning.FIRST_SCENES * (state.earlier_runs + 1))
         has_triggers = _uses_triggers(test, state.earlier_runs)
         if has_triggers and "timeout" not in state.fixed:
+            # A write to an isolated leader can be acknowledged only two elections later.
             chosen["timeout"] = search_tuning.TRIGGERED_TIMEOUT * test.timeout
         test = with_churn_plan(replace(test, **chosen), scenes, has_triggers=has_triggers)
         return PlannedRun(test, SearchCost("walk", tuple(chosen.items())), tuple(sorted(state.ledger.churn_failures)))
 
     def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
+        # A stored step omits default values, so it has `ends_at` only if it uses a trigger.
         has_triggers = is_traced(test) and any("ends_at" in scene for scene in stored_plan["walk"])
         if has_triggers and "timeout" not in sizes.explicit_sizes(test):
             test = replace(test, timeout=search_tuning.TRIGGERED_TIMEOUT * test.timeout)
@@ -39,6 +41,7 @@ class QuorumChurn(SearchStrategy):
 
 
 def _uses_triggers(test: Test, earlier_runs: int) -> bool:
+    """Whether this run's steps wait for elections and commits, instead of a random number of packets."""
     offset = earlier_runs - search_tuning.FIRST_TRIGGERED
     return (
         test.rules.has_walk_triggers and is_traced(test) and offset >= 0 and offset % search_tuning.TRIGGERED_EVERY == 0

@@ -2,6 +2,8 @@
 
 Each variation has its own random stream, and is off in some runs or styles, because a fault that exposes one bug can
 hide another (Groce et al. 2012, "Swarm Testing").
+
+A *style* is a series of consecutive steps (`Scene`) with the same probabilities.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -31,6 +33,7 @@ def with_variations(
 
 
 def _with_splits(scenes: Iterator[Scene], random: Random) -> Iterator[Scene]:
+    """Cut off the leader together with a follower. With five or more servers, the rest is still a majority."""
     for scene, is_chosen in zip(scenes, _choices(search_tuning.SPLITS, random), strict=False):
         yield replace(scene, splits=True, by="partition", restarts="nobody") if is_chosen else scene
 
@@ -46,6 +49,7 @@ def _with_quorum_loss(scenes: Iterator[Scene], servers: int, random: Random) -> 
 
 
 def _with_interrupted_writes(scenes: Iterator[Scene], random: Random) -> Iterator[Scene]:
+    """Kill a server between two disk writes of one handler."""
     for scene, is_chosen in zip(scenes, _choices(search_tuning.INTERRUPTED_WRITES, random), strict=False):
         yield replace(scene, interrupts_writes=is_chosen)
 

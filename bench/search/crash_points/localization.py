@@ -3,6 +3,10 @@
 1. Rerun without crash-point faults. If the moves alone fail (see planning.py), the failure has no crash point.
 2. Rerun with only the suspect. If that fails, it is the crash point.
 3. Otherwise bisect for the shortest failing prefix of the faults. Its last fault is the next suspect.
+
+A rerun changes the crash-point settings (`Aim`): `most` limits the number of faults, and `only` lists the allowed
+points. Empty `tried` and `spared` discard what earlier runs learned. An effect has a `place` if it began at a crash
+point; otherwise it belongs to a *move*, such as deposing the leader.
 """
 
 from collections.abc import Callable, Sequence
@@ -61,6 +65,7 @@ def _find_required_point(result: RunResult, reproduce: Reproducer, on_result: Ca
     faults = _crash_point_faults(result)
     if not faults:  # The moves have failed, but only in a later round.
         return result
+    # The number of crash-point faults before the failure is the likeliest length of the shortest failing prefix.
     guess = max(1, sum(effect.place is not None for effect in faults_before_failure(result)))
     if (alone := _reproduce_with_suspects(faults[:guess], reproduce)) is not None:
         return alone
@@ -74,6 +79,7 @@ def _find_required_point(result: RunResult, reproduce: Reproducer, on_result: Ca
             on_result(result)
         else:
             longest_passing = count
+    # If the guess was right, its suspects have already passed above.
     alone = None if shortest_failing == guess else _reproduce_with_suspects(faults[:shortest_failing], reproduce)
     return _with_required_sites(result, _suspects(faults[:shortest_failing])[-1]) if alone is None else alone
 

@@ -43,10 +43,11 @@ FAULTS_OF_MOVE: Final[dict[Move, tuple[str, ...]]] = {
 
 def leaves_faults_open(test: Test) -> bool:
     """Whether the test is simulated, and leaves its faults to the search."""
+    # The user has fixed the faults, the requests or the event order (`trace`), or asks for a special kind of test.
     is_chosen = test.plan or test.schedule or test.requests or test.trace or test.upgrade or test.beyond_tolerance
     if is_chosen or not test.rules.has_aimed_runs or not runtime_kind_for(test).is_deterministic:
         return False
-    return not resolve(test)[1].script
+    return not resolve(test)[1].script  # A workload's script drives the whole run itself.
 
 
 def is_traced(test: Test) -> bool:
@@ -66,8 +67,9 @@ def first_aim(test: Test) -> Aim | None:
     system, workload = resolve(test)
     model = system.fault_model.among(deploy(system, test).groups)
     names = {*parse(test.faults, model)}
-    if is_swarm(test.faults):
+    if is_swarm(test.faults):  # the default selection
         names |= {"power", "kill"}.intersection(allowed(model))
+        # "idle" skips more than a day, so it needs a workload whose data is known not to expire.
         if not catalogue.is_users(test.workload) and not workload.expires:
             names.add("idle")
     kill: Family | None = "kill" if "kill" in names else None
@@ -77,8 +79,10 @@ def first_aim(test: Test) -> Aim | None:
     moves = tuple(move for move in MOVE_ORDER if names.issuperset(FAULTS_OF_MOVE.get(move, ())))
     has_sizes = "large" in catalogue.options(system, test.workload).get(large_values.OPTION, ())
     may_enlarge = has_sizes and large_values.OPTION not in dict(test.options)
+    # Types of points other than file operations. The one without a `namer` is for thread suspension.
     kinds = tuple(name for name, kind in KINDS.items() if name != FILE and kind.namer and kind.family in names)
     return (
+        # `kill` becomes `at_changes`, the fault before a file change. `power` becomes `at_syncs`.
         Aim(moves, kill, power, MAX_CRASH_POINT_FAULTS, enlarges_values=may_enlarge, kinds=kinds)
         if kill or power or kinds
         else None
@@ -89,7 +93,7 @@ def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable) ->
     """Give the test a plan that targets the least-tried crash points. After the first run, shuffle the moves."""
     avoided = table.avoided
     if not initial_aim.at_changes:  # Without kills, no fault would be left.
-        avoided = avoided.difference(MAY_REST)
+        avoided = avoided.difference(MAY_REST)  # MAY_REST: the fault types that the table disables temporarily
     moves = [move for move in initial_aim.moves if avoided.isdisjoint(FAULTS_OF_MOVE.get(move, ()))]
     if table.runs:
         stream(test.seed, "nemesis", "moves").shuffle(moves)
@@ -100,7 +104,7 @@ def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable) ->
     may_enlarge = initial_aim.enlarges_values and LARGE_VALUES.name not in avoided and table.runs >= SMALL_RUNS
     enlarges = may_enlarge and stream(test.seed, "nemesis", "values").random() < LARGE_RUNS
     tried = tuple(sorted(table.tried.items()))
-    spared = tuple(sorted(table.failing))
+    spared = tuple(sorted(table.failing))  # These points are skipped, because their failure is known.
     aim = replace(initial_aim, moves=tuple(moves), tried=tried, spared=spared, enlarges_values=enlarges)
     if aim.at_syncs in avoided:
         aim = replace(aim, at_syncs=None)

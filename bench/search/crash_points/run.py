@@ -1,4 +1,8 @@
-"""Runs one crash-point test, checks whether a risky move explains its failure, and localizes the crash point."""
+"""Runs one crash-point test, checks whether a risky move explains its failure, and localizes the crash point.
+
+A *risky move* (`Risk`) is a time skip or the use of large values. Either can break a correct server, so control runs
+decide whether the failure counts, is ignored ("excused") or is unknown. The `witness` is the run that shows which.
+"""
 
 from collections.abc import Collection
 from dataclasses import replace as changed
@@ -22,6 +26,7 @@ class CrashPointRun(SearchRun):
 
     def execute(self, test: Test) -> None:
         result = self._record_coverage(self._first_run(test))
+        # The run itself may have ignored a crash that followed a time skip ("idle").
         crash = next((crash for crash in result.record.crashes if crash.excuse == "idle"), None)
         if crash is not None:
             self._ignore_risk(SKIPPED_TIME, crash.sentence, self._save_control(result))  # No other fault had begun.
@@ -37,8 +42,9 @@ class CrashPointRun(SearchRun):
                 self._ignore_risk(risk, result.record.sentence, self._save_control(assessment.witness))
             elif assessment.outcome == "unknown":
                 unknown = self._as_unknown(risk, result, assessment.witness)
+            # The run without this move may have another failure, which the next risk must assess.
             result = assessment.witness if assessment.outcome == "failure" else assessment.without_move
-        if unknown is not None and result.found_by:
+        if unknown is not None and result.found_by:  # A definite failure takes precedence.
             self._notes.append(f"{unknown.record.sentence}: {unknown.record.command}")
         self._set_result(result if unknown is None or result.found_by else unknown)
 
@@ -49,6 +55,7 @@ class CrashPointRun(SearchRun):
         if failure.key not in skip_localization:
             with self._localizing():
                 self._set_result(localize_crash_point(self._investigation, self._set_result))
+        # `blamed` has the crash points that the failure needs. `only` is set if faults at those points suffice.
         aim = aim_of(self.result.test)
         self.coverage = replace(
             self.coverage,

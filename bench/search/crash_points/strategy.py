@@ -25,7 +25,7 @@ class CrashPointInjection(SearchStrategy):
         )
 
     def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
-        return _planned(test, CoverageTable(runs=1))
+        return _planned(test, CoverageTable(runs=1))  # A first run would omit the expensive moves.
 
 
 def _planned(test: Test, table: CoverageTable) -> Test:

@@ -9,6 +9,9 @@ These reruns are used:
 - Other sites. A thread suspended with a lock makes others queue, and they then race elsewhere. A stall is *overtaken*
   if an operation starts and completes during it. If the stall was not overtaken, or no suspect fails, further runs look
   for one that is.
+
+A rerun changes the plan's `Stalls`: `only` and `spared` list the sites to use and to skip, `most` limits the number of
+stalls, and `endings` are the kills that may end one. Such a kill comes KILL_LEAD_NS before the stall's planned end.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -97,6 +100,7 @@ class _Localizer:
             return False
         for site in sites[::-1]:
             fewer = [other for other in sites if other != site]
+            # Skip the empty set, and a single site that has already passed.
             if (len(fewer) > 1 or not self._passing_sites.issuperset(fewer)) and self._fails_at(fewer):
                 sites = fewer
         return True
@@ -125,7 +129,7 @@ class _Localizer:
     def _fails_at(self, sites: list[str]) -> bool:
         stalls = self.result.plan.stalls
         assert stalls is not None
-        kills_often = stalls.endings and not stalls.after_checkpoints
+        kills_often = stalls.endings and not stalls.after_checkpoints  # A checkpoint is rare, but a sync is not.
         most = (
             search_tuning.KILLS_AT_SUSPECT * len(sites) if kills_often and _fails_after_recovery(self.result) else None
         )
@@ -187,6 +191,7 @@ def _without_stalls(result: RunResult) -> Test:
     """Remove the stalls, but keep the kills that ended them, at their recorded times."""
     plan = result.plan
     begun = {effect.unit: effect.started or 0 for effect in result.record.effects}
+    # `timing.chosen` lists the planned faults, and then those that were added during the run.
     kills = [fault for fault in result.timing.chosen[len(plan.faults) :] if fault.family != STALL]
     for fault in kills:
         plan = plan.with_fault(replace(fault, at=begun[fault.unit]))
@@ -210,6 +215,7 @@ def _suspects(result: RunResult) -> list[Effect]:
 
     def weight(stall: Effect) -> tuple[int, int]:
         start, end = stall.started or 0, stall.stopped or failure.time
+        # `holds_one`: the stall lies within an operation. `is_overtaken`: an operation lies within the stall.
         holds_one = any(first <= start and end - search_tuning.KILL_LEAD_NS <= last for first, last in spans)
         is_overtaken = any(start <= first and last <= end for first, last in spans)
         is_killed = holds_one and any(kills_during(stall, result.record.effects))

@@ -20,6 +20,7 @@ from ..crash_points.planning import first_aim, may_choose_faults
 
 def can_stall(test: Test) -> bool:
     """Whether the test names stalls, or has default faults with pauses."""
+    # `has_faithful_machine` is false only for the planners of earlier releases.
     if not (may_choose_faults(test) and test.rules.has_faithful_machine):
         return False
     system, _ = resolve(test)
@@ -30,8 +31,10 @@ def can_stall(test: Test) -> bool:
 def with_suspension_plan(test: Test, table: CoverageTable, *, ends_with_kills: bool) -> Test:
     """The test with stalls as its only faults, apart from the kills at their ends."""
     tried = tuple(sorted(table.tried.items()))
-    spared = tuple(sorted(table.failing))
+    spared = tuple(sorted(table.failing))  # These points are skipped, because their failure is known.
     stalls = replace(stalls_for(test.timeout), tried=tried, spared=spared)
+    # With `ends_with_kills`, a kill ends each stall during which the server synced a file. Otherwise it ends only those
+    # with a checkpoint, because a kill erases a race's damage in memory.
     stalls = replace(stalls, endings=_endings(test), after_checkpoints=not ends_with_kills)
     if ends_with_kills and stalls.endings:
         stalls = replace(stalls, shortest=stalls.longest // 3)
@@ -52,5 +55,6 @@ def with_stalls(test: Test, **changes: Any) -> Test:
 
 
 def _endings(test: Test) -> tuple[Family, ...]:
+    """Return the faults that may end a stall: `kill` and `power`, as far as crash-point injection may use them."""
     aim = first_aim(test)
     return () if aim is None else tuple(family for family in (aim.at_changes, aim.at_syncs) if family)

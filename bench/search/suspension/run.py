@@ -20,6 +20,7 @@ class SuspensionRun(SearchRun):
     def execute(self, test: Test) -> None:
         result = self._record_coverage(self._run(test))
         random_test = replace(test, plan=None)
+        # Fall back only if suspensions (`stalls`) were the only faults, and the random run would have none.
         if not result.plan.faults and has_tested_little(result) and not plan_of(random_test).stalls:
             self._give_up(result)
             result = self._record_coverage(self._run(random_test))
@@ -34,6 +35,7 @@ class SuspensionRun(SearchRun):
             with self._localizing():
                 localize_race(self._investigation, self._set_result)
         required_sites = self.result.plan.blamed
+        # Later runs skip the `blamed` point, and do not localize an `unplaced` failure again.
         self.coverage = replace(self.coverage, blamed=required_sites, unplaced="" if required_sites else failure.key)
 
     def _give_up(self, result: RunResult) -> None:

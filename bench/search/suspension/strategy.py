@@ -25,12 +25,14 @@ class ThreadSuspension(SearchStrategy):
     def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
         chosen = sizes.for_random_run(test, state.earlier_runs, state.fixed)
         points = state.ledger.stalls
+        # A kill after a suspension (*stall*) can expose damage only if servers write files (`has_sites`). It erases
+        # damage in memory, so one run in WITHOUT_KILLS kills only after checkpoints.
         ends_with_kills = state.ledger.has_sites and state.earlier_runs % search_tuning.WITHOUT_KILLS > 0
         test = with_suspension_plan(replace(test, **chosen), points, ends_with_kills=ends_with_kills)
         return PlannedRun(test, SearchCost("stall", tuple(chosen.items())), tuple(sorted(points.unlocalized)))
 
     def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
-        if stored_plan["faults"]:
+        if stored_plan["faults"]:  # It was a run with random faults and a few stalls.
             return with_background_stalls(test)
         stalls = stored_plan["stalls"]
         ends_with_kills = bool(stalls["endings"]) and not stalls.get("after_checkpoints")
