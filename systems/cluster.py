@@ -1,4 +1,8 @@
-"""The description of a cluster that already runs."""
+"""The description of a cluster that already runs.
+
+It comes from a URL or a cluster file. A *verb* names one of the cluster's shell commands, such as `kill`, `pause` or
+`cut`. A `Member` is a container that was discovered; a `Placement` records how to reach a node's container.
+"""
 
 import re
 from typing import Final
@@ -88,7 +92,7 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
 
     source: str
     directory: str
-    client: str
+    client: str  # The name of a bundled client, or a reference to the user's own.
     nodes: dict[str, Address]
     settings: dict[str, str] = {}
     options: dict[str, str] = {}
@@ -133,6 +137,7 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
     def unmasked(self, text: str) -> str:
         """The inverse of `masked`, for a command that is about to run."""
         secrets = self._placeholders()
+        # `${name}` is a shell variable, and stays as it is.
         return re.sub(r"(?<!\$)\{[\w:]+\}", lambda match: secrets.get(match[0], match[0]), text)
 
     def _placeholders(self) -> dict[str, str]:

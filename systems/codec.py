@@ -1,4 +1,8 @@
-"""Finds the handler of each message, validates its fields, and encodes it as bytes."""
+"""Finds the handler of each message, validates its fields, and encodes it as bytes.
+
+A message is encoded in one of two ways. If its class is *typed*, msgspec decodes it from the annotations. Otherwise, as
+with a field that may hold any `Message`, it is *labelled*: each nested message carries its class name.
+"""
 
 import inspect
 import types
@@ -66,7 +70,7 @@ def check_message(message: type[Message]) -> None:
 def check_value(value: object, what: str) -> None:
     """Raise ContractError if the value is not a valid message field. `what` names it in the error."""
     kind = type(value)
-    if kind is int:
+    if kind is int:  # msgpack has both signed and unsigned 64-bit integers.
         if not -_INT64_LIMIT <= value < 2 * _INT64_LIMIT:  # type: ignore[operator]
             raise ContractError(f"{what} is {value}, which does not fit into 64 bits")
     elif kind is tuple:
@@ -157,7 +161,7 @@ def _handled_message_class(node: type[Node], name: str) -> type[Message]:
     if len(parameters) != 4:
         raise ContractError(f"{where} must take (self, ctx, src, msg): names that begin with on_ are handlers")
     message = parameters[3].annotation
-    if isinstance(message, str):
+    if isinstance(message, str):  # A postponed annotation, such as "messages.Put".
         first, *others = message.split(".")
         message = getattr(node, name).__globals__.get(first)
         for part in others:
@@ -191,7 +195,7 @@ def _is_polymorphic(annotation: object) -> bool:
 def _is_typed(message: type[Message]) -> bool:
     """Whether the annotations alone tell how to decode the message."""
     annotations: list[object] = [message]
-    for annotation in annotations:
+    for annotation in annotations:  # The list grows, until it has every nested annotation.
         inner = _hints(annotation).values() if _is_message(annotation) else get_args(annotation)
         annotations += [part for part in inner if part not in annotations]
     return not any(map(_is_polymorphic, annotations))
@@ -221,7 +225,7 @@ def _unlabelled(data: Any) -> Any:
 @cache
 def _class_with_tag(name: str) -> type[Message]:
     classes = [Message]
-    for message_class in classes:
+    for message_class in classes:  # The list grows, until it has all indirect subclasses.
         classes += message_class.__subclasses__()
     return {tag(message_class): message_class for message_class in classes}[name]
 

@@ -1,4 +1,7 @@
-"""Describes the fault sequence of a failed quorum churn run: which server left after which packet."""
+"""Describes the fault sequence of a failed quorum churn run: which server left after which packet.
+
+Quorum churn works in steps. Each step counts packets, then removes a server and may bring an absent one back.
+"""
 
 from collections.abc import Sequence
 from typing import Final, NamedTuple
@@ -21,13 +24,13 @@ class QuorumChange(NamedTuple):
     """The quorum change that ended a churn step. `returner` is "" if no server rejoined."""
 
     packets: int
-    is_in_write: bool
+    is_in_write: bool  # Whether the step sent writes, instead of being cut short.
     leaver: str
     departure: DepartureFault
     returner: str
     restarted: tuple[str, ...] = ()
     loses_power: bool = False
-    ending: Ending = "packets"
+    ending: Ending = "packets"  # Which packets were counted: all, or those that caused a response or a broadcast.
 
     @property
     def description(self) -> str:

@@ -1,6 +1,9 @@
 """Crash-point coverage: the file operations that simulated servers performed, and the ones that faults interrupted.
 
 A *site* is the identifier of a crash point (see `nemesis/injection/`).
+
+An `Effect` is the record of one fault. Its `place` is the point in a server's execution at which the fault began, if it
+targeted one. The fault type `stall` suspends a thread there.
 """
 
 from collections import defaultdict
@@ -25,7 +28,7 @@ class RunCoverage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     In a campaign's rows, `seen` and `operations` list only new entries.
     """
 
-    seen: tuple[str, ...] = ()
+    seen: tuple[str, ...] = ()  # The sites that the servers reached.
     operations: tuple[str, ...] = ()
     """The calls with their files, such as `remove snap/#.db`."""
     tried: tuple[str, ...] = ()
@@ -42,7 +45,7 @@ class RunCoverage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The key of the run's failure, if no single site reproduces it."""
     masked_by: str = ""
     """The type of the fault during or after which the run failed, if the failure was not localized to a site."""
-    has_sites: bool = False
+    has_sites: bool = False  # Whether any file operation was observed, new or not.
     untried: int = 0
     """The number of sites that this crash-point run has seen, and that no run has tried yet."""
     avoided: tuple[str, ...] = ()
@@ -108,7 +111,7 @@ def location_label(effects: Iterable[Effect]) -> str:
     families = {effect.family for effect in effects if effect.place is not None}
     if "stall" in families:
         return "Race location"
-    return "Crash point" if families else "Fault sequence"
+    return "Crash point" if families else "Fault sequence"  # Without such faults, `place` lists quorum changes.
 
 
 def describe_locations(effects: Iterable[Effect], others: Sequence[Effect] = ()) -> str:
@@ -116,7 +119,7 @@ def describe_locations(effects: Iterable[Effect], others: Sequence[Effect] = ())
     parts = []
     for effect in effects:
         if effect.family == "stall":
-            parts.append(stall_sentence(effect, others))
+            parts.append(stall_sentence(effect, others))  # `others` may have a kill during the suspension.
         elif (point := effect.place) is not None:
             verb = "lost power" if effect.family == "power" else "was killed"
             subject = f"{point.server}, along with the other servers," if len(effect.targets) > 1 else point.server

@@ -1,4 +1,8 @@
-"""Statistics of the fault phase: when operations succeeded, and how long faults were active."""
+"""Statistics of the fault phase: when operations succeeded, and how long faults were active.
+
+The fault phase ends at `healed_at`, when all faults have ended. An `Effect` is the record of one fault. A run that
+`is_barely_served` is inconclusive.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -54,6 +58,7 @@ def fault_phase_end(history: History, healed_at: int) -> int:
 
 def count_by_slice(history: History, effects: Iterable[Effect], healed_at: int | None) -> SliceCounts | None:
     """Count the operations in each slice. Return None if no fault began, or if fault injection never ended."""
+    # `patient-clients` only extends the clients' timeouts, from the start of the run.
     disturbing = (effect for effect in effects if effect.family != "patient-clients")
     first = min((effect.started for effect in disturbing if effect.started is not None), default=None)
     if first is None or healed_at is None or first >= healed_at:
@@ -75,6 +80,7 @@ def fault_activity(effects: Iterable[Effect], last: int, first: int = 0) -> tupl
 
     Only the time from `first` to `last` counts. Permanent failures are excluded, because they never end.
     """
+    # The fault type `crash` stops a server for good.
     temporary = [
         effect for effect in effects if effect.targets and effect.family != "crash" and effect.started is not None
     ]
@@ -82,7 +88,7 @@ def fault_activity(effects: Iterable[Effect], last: int, first: int = 0) -> tupl
     active = 0
     longest = 0
     covered_until = first
-    for start, stop in [*spans, (last, last)]:
+    for start, stop in [*spans, (last, last)]:  # The empty span measures the gap after the last fault.
         start, stop = min(start, last), min(stop, last)
         longest = max(longest, start - covered_until)
         active += max(0, stop - max(start, covered_until))

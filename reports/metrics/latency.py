@@ -9,7 +9,7 @@ from typing import Final
 from splitbrain.histories.operation import Operation
 from splitbrain.support.units import SECOND
 
-OUTCOMES: Final = ("ok", "fail", "info")
+OUTCOMES: Final = ("ok", "fail", "info")  # `info` means that the outcome is unknown, as after a timeout.
 QUANTILES: Final = {0.5: "median", 0.95: "95 %", 0.99: "99 %"}
 """The quantiles that plots show, with their names."""
 
@@ -18,7 +18,7 @@ QUANTILES: Final = {0.5: "median", 0.95: "95 %", 0.99: "99 %"}
 class LatencyStats:
     """The statistics of one operation type and outcome. Latencies are nanoseconds, or None without any response."""
 
-    f: str
+    f: str  # The operation type, such as `read`.
     outcome: str
     count: int
     median: int | None

@@ -21,7 +21,7 @@ class SearchCost(Struct, frozen=True, omit_defaults=True):
     """The fields of the test that the search has chosen, such as `servers`, with their values."""
     work: int = 0
     """The cost in operations (see `bench/search/scheduler.py`), or 0 if the run produced no result."""
-    scenes: int = 0
+    scenes: int = 0  # The number of quorum changes.
 
 
 @dataclass

@@ -1,4 +1,8 @@
-"""Describes thread suspensions, whose fault type is `stall`."""
+"""Describes thread suspensions, whose fault type is `stall`.
+
+An `Effect` is the record of one fault. Its `place` has the server and, in `words`, the code location. `stopped` is None
+if the fault never ended.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -26,6 +30,7 @@ def stall_sentence(stall: Effect, effects: Sequence[Effect] = ()) -> str:
 def kills_during(stall: Effect, effects: Sequence[Effect]) -> Iterator[Effect]:
     """Return the faults that killed the server while its thread was suspended, or just after."""
     kills = (effect for effect in effects if effect.family in KILLS and {*effect.targets} & {*stall.targets})
+    # A kill may be scheduled `KILL_DELAY_NS` after the suspension, so that the thread can respond first.
     return (kill for kill in kills if _covers(stall, kill.started or 0, KILL_DELAY_NS))
 
 

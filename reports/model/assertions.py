@@ -47,6 +47,7 @@ class Share(msgspec.Struct, frozen=True, kw_only=True):
         """The share, such as `3 of 12 runs (25%)`."""
         if not self.met:
             return "never met" if self.kind in GOALS else "never reached"
+        # Never round to 0% or 100%, which would read as never or always.
         percent = 100 if self.met == self.runs else min(99, max(1, round(100 * self.met / self.runs)))
         return f"{self.met:,} of {pluralize(self.runs, 'run')} ({percent}%)"
 

@@ -42,6 +42,7 @@ class CheckedRun:
     @cached_property
     def _functions_with_results(self) -> set[str]:
         functions = {op.f for op in self.history.operations if op.outcome == "ok" and op.output is not None}
+        # The culprit may be the only read, and have returned null. Its `allowed` results show that it has a result.
         if self.culprit is not None and self.violation is not None and self.violation.allowed:
             functions.add(self.culprit.f)
         return functions
@@ -52,6 +53,7 @@ class CheckedRun:
         if self.culprit is not None:
             return self.culprit.invoked if self.culprit.completed is None else self.culprit.completed
         failure = failure_of(self)
+        # A checker's violation (`answer`) without a culprit concerns the whole history.
         return None if failure is None or failure.kind == "answer" else failure.time
 
     @property

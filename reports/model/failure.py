@@ -2,6 +2,9 @@
 
 The failure kind `answer` is a violation that a checker found in the history. A *cause* is a failure's message without
 run-specific details, as campaigns store it.
+
+Failures are compared by their `Origin`, whose *finder* is the checker or invariant that found them. `normalize_message`
+replaces the run-specific details of a message with `…`.
 """
 
 import re
@@ -24,7 +27,7 @@ from .suspects import named_operations
 
 FailureKind = Literal["answer", "crash", "invariant", "check", "liveness"]
 
-MISSED_WRITES: Final = (LOST, STALE, UNDECIDED)
+MISSED_WRITES: Final = (LOST, STALE, UNDECIDED)  # UNDECIDED is "stale read or lost write".
 """The names for a read that misses a write. Later reads decide between them."""
 MAX_TERM_WORDS: Final = 3
 """An anomaly of up to this many words is included in the failure's name, as in `set: lost`."""
@@ -115,6 +118,7 @@ class Failure:
 
     @property
     def _words(self) -> set[str]:
+        """The words without digits in a failed check's output."""
         output = self.source.reason or self.source.sentence if isinstance(self.source, Finding) else ""
         return set(re.findall(r"\b[^\W\d]+\b", output))
 
@@ -175,9 +179,9 @@ def cause(run: Graded) -> str:
     linearizable: stale read, of get
     """
     record = run.record
-    if sign := underlying_failure(run):
-        return sign.cause
-    if "unclear-response" in record.doubts:
+    if underlying := underlying_failure(run):
+        return underlying.cause
+    if "unclear-response" in record.doubts:  # `doubts` are codes that qualify the verdict.
         return f"unknown: {record.reason_code.replace('-', ' ')}"
     if record.grade == "unknown" and "lost-assertions" in record.doubts:
         return f"unknown: {stored_text.first_clause(record.sentence)}"
@@ -191,13 +195,13 @@ def cause_formerly(run: Graded) -> str:
 
     They had less exact names for some anomalies, and also named runs after ignored invariants.
     """
-    sign = underlying_failure(run)
+    underlying = underlying_failure(run)
     earliest = min(run.record.findings, key=lambda finding: finding.time, default=None)
-    if sign is not None and sign.kind != "crash" and earliest is not None and earliest.is_ignored:
+    if underlying is not None and underlying.kind != "crash" and earliest is not None and earliest.is_ignored:
         return _of_finding(earliest).cause
-    if sign is None or sign.evidence is None or not sign.evidence.formerly:
+    if underlying is None or underlying.evidence is None or not underlying.evidence.formerly:
         return ""
-    return f"{sign.finder}: {sign.evidence.formerly}{_operation_suffix(sign.operation)}"
+    return f"{underlying.finder}: {underlying.evidence.formerly}{_operation_suffix(underlying.operation)}"
 
 
 def _of_verdict(verdict: Verdict, run: Graded) -> Failure:
@@ -219,12 +223,13 @@ def _of_verdict(verdict: Verdict, run: Graded) -> Failure:
     time = max((op.completed or op.invoked for op in operations), default=run.record.ended_at)
     message = f"{verdict.checker}: {reason}{_operation_suffix(operation)}"
     is_term = "…" not in reason and len(reason.split()) <= MAX_TERM_WORDS
-    if operation:
+    if operation:  # A counterexample's anomaly, such as `stale read`, needs no checker name.
         name = anomaly
     elif is_term:
         name = message
     else:
         name = verdict.checker
+    # Whether later reads prove a read stale is a matter of chance, so it must not change the identity.
     origin = Origin(verdict.checker, STALE if reason == UNDECIDED else reason)
     return Failure("answer", origin, name, time, message, verdict, evidence, anomaly, operation)
 

@@ -1,4 +1,8 @@
-"""Derives the origin of a failure that a release up to 0.7 stored only as text."""
+"""Derives the origin of a failure that a release up to 0.7 stored only as text.
+
+That text, the *cause*, starts with the *finder*: the name of a checker or an invariant, or `crash`. `sentence` is the
+full message, and `found_by` has the names of the finders that were stored with it.
+"""
 
 from collections.abc import Sequence
 

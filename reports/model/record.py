@@ -141,9 +141,9 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     facts: tuple[tuple[str, str], ...]
     command: str
     again: str
-    healed_at: int | None
+    healed_at: int | None  # When fault injection ended. None if the run never got that far.
     ended_at: int
-    effects: tuple[Effect, ...]
+    effects: tuple[Effect, ...]  # One record per fault. A `count` of 0 means that the fault affected nothing.
     findings: tuple[Finding, ...]
     liveness: Liveness
     event_log: str
@@ -190,6 +190,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
 
     def absences(self, effects: Iterable[Effect]) -> list[Effect]:
         """Return the effects that began after the fault phase, and no later than the first unserved request."""
+        # These are outages during the liveness check, which the system must tolerate.
         healed, since = self.healed_at, self.liveness.since
         if healed is None or since is None:
             return []

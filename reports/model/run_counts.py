@@ -8,7 +8,7 @@ import msgspec
 from ..formatting.labels import fault_name
 from ..formatting.text import pluralize
 
-MAX_NAMED_TYPES: Final = 2
+MAX_NAMED_TYPES: Final = 2  # `summary` only counts the fault types if there are more.
 
 
 class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
@@ -18,7 +18,7 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     count there, because it is active for the whole rest of the run.
     """
 
-    __test__ = False
+    __test__ = False  # Tells pytest not to collect this class.
 
     succeeded: int = 0
     succeeded_during_faults: int = 0
@@ -59,6 +59,7 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     def phrase(self) -> str:
         """The counts for a headline, such as `212 writes during faults, 3 failovers, 4 restarts`."""
         parts = [self._during_faults, self._after_crashes]
+        # "0 failovers" is informative only if there were faults.
         if self.failovers is not None and (self.failovers or self.episodes):
             parts.append(pluralize(self.failovers, "failover"))
         if self.restarts:

@@ -31,6 +31,8 @@ class Entry(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
 
     `mark` is "value" if the data contains a followed value. Entries with a lower `rank` matter more. `omitted` counts
     the transfers and calls that are left out just before this one.
+
+    A followed value is a value of the counterexample whose bytes were searched for in the traffic.
     """
 
     time: int

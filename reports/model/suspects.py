@@ -1,6 +1,9 @@
 """Derives approximate counterexamples to focus a report on.
 
 Some checkers only name operations, and a transaction counterexample may span several keys.
+
+A *finding* is an entry of a verdict's details, such as `{"anomaly": "lost", "value": 7, "operations": [3, 9]}`. The
+*culprit* is the operation to look at first. A transaction consists of steps `(function, key, value)`.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -84,6 +87,7 @@ def _steps_with_value(operation: Operation, value: object) -> Iterator[Operation
         writes = (step_value for f, key, step_value in requested if f == "write" and key == keys[0])
         yield from (replace(operation, f="write", key=keys[0], input=step_value, output=None) for step_value in writes)
     else:
+        # The `value` of a finding may also be a key.
         reads = [(key, step_value) for f, key, step_value in returned if f == "read" and value in (step_value, key)]
         yield from (
             replace(operation, f="read", key=key, input=None, output=step_value) for key, step_value in reads[:1]
@@ -107,6 +111,7 @@ def one_key_of(evidence: Evidence) -> Evidence | None:
     for f, key, value in steps + scanned_reads:
         if f == "r":
             writes = [write for op in others if (write := _write(op, key)) is not None]
+            # A read has seen a write if it returned that value, or a list that contains it.
             missing = sum(
                 write.input != value and not (isinstance(value, tuple) and write.input in value) for write in writes
             )

@@ -1,4 +1,8 @@
-"""The `story` in `results.json`: a summary of the trace, from which the terminal, JUnit and JSON are printed."""
+"""The `story` in `results.json`: a summary of the trace, from which the terminal, JUnit and JSON are printed.
+
+`table` has the rows that the terminal prints. `sentences` has the key events in their older, unmerged form. The *point
+of no return* is the event after which nearly every rerun fails.
+"""
 
 from typing import Final
 
@@ -26,8 +30,8 @@ class KeyEventRow(msgspec.Struct, frozen=True, kw_only=True):
     operation: int | None = None
     position: int | None = None
     repeats: int | None = None
-    row: Row | None = None
-    rank: int = 0
+    row: Row | None = None  # `text`, split into columns.
+    rank: int = 0  # Lower is more important.
     is_failure: bool = False
 
     @property
@@ -55,7 +59,7 @@ class StalledNode(msgspec.Struct, frozen=True):
 class StateChange(msgspec.Struct, frozen=True):
     """A change of one variable of a node. If elements were `added` to a collection, `after` has only these."""
 
-    place: str
+    place: str  # The variable's path, such as `store.data.x`.
     before: Scalar
     after: Scalar
     added: bool = False

@@ -45,17 +45,17 @@ _STORED_RESPONSES: Final = {
 class Violation(msgspec.Struct, frozen=True, kw_only=True):
     """A reported failure. docs/reference/results.md describes the fields."""
 
-    kind: str
+    kind: str  # An anomaly; `checker` without a counterexample; or `crash`, `invariant`, `check` or `liveness`.
     found_by: str
     sentence: str
     key: str | None = None
     node: str | None = None
-    operation: int | None = None
-    contradicts: int | None = None
-    answered: str | None = None
+    operation: int | None = None  # The index of the *culprit*, the operation with the invalid response.
+    contradicts: int | None = None  # The index of the operation that this response contradicts.
+    answered: str | None = None  # The culprit's response. `allowed` has the valid ones.
     allowed: tuple[str, ...] = ()
-    evidence: tuple[str, ...] = ()
-    crux: tuple[int, ...] = ()
+    evidence: tuple[str, ...] = ()  # The lines of the counterexample or traceback.
+    crux: tuple[int, ...] = ()  # The positions in `evidence` of `operation` and `contradicts`.
     name: str = ""
     """The name of the run's failure in all outputs. A crash or an invariant behind a wrong response provides it."""
     summary: str = ""
@@ -108,10 +108,10 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
 def violation_of(run: Graded) -> Violation | None:
     """Describe the run's failure. Return None unless the run is invalid or crashed."""
     failure = failure_of(run)
-    sign = underlying_failure(run)
-    if failure is None or sign is None:
+    underlying = underlying_failure(run)  # A crash or broken invariant if there is one, or else `failure`.
+    if failure is None or underlying is None:
         return None
-    return msgspec.structs.replace(_described(failure, run), name=sign.name)
+    return msgspec.structs.replace(_described(failure, run), name=underlying.name)
 
 
 def _described(failure: Failure, run: Graded) -> Violation:
@@ -170,6 +170,7 @@ def _without_counterexample(verdict: Verdict, named: Evidence | None, history: H
 def _violated_guarantee(record: RunRecord) -> str:
     """Return the liveness guarantee that the system violated, as a verb phrase."""
     since = record.liveness.since or 0
+    # `absences` are outages after the fault phase. Was one still active at the first unserved request?
     if any(effect.stopped is None or effect.stopped > since for effect in record.absences(record.effects)):
         return "stay available during an outage that it must tolerate"
     return "recover after the faults had ended" if record.faults_begun else "serve its clients, even without faults"
@@ -192,9 +193,11 @@ def _value_after(operation: Operation) -> str | None:
 
 def _contradicted_index(evidence: Evidence, culprit: Operation | None) -> int | None:
     """Find the operation that the culprit contradicts: preferably the last earlier one with an allowed value."""
+    # `context` operations only explain the counterexample, and `optional` ones may never have taken effect.
     unneeded = {evidence.culprit, *evidence.context, *evidence.optional}
     candidates = [op for op in evidence.operations if op.index not in unneeded and op.return_ is not None]
     if culprit is not None:
+        # For a cas: a write that was acknowledged after the value that the cas replaced had been written.
         if skipped := skipped_write(culprit, candidates, evidence.operations):
             _, write = skipped
             return write.index

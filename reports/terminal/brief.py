@@ -91,6 +91,7 @@ def reproduce_lines(record: RunRecord) -> list[Line]:
         return []
     if record.grade == "valid":
         return [command_line("Reproduce" if record.again in (EXACT_REPLAY, SAME_SEED) else "Run again", record.command)]
+    # `again` says how faithfully the command reproduces the run. Its other values are too long for a label.
     if record.again in COMMAND_LABELS:
         return [command_line(record.command_label, record.command)]
     return [Line(f"{record.command_label}:", "dim"), Line(f"  {record.command}", "command")]
@@ -103,6 +104,7 @@ def counterexample(record: RunRecord, violation: Violation, width: int) -> list[
     lines = [*table_lines(rows, record.started_at, width), *state_lines(summary, width)]
     lines += _unlisted_finding(record, violation, rows)
     lines += raw_response_lines(record)
+    # The table already shows such a violation. Others, such as a transaction cycle, also need their proof.
     is_about_one_value = bool(violation.allowed) or violation.key is not None
     if is_about_one_value and any(row.is_failure for row in rows):
         return lines
@@ -130,7 +132,7 @@ def _unlisted_finding(record: RunRecord, violation: Violation, rows: Sequence[Ta
 def _shortened(evidence: list[Line], crux: Sequence[int]) -> list[Line]:
     """Drop the first lines of a long counterexample, but keep the two conflicting operations in `crux`."""
     excess = len(evidence) - MAX_EVIDENCE_LINES
-    if excess <= 1:
+    if excess <= 1:  # The note about omitted lines takes a line itself.
         return evidence
     cut = [position for position in range(len(evidence)) if position not in crux][:excess]
     remaining = [line for position, line in enumerate(evidence) if position not in cut]

@@ -1,4 +1,9 @@
-"""Lays out the key events of a stored run as a table of text. Every width has the same rows and effects."""
+"""Lays out the key events of a stored run as a table of text. Every width has the same rows and effects.
+
+The columns are time, node, event, effect and code. In a row's `Cells`, `place` is the node or the link. The event
+consists of a `label`, a raw `payload`, message `fields` and a `note`. Fields after the first `required_fields` are
+shown only if they fit.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -16,7 +21,7 @@ from .line import Line
 WIDTH: Final = 120
 """The width of a table that is not printed to a terminal."""
 
-WIDTH_FOR_CODE: Final = 110
+WIDTH_FOR_CODE: Final = 110  # A narrower table has no column for the source location.
 MIN_COLUMN_WIDTH: Final = 20
 MAX_PAYLOAD_CHARS: Final = 160
 _GAP: Final = "  "
@@ -41,6 +46,7 @@ class Columns:
         code = max((len(printable(row.cells.code)) for row in rows), default=0) if width >= WIDTH_FOR_CODE else 0
         code = min(code, width // 3)
         code_with_gap = code + len(_GAP) if code else 0
+        # Two gaps follow the time and the node. The failure marker `> ` is as wide as a third.
         room = max(MIN_COLUMN_WIDTH, width - time - node_width - 3 * len(_GAP) - code_with_gap)
         columns = cls(origin, time, node_width, room, code=code)
 
@@ -62,7 +68,7 @@ class Columns:
         return Line(self._line(" ", "ms", "node", body, "code"), "dim")
 
     def lines(self, row: TableRow) -> list[Line]:
-        if self.code and not (row.cells.code or row.cells.effects):
+        if self.code and not (row.cells.code or row.cells.effects):  # The event may use both empty columns.
             return replace(self, event=self._body_width + len(_GAP) + self.code, effect=0, code=0).lines(row)
         code = _wrapped(row.cells.code, self.code) if self.code else []
         first, *rest = zip_longest(self._body(row.cells), code, fillvalue="")
@@ -79,7 +85,7 @@ class Columns:
         """Return the event and effect columns. An event without effects spans both."""
         if not cells.effects:
             return _event_lines(cells, self._body_width, 1)
-        if not self.effect:
+        if not self.effect:  # Without a column for them, the effects follow below the event.
             effects = _packed(cells.effects, self.event - len("⇒ "), "; ")
             return [*_event_lines(cells, self.event, 1), *(f"⇒ {effect}" for effect in effects)]
         effects = _packed(cells.effects, self.effect, "; ")

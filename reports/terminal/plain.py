@@ -23,5 +23,5 @@ def run_lines(record: RunRecord, verdicts: Sequence[Verdict], history: History) 
     yield from (f"  {printable(line)}" for line in response_lines(record.responses))
     if record.story is not None and record.story.sentences:
         yield from ("", "Key events:", *summary_text(record.story, record.started_at))
-    elif record.grade != "valid":
+    elif record.grade != "valid":  # Without key events, list the faults that had an effect.
         yield from (f"  {printable(describe_effect(effect))}" for effect in record.effects if effect.count)

@@ -1,4 +1,8 @@
-"""Builds the verbose terminal output of one run, as lines with a tone."""
+"""Builds the verbose terminal output of one run, as lines with a tone.
+
+A *tone*, such as `bad`, selects a line's style. `record.story` has a failure's key events and conclusions. Imports are
+inside functions so that a valid verdict does not load them.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
@@ -86,7 +90,7 @@ def location_lines(record: "RunRecord") -> Iterator[Line]:
         label = location_label(record.effects)
         if record.story is None or label not in dict(record.story.conclusions):
             yield Line(f"{label}: {sanitize_text(record.place, 1_000)}", "strong")
-    if record.carried_on:
+    if record.carried_on:  # The result of searching for a client-visible violation after a broken invariant.
         yield Line(record.carried_on, "dim")
 
 
@@ -213,7 +217,7 @@ def _evidence(record: "RunRecord", history: History, verdicts: Sequence[Verdict]
 
 
 def _evidence_line(text: str) -> Line:
-    return Line(f"  {text}", "bad" if text.startswith("> ") else "plain")
+    return Line(f"  {text}", "bad" if text.startswith("> ") else "plain")  # `>` marks the invalid operation.
 
 
 def _shrunk_run(run: "CheckedRun", recorded: "Size", width: int) -> Iterator[Line]:
@@ -224,7 +228,7 @@ def _shrunk_run(run: "CheckedRun", recorded: "Size", width: int) -> Iterator[Lin
 
 
 def _weaker_guarantees(record: "RunRecord") -> Iterator[Line]:
-    if record.beyond:
+    if record.beyond:  # The guarantees that a non-linearizable history still satisfies.
         yield Line("")
         yield from (Line(sanitize_text(text)) for text in record.beyond)
 
@@ -264,6 +268,7 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
     clock = TimeFormat(record.started_at)
     rows = [("faults", "targets", "active", "effect")]
     for effect in record.effects[:MAX_FAULTS]:
+        # `done` reads like `3 nodes killed`. `downgraded` says why the fault did less than was planned.
         result = effect.done + (f" ({format_fault_detail(effect.downgraded)})" if effect.downgraded else "")
         targets = truncate_text(format_fault_detail(effect.detail), 80) or ", ".join(effect.targets) or "–"
         rows.append(
@@ -279,7 +284,7 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
         yield Line(f"  {text}", "dim" if position == 0 else "plain")
     if len(record.effects) > MAX_FAULTS:
         yield Line(f"  … and {pluralize(len(record.effects) - MAX_FAULTS, 'more fault')} in the report", "dim")
-    if record.tested is not None and record.tested.episodes:
+    if record.tested is not None and record.tested.episodes:  # Fault counts by type.
         yield Line(f"faults with an effect: {record.tested.families}")
     yield from (Line(text) for text in under_faults(record, history))
 

@@ -25,6 +25,7 @@ def with_field(trace: Trace, field: Field) -> Trace:
 
 
 def with_required_faults(trace: Trace, effects: Sequence[Effect], label: str = "Required faults") -> Trace:
+    """List the faults that the failure depends on, and make their starts and ends key events."""
     units = [effect.unit for effect in effects]
     trace = with_ranked_faults(
         trace, units, KeyEventReason("required fault", ESSENTIAL if len(units) <= MAX_ESSENTIAL_FAULTS else IMPORTANT)

@@ -2,6 +2,9 @@
 
 An operation counts if its request arrived more than once, and its change was made twice. A change counts only if the
 server made it while it handled that request, or if no other operation can have made it.
+
+For example, a client retries `append x "a"`, and the server's `data.x` goes from "" to "a" to "aa". Each of these is a
+`Change` at the path `("memory", ".data", ".x")`. Its `before` is UNSET for a new entry, and `after` for a deleted one.
 """
 
 from collections.abc import Container, Iterator, Sequence
@@ -53,6 +56,7 @@ def _effects(
     index: Index, server: str, operation: Operation, writes: Sequence[Operation], last: Event
 ) -> Iterator[tuple[Event, Change]]:
     """Yield the changes that the operation made to a server's memory."""
+    # Any change of its keys matches a swap, whose values are unknown. So a swap counts only as the sole possible cause.
     requests = {event.id for event in index.requests(operation.index) if operation.f != "swap"}
     for event in index.at(server, index.invocations[operation.index].id, last.id):
         # A restart only recovers earlier effects. Changes are not split by field, because a mapping that appears as a
@@ -75,6 +79,7 @@ def _rolls_back(event: Event, effect: Change) -> bool:
 
     The values that such an event sets were copied, and not produced by executing an operation.
     """
+    # Only top-level variables, such as `("memory", ".applied")`.
     variables = (
         change for change in event.changes if change is not effect and not change.is_on_disk and len(change.path) == 2
     )
@@ -91,6 +96,7 @@ def _on_one_server(
     for event, change in effects:
         if change.path in earlier:
             first, first_change = earlier[change.path]
+            # An add or append that starts from the same value again was undone in between. `WRITERS` overwrite.
             is_relative = change.action == "set" and operation.f not in WRITERS
             is_reverted = is_relative and change.before == first_change.before
             between = index.at(event.node, first.id + 1, event.id - 1)
@@ -101,6 +107,7 @@ def _on_one_server(
 
 
 def _loses(event: Event, path: tuple[str, ...]) -> bool:
+    """Return whether the event discards the value at `path`, by a restart or a deletion."""
     changes = (field for change in event.changes for field in field_changes(change) if field.path == path)
     return any(event.kind == "start" or change.action == "delete" for change in changes)
 

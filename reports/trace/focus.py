@@ -1,6 +1,9 @@
 """Finds the operations and keys that a failure concerns. The selection of key events starts from them.
 
 A *stall* is a liveness failure: the system stops serving requests.
+
+In other failures, the *culprit* is the operation with the invalid result. After `write 1`, `write 2`, `read → 1`, it is
+the read. It *contradicts* `write 2`, which is also the expected write. Both writes are `conflicting`.
 """
 
 from collections.abc import Iterator
@@ -80,7 +83,7 @@ def _of_failure(run: CheckedRun) -> Focus:
     failure = failure_of(run)
     assert failure is not None
     source = failure.source if isinstance(failure.source, Crash | Finding) else None
-    if isinstance(source, Finding) and source.monitor == HANDOUT:
+    if isinstance(source, Finding) and source.monitor == HANDOUT:  # An unmet requirement of a lab case.
         return _of_lab_case(run, source)
     if failure.kind == "liveness":
         return _of_stall(run, failure.time)
@@ -115,7 +118,7 @@ def _of_counterexample(run: CheckedRun, evidence: Evidence, time: int) -> Focus:
     contradicted = [op for op in counterexample.values() if run.violation and op.index == run.violation.contradicts]
     conflicting = {op.index: op for op in (*contradicted, *_writers(run, [culprit, *contradicted]))}
     others = [op for op in counterexample.values() if op is not culprit and op.index not in conflicting]
-    key = (one_key_of(evidence) or evidence).key
+    key = (one_key_of(evidence) or evidence).key  # Of a transaction's keys, the one with the suspect read.
     return Focus(
         time=time,
         culprit=culprit,
@@ -142,6 +145,7 @@ def _writers(run: CheckedRun, reads: list[Operation | None]) -> Iterator[Operati
 
 
 def _keys(operation: Operation | None) -> tuple[str, ...]:
+    """Return the operation's key, or else the keys in its input, such as those of `(function, key, value)` steps."""
     if operation is None:
         return ()
     if operation.key is not None:

@@ -18,4 +18,5 @@ def trace_of_history(run: CheckedRun) -> Trace:
 
 def summary_of_history(run: CheckedRun) -> TraceSummary | None:
     """Summarize the failure of a run that has no stored trace. Return None if the run did not fail."""
+    # Without event `types`, the summary has the rows of key events, but no detailed events.
     return summarize_trace(trace_of_history(run), types={}) if run.violation else None

@@ -1,4 +1,8 @@
-"""Builds the trace of a Maelstrom program, of which only the messages and the log lines are recorded."""
+"""Builds the trace of a Maelstrom program, of which only the messages and the log lines are recorded.
+
+A message's *line* is its index in `messages`, and the `position` of its two events: the send at `sent`, and the
+*receipt* (a delivery or a drop) at `time`.
+"""
 
 import json
 import re
@@ -20,6 +24,7 @@ from .index import with_handlers
 MAX_MESSAGES: Final = 5_000
 """The maximum number of messages up to the failure that the trace includes."""
 
+# Within a line: 0 invocation, 1 send, 2 receipt, 3 completion. An event without a message has the line -1.
 Order = tuple[int, int, int]
 """The time, the line of the nearest message, and the order among the events of that line."""
 
@@ -29,7 +34,7 @@ def trace_of_messages(messages: Sequence[Mapping[str, Any]], run: CheckedRun, ke
     times = sorted(message["time"] for message in messages)
     last = bisect_right(times, run.violated_at or times[-1])
     start = times[last - MAX_MESSAGES] if last > MAX_MESSAGES else 0
-    end_index = last + MAX_MESSAGES // 10
+    end_index = last + MAX_MESSAGES // 10  # Also show a little of what followed the failure.
     end = times[end_index] if end_index < len(times) else float("inf")
 
     # Outside of this window, omit the messages and log lines.
@@ -65,7 +70,7 @@ def _history_events(messages: Sequence[Mapping[str, Any]], run: CheckedRun) -> I
             yield (operation.completed, response, 3), completion_event(run, operation, client)
     # The history is written before it is known which files a kill has damaged.
     details: dict[int | None, str] = {effect.unit: effect.detail for effect in run.record.effects}
-    faults = (event for event in run.history.nemesis if event.what != "crash")
+    faults = (event for event in run.history.nemesis if event.what != "crash")  # Crashes come from the record.
     others = [nemesis_event(replace(event, detail=details.get(event.unit, event.detail))) for event in faults]
     others += map(crash_event, run.record.crashes)
     log_lines = run.servers.logs if run.servers else ()

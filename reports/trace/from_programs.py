@@ -33,6 +33,7 @@ class Explained(NamedTuple):
 
 
 def trace_of_programs(observed: ExternalTimeline, links: CutLinks, *, is_application: bool) -> Explained:
+    """`links` has the directed links that each fault affects, by fault id."""
     highlights, trails = _highlights(observed, links, is_application)
     builder = TraceBuilder(observed, highlights)
     trace = builder.trace()
@@ -43,6 +44,7 @@ def trace_of_programs(observed: ExternalTimeline, links: CutLinks, *, is_applica
 def _highlights(
     observed: ExternalTimeline, links: CutLinks, is_application: bool
 ) -> tuple[Highlights, tuple[ValueFlow, ...]]:
+    """Select the key events. For an invalid result, also trace its values through messages and files."""
     source = observed.failure and observed.failure.source
     if isinstance(source, Finding) and (source.is_check or is_application):
         return check_highlights(observed, source) or Highlights(list(failure_events(observed))), ()
@@ -51,6 +53,7 @@ def _highlights(
         return Highlights(list(failure_events(observed))), ()
     values = WrittenValues(observed, culprit, links)
     selected = failure_events(observed, set(values.blocking_faults()))
+    # Where each payload contains a value, so that a shortened payload still shows it.
     offsets = dict(sighting for _, sightings in values.followed for sighting in sightings)
     highlights = Highlights([*selected, *values.selected()], list(values.fields()), offsets=offsets)
     return highlights, tuple(trail for trail, _ in values.followed)

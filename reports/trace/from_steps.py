@@ -1,6 +1,9 @@
 """Builds the trace of simulated Python nodes or asyncio services from an observed rerun.
 
 The trace has every event within the observed windows. Outside of them it has only operations, faults and role changes.
+
+A *step* is an entry of the simulator's event log, and its *position* is its index there. Faults, violations, log lines
+and timeouts are not steps. They are inserted between the steps, so event ids run ahead of positions.
 """
 
 from bisect import bisect_left, bisect_right
@@ -61,14 +64,14 @@ class _Builder:
         self._groups = groups
         self._operations = {operation.index: operation for operation in run.history.operations}
         self._sources = Sources()
-        self._messages: dict[int, Message] = {}
+        self._messages: dict[int, Message] = {}  # Encoded messages, by the `id()` of the original.
         self._receipts: defaultdict[tuple[int, str, int], list[int]] = defaultdict(list)
         """The positions of a message's receipts, by the sending step's position, the receiver and `id(message)`."""
         self._completions: dict[int, Step] = {}
         """The completion of each operation, by the position of the client's handler that made it."""
         handlers: dict[str, int] = {}
         for step in self._steps:
-            if step.kind in HANDLED:
+            if step.kind in HANDLED:  # The node ran a handler.
                 handlers[step.node] = step.position
             elif step.kind == "complete" and self._steps[handlers[step.node]].time == step.time:
                 self._completions[handlers[step.node]] = step
@@ -127,7 +130,7 @@ class _Builder:
         for event in self._run.history.nemesis:
             if event.what != "crash":
                 named = replace(event, detail=event.detail or details.get(event.unit))
-                marked = positions.get((event.what, event.unit), 0)
+                marked = positions.get((event.what, event.unit), 0)  # Orders it among the steps of the same instant.
                 yield max(marked, self._steps_before(event.time)), nemesis_event(named)
         yield from self._timeouts()
         violation = self._run.violation
@@ -207,13 +210,13 @@ class _Builder:
             case "complete" if operation and operation.completed is not None:
                 return completion_event(self._run, operation, step.node).text
             case "complete":
-                return f"operation ends: {subject[1]}"
+                return f"operation ends: {subject[1]}"  # The subject is (index, outcome, output, error).
             case "deliver" if step.time - step.sent >= LATE_NS:
                 return f"(sent {duration(step.time - step.sent)} earlier)"
             case "timer":
                 return str(subject)
             case "start":
-                return "restart" if subject else "start"
+                return "restart" if subject else "start"  # The subject counts the node's restarts.
         return {"kill": "killed", "pause": "paused", "resume": "resumed", "sync": "sync done"}.get(step.kind, "")
 
     def _message(self, subject: Any) -> Message:
@@ -239,7 +242,7 @@ class _Builder:
         for file in step.files:
             yield FileCall(
                 call=file.action,
-                path=encodable(file.source or file.name),
+                path=encodable(file.source or file.name),  # `source` is the old name in a rename.
                 new_path=encodable(file.name) if file.source else "",
                 offset=file.offset if file.action == "write" else None,
                 size={"write": len(file.data), "truncate": file.offset}.get(file.action),
@@ -265,7 +268,7 @@ def _operation_of(step: Step) -> int:
 
 def _message(subject: msgspec.Struct) -> Message:
     fields = msgspec.structs.asdict(subject)
-    is_packet = isinstance(subject, Segment | Datagram)
+    is_packet = isinstance(subject, Segment | Datagram)  # The simulated TCP and UDP of asyncio services.
     data, connection = (fields.pop("data", b""), fields.pop("connection", "")) if is_packet else (b"", "")
     encoded = {name: encode(value) for name, value in fields.items()}
     return Message(type(subject).__name__, encoded, payload_text(data), len(data) or None, connection)

@@ -39,6 +39,7 @@ class Index:
     def causes(self, event: Event) -> Iterator[Event]:
         """Yield the messages and timers that led to an event, latest first. Stop at a periodic timer."""
         while (cause := self.by_id.get(event.cause)) is not None:
+            # A timer counts as periodic if it was set at startup, or by a timer of the same name.
             if event.kind == "timer" and (cause.kind == "start" or cause.text == event.text):
                 return
             yield cause
@@ -76,5 +77,6 @@ def with_handlers(events: Iterable[Event]) -> Iterator[Event]:
         if handler is None or handler.time != event.time:
             yield event
             continue
+        # A completion without a `position` in the event log came from the runner, and not from this timer's handler.
         is_timeout = event.kind == "complete" and handler.kind == "timer" and event.position is None
         yield event if is_timeout else replace(event, cause=handler.id)

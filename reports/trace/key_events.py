@@ -2,6 +2,9 @@
 
 A lower *rank* is more important, so `rank + 1` demotes an event. The *culprit* is the operation that shows the failure,
 and a *stall* is a liveness failure (see `focus.py`).
+
+The ranks are ESSENTIAL (0), IMPORTANT, RELEVANT and CONTEXT (3). "The key" is the data key of the counterexample
+(`focus.keys`). A *receipt* delivers, drops or holds a message. `has_content` excludes empty TCP segments.
 """
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
@@ -69,7 +72,7 @@ class _Selection:
         counterexample = filter(None, (focus.culprit, *focus.conflicting, *focus.others))
         ends = (index.completions.get(operation.index) for operation in counterexample)
         last = max(event.id for event in (self._failure, *ends) if event is not None)
-        self._last_id = last if focus.stalled_since is None else self._failure.id
+        self._last_id = last if focus.stalled_since is None else self._failure.id  # No later event is selected.
         self._events = [event for event in index.trace.events if event.id <= self._last_id]
         self._handler: Event | None = None
         """The event whose code produced the failure."""
@@ -88,6 +91,7 @@ class _Selection:
             self._select_stall(stall_start)
         elif focus.culprit is not None:
             self._handler = self._select_operation(focus.culprit, ESSENTIAL)
+        # The contradicted operation comes first, and is essential.
         for rank, operation in enumerate(focus.conflicting):
             self._select_operation(operation, min(rank, IMPORTANT))
         for operation in focus.expected_writes:
@@ -195,7 +199,7 @@ class _Selection:
         self._add([responder], rank + 2 if has_several_replies else rank, "sent a response in the counterexample")
         if responder is not None and rank == ESSENTIAL:
             self._responders.append(responder)
-        if responder is not None and responder.kind == "send":
+        if responder is not None and responder.kind == "send":  # A Maelstrom program, whose handlers are unknown.
             self._select_traffic(responder, rank + 1)
             return index.by_id.get(responder.cause)
         return responder
@@ -316,10 +320,11 @@ class _Selection:
                 continue
             for change in event.changes:
                 if not change.is_on_disk:
-                    subnode, slash, _ = change.path[1].rpartition("/")
+                    subnode, slash, _ = change.path[1].rpartition("/")  # A subnode's variable looks like `log/votes`.
                     last[subnode if slash else change.variable] = event
         is_stall = self._focus.stalled_since is not None
         for event in _last_of_each(sorted(last.values(), key=lambda event: event.id), _behaviour)[-2 * RECENT_COUNT :]:
+            # These changes matter most if neither a key nor a stall guides the selection.
             is_informative = not is_stall and not self._focus.keys and (event.kind != "timer" or len(event.changes) > 1)
             self._add([event], RELEVANT if is_informative else CONTEXT, "last change of a field")
             if is_stall:
@@ -342,7 +347,7 @@ class _Selection:
         """Select the last kill that lost writes, the last write that it lost, and the last deletions from the disk."""
         events = self._index.at(server, 0, self._last_id)
         kills = [event for event in events if event.kind == "kill"]
-        if lossy_kills := [kill for kill in kills if kill.changes or kill.files]:
+        if lossy_kills := [kill for kill in kills if kill.changes or kill.files]:  # A kill's changes are its losses.
             kill = lossy_kills[-1]
             paths = {change.path for change in kill.changes}
             writes = [
@@ -448,7 +453,7 @@ class _Selection:
         hits = [events for start, events in faults if not start.targets or not {*start.targets}.isdisjoint(involved)]
         first = min(event.id for event in best)
         for age, events in enumerate(reversed(hits[-MAX_FAULTS:])):
-            rank = IMPORTANT if age + len(linked) < 2 else RELEVANT
+            rank = IMPORTANT if age + len(linked) < 2 else RELEVANT  # Fill up to two important faults.
             self._add(events, rank if self._end_of(events) >= first else CONTEXT, "fault")
         for _, events in faults[-RECENT_COUNT:]:
             self._add(events, CONTEXT, "fault")
@@ -470,6 +475,7 @@ class _Selection:
         selected = [self._index.by_id[id] for id in self._reasons]
         candidates = [event for event in selected if event.code and event.node in self._index.servers]
         candidates = [event for event in candidates if event.errors or event.changes]
+        # An exception is worth two ranks.
         candidates.sort(key=lambda event: (self._reasons[event.id].rank - 2 * bool(event.errors), -event.id))
         violator = self._violator if self._violator and self._violator.code else None
         ids = dict.fromkeys(event.id for event in (self._handler, violator, *candidates) if event is not None)
@@ -483,6 +489,7 @@ def _fault_events(events: Sequence[Event], unit: int | None) -> list[Event]:
         return at_nodes
     if len(own) != 1:
         return own
+    # The fault has no end event, so it lasted until all faults were healed.
     heals = (event for event in events if event.kind == "heal" and event.fault is None and event.id > own[0].id)
     return [*own, *islice(heals, 1)]
 
@@ -515,12 +522,13 @@ def _behaviour(event: Event) -> Hashable:
 
 def _has_entry(value: object, keys: Sequence[str]) -> bool:
     """Return whether nested mappings have an entry for one of the keys."""
-    if not isinstance(value, dict) or "$" in value:
+    if not isinstance(value, dict) or "$" in value:  # `$` marks an encoded object, whose entries are attributes.
         return False
     return any(is_key(segment, keys) or _has_entry(item, keys) for segment, item in value.items())
 
 
 def _is_missed(receipt: Event) -> bool:
+    """Return whether the message was not delivered, or its handler ran without changing or sending anything."""
     return receipt.kind != "deliver" or (bool(receipt.code) and not receipt.changes and not receipt.sends)
 
 

@@ -1,4 +1,8 @@
-"""The events that `splitbrain explain` prints: one changed field per line, with locations and source excerpts."""
+"""The events that `splitbrain explain` prints: one changed field per line, with locations and source excerpts.
+
+`look_at` has the events whose code to read first. A `Call` is one path through a function: the lines that an event
+executed there.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -81,10 +85,10 @@ class _Printer:
     def __init__(self, trace: Trace, width: int, *, is_complete: bool) -> None:
         self._trace = trace
         self._width = width
-        self._is_complete = is_complete
+        self._is_complete = is_complete  # Whether to show all changes and callees, instead of the first few.
         self._index = Index(trace)
-        self._frequency = Counter(call for event in trace.events for call in event.code)
-        self._runs = Counter(call.function for event in trace.events for call in event.code)
+        self._frequency = Counter(call for event in trace.events for call in event.code)  # Executions per path.
+        self._runs = Counter(call.function for event in trace.events for call in event.code)  # Per function.
         self._printed: set[Call] = set()
 
     def events(self, events: Sequence[Event]) -> Iterator[Line]:
@@ -129,6 +133,7 @@ class _Printer:
         yield self._labelled("timers", ", ".join(final.timers) or "none")
         yield self._labelled("inbound", pluralize(final.in_flight, "message"))
         yield from self._wrapped(self._labelled("task", task) for task in final.tasks)
+        # Treat the memory as one change, to split it into variables. Those of subnodes (`log/votes`) come last.
         fields = field_changes(Change(("memory",), "set", after=memory)) if memory else ()
         in_order = sorted(fields, key=lambda field: ("/" in field.path[1], len(field.path)))
         lines = [self._labelled("state", f"{path_text(field.path)} = {text(field.after)}") for field in in_order]
@@ -156,6 +161,7 @@ class _Printer:
             yield self._labelled("code", self._function(event.code[0]))
         if event.previous_role is not None and event.kind not in ("role", "kill"):
             yield self._labelled("role", f"{event.previous_role or 'none'} → {event.role or 'none'}")
+        # Disk changes would only repeat the event's file calls.
         changes = [
             change for change in ordered_changes(event, self._trace.keys) if not (event.files and change.is_on_disk)
         ]
@@ -199,7 +205,7 @@ class _Printer:
         return f"{function.file}:{call.entry or function.first_line} {function.name}"
 
     def _truncated(self, lines: list[Line], limit: int = MAX_LINES) -> list[Line]:
-        if self._is_complete or len(lines) <= limit + 1:
+        if self._is_complete or len(lines) <= limit + 1:  # The note takes a line itself.
             return lines
         return [*lines[:limit], self._labelled("", f"… {len(lines) - limit} more with --all")]
 

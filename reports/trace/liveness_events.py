@@ -2,6 +2,8 @@
 
 They show the stuck operation, how far its request got, the messages that repeat while it waits, and the last state
 change of each involved server.
+
+The *stall* is the time from that operation's invocation to the failure.
 """
 
 from collections import Counter
@@ -15,11 +17,13 @@ from ..events.state import field_changes
 from .index import Index, has_content
 
 MAX_PER_RULE: Final = 4
-MIN_REPETITIONS: Final = 3
-MAX_HOPS: Final = 4
+MIN_REPETITIONS: Final = 3  # From this count on, an event or a change is considered recurring.
+MAX_HOPS: Final = 4  # How many causal links to follow from the stuck request.
 
 
 class Choice(NamedTuple):
+    """Events to mark as key events. The ranks, best first, are ESSENTIAL, IMPORTANT and RELEVANT."""
+
     events: Sequence[Event]
     rank: int
     reason: str
@@ -53,6 +57,7 @@ def stall_events(index: Index, start: Event, failure: Event) -> Iterator[Choice]
     yield Choice(other_requests, IMPORTANT, "request of a waiting client")
 
     accepted = [request for request in requests if request.changes][:1]
+    # Reversed, so that `_distinct` keeps the first event with each behavior.
     progress = _distinct(reversed(list(_consequences(index, accepted, failure))))[:MAX_PER_RULE]
     yield Choice([*accepted, *progress], IMPORTANT, "progress of the stuck request")
 
@@ -94,7 +99,7 @@ def _unrepaired_drops(index: Index, contacted: set[str], failure: Event) -> list
             channel = event.sender, event.node, event.message.type
             if event.kind == "drop":
                 drops[channel] = event
-            elif event.changes or event.sends or not event.code:
+            elif event.changes or event.sends or not event.code:  # Without recorded code, assume an effect.
                 drops.pop(channel, None)
     return sorted(drops.values(), key=lambda event: event.id)[-2:]
 
@@ -133,7 +138,7 @@ def _repeated(stall: Sequence[Event], contacted: set[str], servers: Sequence[str
         if (is_peer_message or is_timer) and not contacted.isdisjoint((event.sender, event.node)):
             events.append(event)
     counts = Counter(map(repetition_key, events))
-    halfway = (stall[0].time + stall[-1].time) // 2
+    halfway = (stall[0].time + stall[-1].time) // 2  # Skip repetitions that died out in the first half.
     late = (event for event in events if event.time >= halfway)
     repeated = _distinct(event for event in late if counts[repetition_key(event)] >= MIN_REPETITIONS)
 

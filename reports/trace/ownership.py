@@ -13,13 +13,13 @@ from ..events.state import states, value_at
 def ownership(trace: Trace, key: str, shard_path: Sequence[str]) -> Iterator[Ownership]:
     """Yield the intervals in which a leader had the key's shard at `shard_path`. Only the windows are covered."""
     groups = {node.name: node.group for node in trace.nodes}
-    for window in trace.windows:
+    for window in trace.windows:  # The ranges of events for which state was recorded.
         roles = {
             event.node: event.role
             for event in trace.events
             if event.id < window.first and event.previous_role is not None
         }
-        since: dict[str, int] = {}
+        since: dict[str, int] = {}  # The current owners, and when each became one.
         now = 0
         for event, state in states(trace, window):
             now = event.time

@@ -1,4 +1,8 @@
-"""Summarizes the state of the nodes that are involved in a liveness failure."""
+"""Summarizes the state of the nodes that are involved in a liveness failure.
+
+The *stall* is the time in which a client waited. State is encoded as in `events/values.py`: `.name` is an attribute,
+`$` an object's class, `$set` the elements of a set, and `$raw` the text of any other value.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -80,8 +84,9 @@ def _variables(memory: Json, events: Sequence[Event], trace: Trace) -> list[str]
     node_names = [node.name for node in trace.nodes]
     ranked = []
     for path, value in _attributes(("memory",), memory):
-        name = path[-1].removeprefix(".").rpartition("/")[2]
+        name = path[-1].removeprefix(".").rpartition("/")[2]  # An embedded node's variable looks like `log/votes`.
         is_peer_list = isinstance(value, list) and bool(value) and all(item in node_names for item in value)
+        # Skip values that say nothing: lists of node names, omitted values (`…`) and the node's own name.
         if name in used and not is_peer_list and value not in ("…", events[0].node):
             is_in_subnode = "/" in path[1]
             order = is_in_subnode, name not in tested, isinstance(value, list | dict)

@@ -80,7 +80,7 @@ class Step(Struct, frozen=True):
     time: int
     kind: Kind
     node: str
-    src: str = ""
+    src: str = ""  # The sender, if the step receives a message. `sent` is when it was sent.
     subject: object = None
     sent: int = 0
     caused_by: int | None = None
@@ -88,7 +88,7 @@ class Step(Struct, frozen=True):
     changes: tuple[Change, ...] = ()
     sends: tuple[tuple[str, object, str], ...] = ()
     """The receiver of each message, the message, and the line that sent it."""
-    synced: bool = False
+    synced: bool = False  # Whether the handler asked for a sync.
     after_sync: tuple[str, ...] = ()
     """The keys that the handler wrote to disk after its sync."""
     files: tuple[FileWrite, ...] = ()

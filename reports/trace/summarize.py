@@ -1,4 +1,8 @@
-"""Summarizes a trace as the `story` of `results.json`: the rows of its best key events, and its conclusions."""
+"""Summarizes a trace as the `story` of `results.json`: the rows of its best key events, and its conclusions.
+
+The summary has three views of the events: `table` for the terminal, `sentences` with one row (*step*) per key event,
+and `events` with state changes and executed lines.
+"""
 
 from collections.abc import Mapping, Sequence
 from itertools import groupby
@@ -18,7 +22,7 @@ from .stalled_nodes import stalled_nodes
 from .table_rows import table_rows
 
 MAX_STEPS: Final = 24
-MAX_CHANGES: Final = 21
+MAX_CHANGES: Final = 21  # Per event.
 
 NODE_EVENTS: Final = {kind: kind for kind in ("invoke", "deliver", "drop", "timer", "kill", "start")}
 
@@ -30,7 +34,7 @@ def summarize_trace(trace: Trace, types: Mapping[str, str] = NODE_EVENTS, max_ev
     listed = [event for event in trace.events if event.kind in types and (event.key or event.nearby)]
     detailed = _best(listed, max_events, conclusions.look_at)
     by_id = {event.id: event for event in detailed}
-    look_at = tuple(id for id in conclusions.look_at if id in by_id)
+    look_at = tuple(id for id in conclusions.look_at if id in by_id)  # The events whose code to read first.
     steps = _best(key_events, MAX_STEPS, (trace.failure, conclusions.point_of_no_return, *repeated))
     context = RowContext.of(trace)
     return stored.TraceSummary(
@@ -49,6 +53,7 @@ def summarize_trace(trace: Trace, types: Mapping[str, str] = NODE_EVENTS, max_ev
 
 
 def rank_of(event: Event) -> int:
+    """Lower is more important. An event that is not a key event comes after the last rank, `CONTEXT`."""
     return CONTEXT + 1 if event.key is None else event.key.rank
 
 
@@ -77,6 +82,7 @@ def _step(trace: Trace, context: RowContext, event: Event, repeats: int | None) 
 def _details(trace: Trace, event: Event, type_: str) -> stored.Event:
     message = event.message or Message()
     payload = {name: value for name in ("connection", "data") if (value := getattr(message, name))}
+    # Disk changes would only repeat the event's file calls.
     changes = [change for change in ordered_changes(event, trace.keys) if not (event.files and change.is_on_disk)]
     return stored.Event(
         time=event.time,
@@ -103,7 +109,7 @@ def _state_change(change: Change) -> stored.StateChange:
 
 def _file_change(file: FileCall) -> stored.StateChange:
     content = _scalar(file.data or file.call)
-    before, after = (content, None) if file.lost else (None, content)
+    before, after = (content, None) if file.lost else (None, content)  # `lost`: a kill undid the call.
     return stored.StateChange(file.new_path or file.path, before, after, on_disk=True)
 
 

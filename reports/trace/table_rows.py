@@ -1,4 +1,8 @@
-"""Turns key events into the terminal's table rows. Equal rows are merged, and minor ones are marked for `-v`."""
+"""Turns key events into the terminal's table rows. Equal rows are merged, and minor ones are marked for `-v`.
+
+Ranks run from ESSENTIAL (0) through IMPORTANT and RELEVANT to CONTEXT (3). A *stall* is a liveness failure.
+`context.has_state` says whether state changes were recorded, which they are not for external programs.
+"""
 
 from collections import Counter
 from collections.abc import Hashable, Sequence
@@ -29,6 +33,7 @@ def table_rows(trace: Trace, context: RowContext) -> tuple[TableRow, ...]:
     groups: dict[Hashable, Group] = {}
     for event in trace.key_events:
         is_mergeable = event.kind in ("drop", "hold", "deliver", "kill", "start", "pause", "resume")
+        # Rows may be merged even if their nodes (`place`) and message fields differ.
         content = event.time, event.sender, replace(cells[event.id], place="", fields=())
         groups.setdefault(content if is_mergeable and event.id != trace.failure else event.id, []).append(event)
     best_first = sorted(groups.values(), key=lambda group: (_rank(group, trace), -group[0].id))
@@ -52,7 +57,7 @@ def _cells(trace: Trace, context: RowContext) -> dict[int, Cells]:
     if trace.stall_start is None or trace.failure is None:
         return cells
     stall = [event for event in trace.events if trace.stall_start <= event.id <= trace.failure]
-    has_gaps = len(stall) <= trace.failure - trace.stall_start
+    has_gaps = len(stall) <= trace.failure - trace.stall_start  # The trace omits ids, so counts are lower bounds.
     repeatable = [event for event in stall if event.kind in ("deliver", "drop", "timer")]
     counts = Counter(map(repetition_key, repeatable))
     for event in repeatable:
@@ -65,7 +70,7 @@ def _cells(trace: Trace, context: RowContext) -> dict[int, Cells]:
 def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext) -> list[Group]:
     """Choose the rows of the default output. Essential events appear even if they exceed the limit."""
     chosen: list[Group] = []
-    fillers: list[Group] = []
+    fillers: list[Group] = []  # Shown only to reach `MIN_ROWS`.
     fault_rows = 0
     for group in best_first:
         event = group[0]
@@ -73,6 +78,7 @@ def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext)
         limit = MAX_STALL_ROWS if context.is_stall and rank <= IMPORTANT else MAX_MAIN_ROWS
         if rank > ESSENTIAL and (rank > RELEVANT or len(chosen) >= limit):
             break
+        # A fault that lost or recovered no state.
         is_bare_fault = (event.fault is not None or event.kind == "heal") and not (event.changes or event.files)
         if is_bare_fault and rank > ESSENTIAL and event.fault not in trace.conclusions.required_faults:
             fault_rows += 1

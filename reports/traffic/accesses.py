@@ -11,6 +11,7 @@ from splitbrain.support.loading import resolve
 
 from .protocols.messages import Cell, Request, Row
 
+# The Redis commands that only read, and below, those whose first two arguments are keys.
 _READS: Final = re.compile(
     r"[HM]{,2}GET(ALL|RANGE|BIT)?|H?EXISTS|P?TTL|TYPE|.*(LEN|CARD|COUNT|SCAN|SCORE|RANK|MEMBERS?)|H?KEYS|HVALS|WATCH"
     r"|[LXZ](REV)?RANGE(BYLEX)?|LINDEX|LPOS|XPENDING|XREAD"
@@ -48,12 +49,13 @@ def accesses_of(request: Request | None) -> tuple[Access, ...]:
         return ()
     if request.language == "redis":
         return tuple(_redis_accesses(request.text, request.parameters))
+    # Imported lazily, because the SQL parser is slow to load.
     of_statement = resolve("splitbrain.reports.traffic.sql_accesses:accesses_of_statement")
     return tuple(of_statement(request.text, request.parameters))
 
 
 def _redis_accesses(name: str, arguments: Row) -> Iterator[Access]:
-    writes = name.startswith("ZREM") or not _READS.fullmatch(name)
+    writes = name.startswith("ZREM") or not _READS.fullmatch(name)  # ZREMRANGEBYSCORE would match `.*SCORE`.
     has_one_field = name in ("HGET", "HSET", "HINCRBY", "HDEL") and len(arguments) in (2, 3)
     for key in _redis_keys(name, arguments):
         yield Access(str(key), writes, {"field": {arguments[1]}} if has_one_field else {}, overwrites="SET" in name)

@@ -3,6 +3,8 @@
 Programs compute in almost no virtual time, so a request that leaves a server just after a message arrives was most
 likely caused by that message. These links form *chains*. An *ID* is a value from an operation's input; if a request
 contains one, that takes precedence over timing.
+
+An *exchange* is a request with its reply. Its `client` is the sender, which may be a server that calls a database.
 """
 
 from bisect import bisect_right
@@ -31,6 +33,7 @@ class Chains:
     ) -> None:
         self.exchanges = [exchange for exchange in exchanges if not exchange.is_handshake]
         self.servers = servers
+        # `atoms` flattens an input into its integers and strings, as text.
         self._by_id = {id_: op for op in operations for id_ in atoms(op.input) if len(id_) >= MIN_ID_LENGTH}
         self._by_client: defaultdict[str | None, list[Operation]] = defaultdict(list)
         for operation in operations:
@@ -71,7 +74,7 @@ class Chains:
         id_sources = exchange.transaction if exchange is exchange.transaction[0] else [exchange]  # BEGIN has no ID.
         if id_ := next((id_ for source in id_sources for id_ in self.ids(source)), None):
             return self._by_id[id_]
-        is_background = self.root(exchange).client in self.servers
+        is_background = self.root(exchange).client in self.servers  # No client request began this chain.
         if is_background and len(jobs := reply_words(exchange) & self._by_id.keys()) == 1:
             return self._by_id[jobs.pop()]  # A worker has taken its next job.
         return self._operations[self._causes[exchange]] if exchange in self._causes else None

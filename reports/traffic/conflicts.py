@@ -1,4 +1,7 @@
-"""Finds conflicts and read-modify-write races between exchanges on the same rows or keys."""
+"""Finds conflicts and read-modify-write races between exchanges on the same rows or keys.
+
+An *exchange* is a request with its reply. `Chains` guesses which earlier exchanges caused it.
+"""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -46,6 +49,7 @@ def has_changed(exchange: Exchange) -> bool:
     last = exchange.transaction[-1]
     if not (exchange.reply and last.reply and last.request and exchange.has_succeeded and last.has_succeeded):
         return False
+    # No row was affected: `INSERT 0 0` in PostgreSQL, `OK, 0 affected` in MySQL, or a nil reply in Redis.
     has_missed = re.search(r"^[A-Z 0]+ 0$|, 0 affected", exchange.reply.status) or last.reply.rows == ((None,),)
     is_undone = last.reply.in_transaction or "ROLLBACK" in (last.reply.status, last.request.verb)
     return not has_missed and not is_undone and writes(exchange)
@@ -70,6 +74,7 @@ def races(changes: Sequence[Exchange], chains: Chains) -> Iterator[Race]:
     for index, write in enumerate(ordered):
         if (read := read_before(write, chains)) is not None:
             for rival in ordered[max(0, index - MAX_LOOKBACK) : index]:
+                # The rival committed after the read, so the read cannot have seen its write.
                 is_unseen = rival.transaction is not write.transaction and lifetime(rival).end > read.end
                 if is_unseen and conflict(read, rival) and not _has_waited(read):
                     yield Race(read, rival, write)

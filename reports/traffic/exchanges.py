@@ -78,7 +78,7 @@ def exchanges_of(traffic: Traffic) -> list[Exchange]:
         *((transfer, None) for transfer in traffic.undelivered),
     )
     for transfer, arrived in sorted(fates, key=lambda fate: fate[0].sent):
-        if transfer.connection:
+        if transfer.connection:  # 0 is a datagram.
             connections[transfer.connection].append((transfer, arrived))
     exchanges = [exchange for transfers in connections.values() for exchange in _in_transactions([*_paired(transfers)])]
     return sorted(exchanges, key=lambda exchange: exchange.sent)
@@ -88,10 +88,11 @@ def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchan
     """Yield one connection's exchanges. If decoding stops, omit the pending requests, whose outcome is unknown."""
     conversation = Conversation()
     waiting: deque[Exchange] = deque()
-    unfinished: defaultdict[str, list[Transfer]] = defaultdict(list)
+    unfinished: defaultdict[str, list[Transfer]] = defaultdict(list)  # By sender, since its last whole message.
     for transfer, arrived in transfers:
         pieces = unfinished[transfer.src]
         pieces.append(transfer)
+        # The `dialler` opened the connection.
         messages = conversation.feed(transfer.data, from_client=transfer.src == transfer.dialler)
         for message in messages:
             if isinstance(message, Request):
@@ -104,12 +105,12 @@ def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchan
                 exchange.reply = message
                 exchange.replied = transfer.sent
                 exchange.returned = arrived
-                if not message.is_partial:
+                if not message.is_partial:  # Otherwise, a longer version of the reply may replace it.
                     yield waiting.popleft()
             exchange.transfers += pieces
         if messages:
             pieces.clear()
-        if conversation.is_opaque or len(transfer.data) < transfer.size:
+        if conversation.is_opaque or len(transfer.data) < transfer.size:  # Undecodable, or recorded only in part.
             return
     yield from waiting
 
@@ -123,6 +124,7 @@ def _in_transactions(exchanges: Sequence[Exchange]) -> Sequence[Exchange]:
             continue
         members.append(exchange)
         exchange.transaction = members
+        # Without a reply, assume that an open transaction stays open.
         is_open = exchange.reply.in_transaction if exchange.reply else len(members) > 1
         if not is_open:
             _share_results(members)

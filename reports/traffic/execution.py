@@ -64,6 +64,7 @@ class Intervals:
     """A set of times on each server, built from closed intervals such as `("n1", 100, 200)`."""
 
     def __init__(self, intervals: Iterable[tuple[str, int, int]]) -> None:
+        # Starts and exclusive ends alternate, as in [100, 201, 500, 601]. A time is inside after an odd number of them.
         self._bounds: dict[str, list[int]] = {}
         for server, first, last in sorted(intervals):
             bounds = self._bounds.setdefault(server, [])

@@ -13,7 +13,7 @@ MAX_CHARS: Final = 150
 MAX_ROWS: Final = 3
 
 _WORD: Final = re.compile(r"\d+(?:\.\d+)?|[^\W\d_]+")
-_STRING: Final = r"('(?:[^']|'')*')"
+_STRING: Final = r"('(?:[^']|'')*')"  # An SQL string literal. Patterns match it first, to skip its content.
 
 
 def request_text(request: Request) -> str:
@@ -32,7 +32,7 @@ def reply_text(reply: Reply, keywords: Collection[str] = ()) -> str:
     texts = [_row(row, reply.columns, keywords) for row in rows]
     if len(rows) < len(all_rows):
         texts.append(f"… ({pluralize(len(all_rows), 'row')})")
-    status = "" if re.fullmatch(r"SELECT \d+", reply.status) else _line(reply.status)
+    status = "" if re.fullmatch(r"SELECT \d+", reply.status) else _line(reply.status)  # The rows imply it.
     return f"{status} {' | '.join(texts)}".strip() or "no rows"
 
 
@@ -69,6 +69,7 @@ def _row(row: Row, columns: Collection[str] = (), keywords: Collection[str] = ()
         cells = [f"{name}={cell}" for name, cell in zip(columns, cells, strict=True)]
     text = ", ".join(cells)
     first = next((match.start() for match in _WORD.finditer(text) if match[0] in keywords), 0)
+    # `_line` cuts out the middle, so start shortly before a keyword that might be lost there.
     is_hidden = len(text) > MAX_CHARS and first > MAX_CHARS // 3
     return _line(f"…{text[first - 30 :]}" if is_hidden else text)
 

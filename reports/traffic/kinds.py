@@ -29,6 +29,7 @@ class KindReader:
     def __init__(self, port: int) -> None:
         self._conversation = Conversation()
         self._opaque = InFlightMessage(f"data to port {port}", writes=True)
+        # The requests that await responses. None stands for one that faults do not target, such as BEGIN.
         self._pending: deque[InFlightMessage | None] = deque()
         self._in_transaction = False
         self._uncommitted: InFlightMessage | None = None
@@ -63,7 +64,7 @@ class KindReader:
         self._in_transaction = reply.in_transaction
         if not reply.in_transaction:
             self._uncommitted = None
-        is_empty = reply.rows == ((None,),) or reply.status.endswith(" 0")
+        is_empty = reply.rows == ((None,),) or reply.status.endswith(" 0")  # Redis nil, or a status like `SELECT 0`.
         if request is None or is_empty:
             return None
         if reply.in_transaction and request.writes:
@@ -72,6 +73,7 @@ class KindReader:
 
 
 def _classify(request: Request) -> InFlightMessage:
+    """Return the request's kind, whether it writes, and the row or key that it overwrites blindly (or "")."""
     if request.language == "http":
         kind = _WORD_WITH_DIGIT.sub("#", request.text.partition("?")[0])[:MAX_KIND_CHARS]
         overwrites = request.text if kind.startswith("PUT") else ""

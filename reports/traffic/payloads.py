@@ -12,12 +12,12 @@ _WORD: Final = re.compile(rb"([ -~]{5,})")
 def format_payload(data: bytes, limit: int, focus: int = 0) -> str:
     """Format the data in about `limit` characters: its start, and its end or the bytes at the offset `focus`."""
     render = _as_text if is_text(data) else _as_hex
-    room = limit if render is _as_text else limit // 3
+    room = limit if render is _as_text else limit // 3  # In bytes. Hex takes three characters for each.
     if len(data) <= room:
         return render(data)
     head, tail = room * 2 // 3, room // 3
     start = len(data) - tail  # The offset of the second part.
-    if focus >= head - tail // 2:
+    if focus >= head - tail // 2:  # Center the second part on the focus, unless the head shows enough of it.
         start = min(focus - tail // 2, start)
     if start <= head:
         return f"{render(data[: start + tail])} …"
@@ -43,7 +43,7 @@ def as_integers(data: bytes, limit: int, focus: int = 0) -> str:
             continue
         if len(numbers) <= 2 * limit and len(whole := _with_runs(numbers)) <= limit:
             return f"{name} {whole}"
-        head, tail = limit // 15, limit // 30
+        head, tail = limit // 15, limit // 30  # In numbers: 2/3 and 1/3 of the limit, at ten characters each.
         start = max(head, len(numbers) - tail if focus // 4 < head else focus // 4 - tail // 2)
         end = " …" if start + tail < len(numbers) else ""
         return f"{name} {_with_runs(numbers[:head])} … {_with_runs(numbers[start : start + tail])}{end}"
@@ -83,5 +83,5 @@ def _as_text(data: bytes) -> str:
 
 def _as_hex(data: bytes) -> str:
     """Five or more printable bytes in a row are shown as text, in quotes."""
-    parts = enumerate(_WORD.split(data))
+    parts = enumerate(_WORD.split(data))  # The matches have the odd indexes.
     return " ".join(f"“{_as_text(part)}”" if index % 2 else part.hex(" ") for index, part in parts if part)

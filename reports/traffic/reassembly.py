@@ -1,4 +1,8 @@
-"""Reassembles whole messages from the pieces in which a slow link delivers them."""
+"""Reassembles whole messages from the pieces in which a slow link delivers them.
+
+A piece is a `Transfer`, whose `data` may be only a prefix of its `size` bytes. Message boundaries come from the RPC
+decoders, then from the HTTP/1 and database decoders, and for the remaining transfers from their send times.
+"""
 
 import re
 from collections import Counter, defaultdict
@@ -121,7 +125,7 @@ class Messages:
 def _by_connection(traffic: Traffic) -> list[list[Transfer]]:
     connections = defaultdict(list)
     for transfer in sorted((*traffic.transfers, *traffic.undelivered), key=lambda transfer: transfer.sent):
-        if transfer.connection:
+        if transfer.connection:  # 0 is a datagram, which is always whole.
             connections[transfer.connection].append(transfer)
     return list(connections.values())
 
@@ -142,6 +146,6 @@ def _data_fields(name: str, value: Any) -> Iterator[bytes]:
         for element in value:
             yield from _data_fields(name, element)
     elif isinstance(value, str | bytes) or _VALUE_FIELD.fullmatch(name):
-        label = "" if name.isdigit() else f"{name[:40]}="
+        label = "" if name.isdigit() else f"{name[:40]}="  # Protobuf fields without a schema have only numbers.
         data = value if isinstance(value, bytes) else str(value).encode(errors="replace")
         yield label.encode(errors="replace") + data

@@ -2,6 +2,10 @@
 
 If the check's output names an ID, as in "order 7001 is not paid", the selection follows the requests with that ID.
 Otherwise it starts from the rows that the check read, and looks for races and unusual writes on them.
+
+An *exchange* is a request with its reply, between any two nodes. `chains` guesses each exchange's causes and client
+operation; its *root* is the first cause. A *pattern* is a request with its values masked. Two exchanges *conflict* if
+they may touch the same row and one writes it. A check may make several *attempts* before it fails.
 """
 
 from collections import Counter, defaultdict
@@ -183,6 +187,7 @@ class Selection:
     # By the rows that the check has read
 
     def _by_rows(self) -> Iterator[Exchange]:
+        """Yield the check's reads, then a race on those rows, their last writes, or an unusual operation."""
         check_reads = self._check_reads(())
         reads = [read for read in check_reads if not read.is_http] or self._last_attempt
         changes = [
@@ -217,7 +222,7 @@ class Selection:
 
         effects = {op: (op.f, tuple(sorted(patterns))) for op, patterns in write_patterns.items()}
         frequency = Counter(effects.values())
-        usual = {f: patterns for (f, patterns), _ in reversed(frequency.most_common())}
+        usual = {f: patterns for (f, patterns), _ in reversed(frequency.most_common())}  # The most frequent one wins.
         relevant_types = {op.f for op in map(self.chains.operation, changes) if op}
         unusual = [op for op, (f, patterns) in effects.items() if f in relevant_types and patterns != usual[f]]
 
@@ -254,7 +259,7 @@ class Selection:
             if writes(cause) or self.chains.ids(cause) not in ([], self.chains.ids(exchange)):
                 return
             yield cause
-            if cause.server == exchange.client:
+            if cause.server == exchange.client:  # The request that the sender was serving.
                 return
 
     @cached_property
@@ -268,6 +273,7 @@ class Selection:
 
     @cached_property
     def _last_attempt(self) -> list[Exchange]:
+        """The last occurrence of each of the check's requests."""
         return _distinct(reversed(self._checks), lambda exchange: exchange.request)[::-1]
 
     @cached_property

@@ -20,6 +20,7 @@ def accesses_of_statement(sql: str, parameters: Row) -> Iterator[Access]:
     """Yield an access per table. `UPDATE stock SET n = 4 WHERE id = 7` overwrites the row `{"id": {"7"}}`."""
     if (tree := _parsed(sql)) is None:
         return
+    # Each write, by its target table. In sqlglot, `this` is a node's main operand.
     changes = {id(node.this.find(exp.Table)): node for node in tree.find_all(exp.Insert, exp.Update, exp.Delete)}
     for table in tree.find_all(exp.Table):
         change = changes.get(id(table))
@@ -27,6 +28,7 @@ def accesses_of_statement(sql: str, parameters: Row) -> Iterator[Access]:
         known = {column: [_constant(node, parameters) for node in nodes] for column, nodes in pairs}
         row = {column: {*values} for column, values in known.items() if values and None not in values}
         assigned = [node.expression for node in change.expressions] if isinstance(change, exp.Update) else []
+        # `SET n = 4` overwrites the old value, but `SET n = n - 1` does not.
         overwrites = bool(assigned) and not any(node and node.find(exp.Column) for node in assigned)
         yield Access(table.name.lower(), change is not None, row, overwrites)
 
@@ -67,6 +69,7 @@ def _required(statement: Any) -> Iterator[tuple[str | int, Any]]:
 
 
 def _constant(node: Any, parameters: Row) -> Cell:
+    """Return the value of a literal or a placeholder, or None if it is unknown."""
     node = node.this if isinstance(node, exp.Cast) else node
     if isinstance(node, exp.Placeholder):
         return {f"p{number}": value for number, value in enumerate(parameters, 1)}.get(node.name)

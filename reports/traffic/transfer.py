@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from splitbrain.support.units import MILLISECOND
 
-LATE_NS: Final = 50 * MILLISECOND
+LATE_NS: Final = 50 * MILLISECOND  # Independent of `Transfer.is_late`, which records that a fault delayed it.
 """A transfer that takes longer than this counts as late."""
 
 

@@ -1,4 +1,8 @@
-"""Follows a written value through transfers and files, by searching for its bytes."""
+"""Follows a written value through transfers and files, by searching for its bytes.
+
+A short value such as 17 also occurs by chance, for example as a term or an index. So a match is ignored if the same
+bytes occurred before the write began, or if its sender cannot have known the value yet.
+"""
 
 import re
 from base64 import b64encode
@@ -48,9 +52,9 @@ class ValueTracker:
     """
 
     traffic: Traffic
-    kills: Mapping[str, Sequence[int]]
+    kills: Mapping[str, Sequence[int]]  # It has an entry for every server, so it also serves as the server list.
     until: int
-    origin: int = 0
+    origin: int = 0  # The time that is shown as 0.
     decoded: Mapping[Transfer, bytes] = field(default_factory=dict)
 
     def find_matches(self, write: Operation, client: str) -> ValueMatches:
@@ -124,6 +128,7 @@ class ValueTracker:
         requests = [
             transfer for transfer in self.traffic.transfers if transfer.src == client and transfer.sent >= since
         ]
+        # When each node learned the value. The client's first request counts even if the search found no match in it.
         known_since = {requests[0].dst: requests[0].arrived} if requests else {}
         known_since[client] = since
 
@@ -169,17 +174,17 @@ class ValueTracker:
             return "not found in its file writes"
         write = next(iter(server_writes))
         where = f"to {sanitize_text(write.path, 80)} at {self._at(write.time)} {_quoted(server_writes[write])}"
-        if write.is_stopped:
+        if write.is_stopped:  # A fault began just before the call.
             return f"interrupted write {where}"
         killed = min((time for time in self.kills[write.server] if write.time <= time <= self.until), default=None)
         path = write.path
         for call in self.traffic.file_calls:
             is_meanwhile = call.server == write.server and write.time <= call.time <= (killed or self.until)
-            if is_meanwhile and call.path in (path, ""):
+            if is_meanwhile and call.path in (path, ""):  # A sync with the path "" covers all files.
                 if call.call == "sync" and not call.is_stopped:
                     sync = "interrupted sync" if call.is_cut_short else "sync"
                     return f"written {where}; {sync} at {self._at(call.time)}"
-                path = call.new_path or path
+                path = call.new_path or path  # Follow renames.
         end = "" if killed is None else f" before the kill at {self._at(killed)}"
         return f"written {where}; no sync{end}"
 

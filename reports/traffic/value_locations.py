@@ -23,7 +23,7 @@ class ValueLocations:
     """The locations of a written value. `server` sent the acknowledgement of `write` at the time `acknowledged`."""
 
     traffic: Traffic
-    matches: ValueMatches
+    matches: ValueMatches  # The transfers (`sent`) and file writes (`stored`) that contain the value's bytes.
     write: Operation
     server: str
     servers: Sequence[str]
@@ -72,6 +72,7 @@ class ValueLocations:
 
     def calls(self, server: str, time: int) -> list[FileCall]:
         """Return a server's file system calls from the request's arrival until `time`."""
+        # A call that `is_stopped` by a fault may never have been made.
         server_calls = (call for call in self.traffic.file_calls if call.server == server and not call.is_stopped)
         return [call for call in server_calls if self._received <= call.time <= time]
 
@@ -121,6 +122,7 @@ class ValueLocations:
 
     @property
     def _is_known_unreplicated(self) -> bool:
+        """Whether an empty search result shows that no peer had the value at the acknowledgement."""
         forwarded = [
             transfer
             for transfer in self._between_servers
@@ -132,6 +134,7 @@ class ValueLocations:
         is_readable = bool(self.copies) and all(
             is_text(copy.data) and len(copy.data) == copy.size for copy in forwarded
         )
+        # Either no bytes reached a peer, or the value was seen on its way, or all that arrived was searchable text.
         return len(self.servers) > 1 and (not forwarded or is_in_flight or is_readable)
 
     def _reached(self, time: int) -> list[str]:
@@ -173,4 +176,5 @@ class ValueLocations:
 
 
 def _is_synced_by(call: FileCall, time: int) -> bool:
+    """Return whether the call is a sync that had finished by `time`, and was not cut short by a kill."""
     return call.call == "sync" and not call.is_cut_short and call.time + (call.takes or 0) <= time

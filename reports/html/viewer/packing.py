@@ -15,7 +15,7 @@ from .data import RunData
 
 def packed(data: RunData) -> str:
     """Encode the data as gzipped JSON in base64, which needs no escaping in HTML."""
-    by_label = sorted(data.rows, key=lambda pair: pair[1].label)
+    by_label = sorted(data.rows, key=lambda pair: pair[1].label)  # Pairs of an event and its formatted row.
     records = [msgspec.to_builtins(event) | row._asdict() for event, row in by_label]
     names = sorted(set().union(*records) - {"position"})  # The viewer does not link to messages.jsonl.
     columns = {name: [record.get(name) for record in records] for name in names}

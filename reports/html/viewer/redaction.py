@@ -41,6 +41,7 @@ SHARED_FIELDS: Final[dict[type, str]] = {
     Message: "size connection",
     FileCall: "call path new_path offset size lost interrupted",
 }
+# The keys of `RunRecord.facts` (test parameters) and of `Verdict.details` that are copied.
 SHARED_FACTS: Final = ("system", "bug", "workload", "seed", "servers", "clients", "world")
 SHARED_DETAILS: Final = ("findings", "levels", "model", "witness", "by_key")
 EVENTS_WITH_SHARED_TEXT: Final = ("invoke", "complete", "timer", "fault", "heal", "role")
@@ -70,11 +71,13 @@ def without_solution(run: CheckedRun) -> CheckedRun:
 
 
 def _shared(original: S, **redacted_fields: Any) -> S:
+    """Copy the `SHARED_FIELDS` of a record. Its other fields get `redacted_fields`, or else their defaults."""
     fields = {name: getattr(original, name) for name in SHARED_FIELDS[type(original)].split()}
     return type(original)(**fields, **redacted_fields)
 
 
 def _record(record: RunRecord) -> RunRecord:
+    # Even a shared fact can reveal a directory, as the system `/home/me/kv.py` does.
     has_no_path = [(name, value) for name, value in record.facts if PurePath(value).name == value]
     return _shared(
         record,
@@ -108,6 +111,7 @@ def _verdict(verdict: Verdict) -> Verdict:
 def _counterexample(evidence: Evidence) -> Evidence:
     operations = tuple(map(_shared, evidence.operations))
     relaxed = tuple(map(_shared, evidence.relaxed))
+    # `stuck`, the point where the checker's search ended, has further operations that are not redacted.
     return dataclasses.replace(evidence, operations=operations, relaxed=relaxed, stuck=None)
 
 

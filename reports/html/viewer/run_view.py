@@ -66,6 +66,7 @@ class RunView:
     def details(self) -> list[str]:
         """The facts below the headline of a passing run."""
         record = self.run.record
+        # Releases up to 0.8 stored no `summary`. `tested` counts the run's faults, failovers and writes.
         if record.grade != "valid" or not record.summary or record.tested is None:
             return []
         return [record.tested.summary, *record.notes, *(caveat.text for caveat in record.caveats)]
@@ -74,11 +75,13 @@ class RunView:
     def conclusions(self) -> list[Field]:
         """The labelled fields below the headline."""
         record = self.run.record
+        # The fact `demands` is the summary of the lab case that the run tests.
         fields = [Field("Lab case", value) for name, value in record.facts if name == "demands"]
-        if sign := self.run.earlier_sign:
+        if sign := self.run.earlier_sign:  # An invariant that broke before the invalid response.
             events = (event.id for event in self.trace.events if event.kind == "violation" and event.time == sign.time)
             fields.append(Field("Broken invariant", sign.name, next(events, None)))
         fields += self.trace.conclusions.fields
+        # `place` is the crash point or race location. The trace's conclusions may already have it.
         if record.place and all(field.value != record.place for field in fields):
             fields.append(Field(location_label(record.effects), record.place))
         return fields
@@ -159,6 +162,7 @@ class RunView:
 
     @property
     def assertions(self) -> list[Assertion]:
+        """The servers' assertions. Those that the run should have met, but did not, come first."""
         return sorted(self.run.record.assertions, key=lambda item: (item.met or not item.is_wanted, item.message))
 
     @property
@@ -166,6 +170,7 @@ class RunView:
         return (*self.run.record.warnings, *self.run.history.warnings)
 
     def _timeline(self, axis: Axis, operations: Sequence[Operation], *, cycle: bool) -> Markup:
+        """Draw the operations and faults. With `cycle`, also draw the counterexample's dependency cycle."""
         history = self.run.history
         names = client_names(history.operations, history.labels)
         faults = spans(history.nemesis, self.run.record.effects)

@@ -26,6 +26,7 @@ def viewer_script() -> str:
 
 
 def _scope(name: str, source: str) -> str:
+    """Wrap a module in a function that returns its exports. Its imports become lookups in `modules`."""
     exports = ", ".join(_EXPORT.findall(source))
     body = _IMPORT.sub(r'\nconst \1 = modules["\2"];', source).replace("\nexport ", "\n")
     return f'modules["{name}"] = (() => {{\n{_JSDOC.sub("", body)}return {{ {exports} }};\n}})();\n'

@@ -1,4 +1,9 @@
-"""Selects the requests, statements, log lines and faults that are relevant to an application's failed check."""
+"""Selects the requests, statements, log lines and faults that are relevant to an application's failed check.
+
+An `Exchange` is a decoded request with its response. `Selection` picks the relevant ones: `chosen` has all of them, and
+`work` omits the check's own reads. `named` maps the values in the check's output, such as an order id, to their
+operations. This module turns them into ranked events: IMPORTANT, then RELEVANT, then CONTEXT.
+"""
 
 from collections.abc import Iterator, Sequence
 from statistics import median_low
@@ -69,7 +74,7 @@ def _selection(observed: ExternalTimeline, failed: Finding) -> Selection:
         checker = failed.node
         since = max((op.invoked for op in operations if op.node == checker), default=failed.time)
     else:
-        checker = ""
+        checker = ""  # A check runs after the workload, so all later client requests are its own.
         since = max((op.completed or op.invoked for op in operations), default=0)
     started = observed.run.record.started_at
     exchanges = [exchange for exchange in observed.network.exchanges if started <= exchange.sent <= failed.time]
@@ -91,7 +96,7 @@ def _requests(observed: ExternalTimeline, selection: Selection) -> Selected:
     for exchange in selection.chosen:
         reason = "related request" if exchange in selection.work else "read by the check"
         key = KeyEventReason(reason, IMPORTANT if exchange in important else RELEVANT)
-        request, *responses = exchange.last_pieces
+        request, *responses = exchange.last_pieces  # The transfers that completed the request and the response, if any.
         yield from ((ref, key) for ref in network.refs_of(request))
         if responses and network.immediate_response(request) is None:
             is_acknowledgement = _may_write(exchange) and not exchange.is_disturbed
@@ -147,6 +152,7 @@ def _disturbing(faults: Sequence[InjectedFault], selection: Selection) -> list[I
     kills = [fault for fault in faults if fault.family in KILLS and fault.start >= first]
     during = [kill for kill in kills if kill.start <= last]
     losses = [kill for kill in kills if kill.harms_files]
+    # The slices reserve room for one kill, even if many faults blocked requests.
     by_priority = (*blocking[:2], *kills[:1], *blocking, *during, *losses[:1])
     return list(dict.fromkeys(by_priority))[:MAX_FAULTS]
 

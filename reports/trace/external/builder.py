@@ -1,4 +1,8 @@
-"""Builds a trace from the timeline of a run and a selection of its events."""
+"""Builds a trace from the timeline of a run and a selection of its events.
+
+The timeline is a list of `Ref(time, stage, subject)`, such as the stage `deliver` of a `Transfer`. Only the key events
+and their context become `Event`s. These are built with `id=0`, and get their ids in `trace`.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -93,6 +97,7 @@ class TraceBuilder:
             keys=(violation.key,) if violation and violation.key else (),
             windows=(Window(window[0], window[-1]),) if window else (),
             conclusions=conclusions_of(observed, self._ids, self._highlights.fields),
+            # Only simulated runs record traffic, and can be replayed exactly.
             can_stop=bool(observed.traffic.transfers),
         )
         return with_code(trace, observed.timeline, observed.attribution) if observed.attribution else trace
@@ -121,20 +126,21 @@ class TraceBuilder:
     def _event(self, ref: Ref) -> Event:
         observed, offsets = self._observed, self._highlights.offsets
         match subject := ref.subject:
-            case int():
+            case int():  # The index of an operation.
                 operation = observed.operations[subject]
                 client = self._clients[operation.process]
                 server = observed.server_of(operation)
                 if ref.stage == "invoke":
                     return invocation_event(operation, client, server)
                 never_connected = (operation.error or "").startswith(NO_CONNECTION)
+                # Name no server as the source of a response that never came.
                 is_silent = observed.contacts.received_nothing(operation) or never_connected
                 return completion_event(self._observed.run, operation, client, "" if is_silent else server)
             case Transfer():
                 return observed.network.event(ref, subject, offsets.get(subject, 0), self._highlights.words)
             case FileCall():
                 return file_event(subject, offsets.get(subject, 0))
-            case Activity():
+            case Activity():  # A server did work without having read a known message.
                 return Event(id=0, time=ref.time, kind="timer", node=subject.server, text="or other wake-up")
             case InjectedFault():
                 return disk_stall_event(subject) if ref.stage == "disk stall" else start_event(subject)
@@ -163,6 +169,7 @@ class TraceBuilder:
 
         Omit responses that their request's row shows, and an application's traffic before the related requests.
         """
+        # Only applications set `focus`.
         first = 0 if self._highlights.focus is None else min(self._ids.get(ref, failure) for ref in self._keys)
         ids = {id for id in self._context.nearby() if first <= id < failure}
         return ids - {id for id, cause in causes.items() if cause in ids and self._events[cause].kind == "deliver"}
@@ -185,6 +192,7 @@ class TraceBuilder:
         servers = dict.fromkeys((*observed.servers.names, *observed.servers.asked.values()))
         for client in sorted(named - {"", *servers}, key=lambda name: (len(name), name)):
             yield Node(client, "client")
+        # One group, or one per server, says nothing.
         has_groups = 1 < len(set(observed.groups.values())) < len(servers)
         for server in servers:
             yield Node(server, "server", observed.groups.get(server, "") if has_groups else "")

@@ -16,18 +16,20 @@ from .refs import Ref
 
 
 def conclusions_of(observed: ExternalTimeline, ids: Mapping[Ref, int], analyses: Iterable[Field]) -> Conclusions:
+    """`ids` has the id of each event in the trace. `analyses` are the fields that the selection rules produced."""
     record, failure = observed.run.record, observed.failure
     if failure is None:
         return Conclusions()
     fields, required = [], []
-    if record.place:
+    if record.place:  # The crash point or race location. Reruns traced the failure to the faults that are "localized".
         localized_ids = [ids.get(fault.ref) for fault in observed.faults if fault.is_localized]
         fields.append(Field(location_label(record.effects), record.place, localized_ids[-1] if localized_ids else None))
-    if observed.is_minimal:
+    if observed.is_minimal:  # Shrinking could remove no further fault.
         # Shrinking keeps a later fault if removing it changes the failure's name, but such a fault is not a cause.
         until = record.ended_at if failure.kind == "liveness" else failure.time
         required = [effect for effect in record.effects if effect.started is not None and effect.started <= until]
         required.sort(key=lambda effect: effect.started or 0)
+        # Show the same times as the trace, in which a power failure starts later than its injection.
         starts = {fault.unit: fault.start for fault in observed.faults}
         retimed = (replace(effect, started=starts.get(effect.unit, effect.started)) for effect in required)
         fields.append(faults_field(retimed, record.started_at))
@@ -55,6 +57,7 @@ def _responses_without_peers(observed: ExternalTimeline, ids: Mapping[Ref, int])
             continue
         request = f"{keyed_request(operation)} at {server}"
         outcome = refs.outcome(operation)
+        # Such a read returned before the faults would have let its server reach a majority.
         if operation.index in observed.servers.unconfirmed:
             yield Field("Faster than a quorum round trip", request, ids.get(outcome))
         elif (last_peer_message_at := observed.contacts.peers_silent_since(server, operation)) is not None:

@@ -1,4 +1,8 @@
-"""Chooses the events that a trace keeps besides its key events."""
+"""Chooses the events that a trace keeps besides its key events.
+
+An event's id is its index in the timeline, which may have millions of entries. *Traffic* means transfers and file
+system calls. A *shape* approximates a message type, for protocols that are not decoded.
+"""
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict, deque
@@ -36,6 +40,7 @@ class Context:
         self._timeline = observed.timeline
         self._key_ids = sorted(key_ids)
         self._focus = bisect_right(self._timeline, focus, key=lambda ref: ref.time)
+        # Seven eighths of the window precede the focus, unless the run begins or ends too close to it.
         first = max(0, min(self._focus - WINDOW_EVENTS * 7 // 8, len(self._timeline) - WINDOW_EVENTS))
         self.window = range(first, min(first + WINDOW_EVENTS, len(self._timeline)))
         self.traffic = self._ranked_traffic(routine)
@@ -73,7 +78,7 @@ class Context:
 
     def _log_lines(self, limit: int) -> Iterator[int]:
         """Return the nearest lines, and each pattern's last earlier line, so that noise cannot hide a rare line."""
-        ids = self._ids("log", "report")
+        ids = self._ids("log", "report")  # A report is an event from a server's assertion library.
         last_of_pattern = {}
         for id in ids[: bisect_left(ids, self._focus)]:
             if isinstance(line := self._timeline[id].subject, LogLine):
@@ -127,7 +132,7 @@ class Context:
             if isinstance(subject, FileCall):
                 by_shape[subject.call, subject.path].append(id)
             elif isinstance(subject, Transfer) and subject.src in servers and subject.dst in servers:
-                decoded = messages.decoded.get(subject)
+                decoded = messages.decoded.get(subject)  # Names look like `Raft.Vote#3`, with a sequence number.
                 by_shape[decoded[0].name.partition("#")[0] if decoded else shape(messages.payload(subject))].append(id)
         rare = [group for group in by_shape.values() if len(group) <= MAX_RARE_SHARE * len(ids)]
         return (id for turn in zip_longest(*rare) for id in turn if id is not None)

@@ -21,12 +21,16 @@ _VOTE: Final = re.compile(r'vote(?!r)\w*+(?!"?\s*[:=])', re.IGNORECASE)
 
 
 def last_election(observed: ExternalTimeline, reader: str, written: int, read: int) -> Selected:
-    """Select the last request and response between the `reader` and each peer, from the first fault on."""
+    """Select the last request and response between the `reader` and each peer, from the first fault on.
+
+    `reader` is the server that served the read. `written` and `read` are the times of the two operations.
+    """
     since = min((written, *(fault.start for fault in observed.faults)))
     peers = set(observed.servers.names) - {reader}
     functions = FunctionIndex()
-    latest: dict[str, dict[str, Transfer]] = {}
+    latest: dict[str, dict[str, Transfer]] = {}  # By peer, then by sender: one vote message per direction.
     for transfer in reversed(observed.traffic.transfers):
+        # The other end, if one is `reader`.
         peer = {transfer.src: transfer.dst, transfer.dst: transfer.src}.get(reader, "")
         is_candidate = peer in peers and since <= transfer.arrived <= read and observed.network.is_message(transfer)
         if is_candidate and transfer.src not in latest.get(peer, ()) and _is_vote(observed, functions, transfer):
@@ -48,7 +52,7 @@ def _is_vote(observed: ExternalTimeline, functions: FunctionIndex, transfer: Tra
     if _VOTE.search(messages.payload(transfer)[:SEARCHED_BYTES].decode(errors="replace")):
         return True
     executed = observed.attribution and observed.attribution.executed(refs.delivery(transfer))
-    if not executed or executed.burst > 1:
+    if not executed or executed.burst > 1:  # The lines of a burst may belong to any of its messages.
         return False
     called = set(map(functions.function_at, executed.lines))
     return any(_VOTE.search(function.name) for function in called if function)

@@ -1,4 +1,8 @@
-"""Determines when each fault took effect and ended, and builds the events for both."""
+"""Determines when each fault took effect and ended, and builds the events for both.
+
+`STOPS` are the fault types that kill or pause a server. The type `stall` suspends a thread. It is unrelated to the
+*disk stall* before a power failure, during which syncs do not finish. Events get their ids later.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -43,6 +47,7 @@ class InjectedFault(Span):
 
     @property
     def harms_files(self) -> bool:
+        """Whether it corrupted files or lost unsynced changes. A suffix of `detail` records either."""
         return self.corrupts_files or bool(LOST_CHANGES.search(self.detail))
 
     @property
@@ -85,6 +90,7 @@ def injected_faults(
 def fault_ends(faults: Sequence[InjectedFault]) -> dict[InjectedFault, list[Ref]]:
     """Map each fault to the events that end it. A paused server that is then killed recovers when the kill ends."""
     stops = sorted((fault for fault in faults if fault.family in STOPS), key=lambda fault: fault.injected)
+    # For each fault, the faults whose ends let its targets run again; and for each of those, the servers it releases.
     holders: defaultdict[InjectedFault, list[InjectedFault]] = defaultdict(list)
     released: defaultdict[InjectedFault, set[str]] = defaultdict(set)
     for index, fault in enumerate(stops):
@@ -119,7 +125,7 @@ def end_event(end: FaultEnd, time: int) -> Event:
     fault, servers = end
     if fault.family == "stall":
         text = f"end of suspension after {duration(time - fault.start)}"
-    elif servers and fault.family != "members":
+    elif servers and fault.family != "members":  # A membership change is not shown as a restart.
         text = f"{'restart' if fault.family in KILLS else 'resume'} {' '.join(servers)}"
     else:
         text = f"end of {fault_text(fault.family, fault.detail or ' '.join(fault.targets))}"

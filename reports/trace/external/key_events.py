@@ -1,4 +1,9 @@
-"""Selects the key events of each kind of failure from operations, faults, roles and logs."""
+"""Selects the key events of each kind of failure from operations, faults, roles and logs.
+
+Each rule yields pairs of an event reference and a `KeyEventReason`. Its rank is ESSENTIAL (0), IMPORTANT, RELEVANT or
+CONTEXT (3), and short outputs omit the higher numbers. The *culprit* is the operation with the invalid result. A
+*stall* is a thread suspension. A fault `is_localized` if reruns traced the failure to it.
+"""
 
 from collections import Counter
 from collections.abc import Collection, Iterable
@@ -51,6 +56,7 @@ def key_events(observed: ExternalTimeline, selected: Iterable[tuple[Ref, KeyEven
                 keys[ref] = key
 
     add(selected)
+    # End at the last selected operation, crash or violation. The latter two have the stage `other`.
     until = max(ref.time for ref in keys if ref.stage in ("invoke", "complete", "other"))
     add(_required_faults(observed, until))
     faults = {fault: keys[fault.ref] for fault in observed.faults if fault.ref in keys}
@@ -69,7 +75,7 @@ def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Co
         return operation.index == evidence.culprit, operation.index == contradicted, operation.outcome == "ok"
 
     recorded = (op for op in observed.operations.values() if op.index in indexes)
-    operations = sorted(recorded, key=importance)[-MAX_OPERATIONS:]
+    operations = sorted(recorded, key=importance)[-MAX_OPERATIONS:]  # The culprit comes last.
     if not operations:
         return
     for operation in operations:
@@ -115,7 +121,7 @@ def _unserved_requests(observed: ExternalTimeline, since: int) -> Selected:
     failed = [op for op in observed.operations.values() if op.invoked >= since and op.outcome != "ok"]
     if not failed:
         return
-    failed = [op for op in failed if observed.server_of(op)] or failed
+    failed = [op for op in failed if observed.server_of(op)] or failed  # Prefer those whose server is known.
 
     waited: Counter[str] = Counter()
     for operation in failed:
@@ -179,6 +185,7 @@ def _required_faults(observed: ExternalTimeline, until: int) -> Selected:
         yield fault.ref, KeyEventReason("race location" if fault.family == "stall" else "crash point", ESSENTIAL)
         if fault.family in KILLS and fault.location:
             yield from _calls_around(observed, fault, fault.location.server)
+    # Faults that ended long ago matter if shrinking could remove none, or if each prepared the next (quorum churn).
     if observed.is_minimal or observed.is_scripted:
         key = (
             KeyEventReason("required fault", IMPORTANT)

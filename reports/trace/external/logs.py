@@ -25,7 +25,7 @@ def recovery_error(kill: InjectedFault, logs: Sequence[LogLine], until: int) -> 
 
     Network errors, and lines whose pattern also occurred before the kill, do not count.
     """
-    if kill.stop is None:
+    if kill.stop is None:  # A kill ends with the restart.
         return None
     target_lines = [line for line in logs if line.server in kill.targets]
     familiar = {pattern_of(line) for line in target_lines if line.time <= kill.start}

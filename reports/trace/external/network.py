@@ -1,4 +1,9 @@
-"""The events for the transfers and file system calls of simulated programs."""
+"""The events for the transfers and file system calls of simulated programs.
+
+A `Transfer` is a chunk of a TCP stream, or a datagram. It may be decoded in two ways: `_decoded` has the HTTP/1 and
+database exchanges (a request with its reply) that it completes, and `messages.decoded` the gob and gRPC messages.
+Anything else is shown as bytes. Events get their ids later.
+"""
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
@@ -66,7 +71,7 @@ class Network:
         transfer = self.messages.last_piece(subject)
         if transfer in self._undelivered:
             return [refs.drop(transfer)]
-        in_flight = transfer.sent, transfer.arrived - 1
+        in_flight = transfer.sent, transfer.arrived - 1  # Inclusive bounds, without the instant of the arrival.
         file_times = self._file_times[transfer.src]
         is_overtaken = _any_between(self._fault_times, *in_flight) or _any_between(file_times, *in_flight)
         if is_overtaken or transfer.arrived - transfer.sent >= LATE_NS:
@@ -79,6 +84,7 @@ class Network:
         if not exchanges or any(exchange.client != request.src or exchange.is_disturbed for exchange in exchanges):
             return None
         response = exchanges[0].last_pieces[-1]
+        # The request's row can show the response only if it covers the same requests, and has no separate send event.
         if self._decoded[response] != exchanges or len(self.refs_of(response)) > 1:
             return None
         waiting = request.arrived + 1, response.sent - 1
@@ -169,7 +175,7 @@ class Network:
 
 
 def file_event(call: FileCall, offset: int) -> Event:
-    start = call.start if call.start >= 0 else None
+    start = call.start if call.start >= 0 else None  # A write's offset, or the size after a truncation.
     is_write = call.call == "write"
     file = schema.FileCall(
         call=call.call,

@@ -1,4 +1,8 @@
-"""Merges all external observations of a run into one timeline."""
+"""Merges all external observations of a run into one timeline.
+
+Its entries are `Ref(time, stage, subject)`. The stage, such as `deliver` or `fault end`, also orders simultaneous
+events, with `other` last. The selection rules and the trace builder share the indexes that are cached here.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -62,10 +66,12 @@ class ExternalTimeline:
 
     @cached_property
     def attribution(self) -> Attribution | None:
+        """Finds the source lines that each event executed. None if no lines were recorded."""
         return Attribution(self) if self.execution.steps else None
 
     @cached_property
     def contacts(self) -> Contacts:
+        """Finds the nodes that communicated during an operation."""
         return Contacts(self.servers.names, self.traffic.transfers)
 
     @cached_property
@@ -122,6 +128,7 @@ class ExternalTimeline:
         history, record = self.run.history, self.run.record
         yield from map(refs.invocation, history.operations)
         yield from (refs.outcome(op) for op in history.operations if op.completed is not None)
+        # `heal` ends all faults, and `lost` records a lost machine.
         yield from (Ref(event.time, "fault end", event) for event in history.nemesis if event.what in ("heal", "lost"))
         yield from (Ref(fault.injected, "disk stall", fault) for fault in self.faults if fault.disk_stall)
         yield from (fault.ref for fault in self.faults)
@@ -135,6 +142,7 @@ class ExternalTimeline:
         yield from (Ref(entry.time, "file", entry) for entry in self.servers.excerpt)
         yield from (Ref(finding.time, "other", finding) for finding in record.findings)
         yield from (Ref(crash.time, "other", crash) for crash in record.crashes)
+        # Any other failure is an operation, a finding or a crash, which was yielded above.
         if self.failure_ref and self.failure_ref.subject is self.run.violation:
             yield self.failure_ref
 

@@ -15,6 +15,7 @@ class OtherKeys:
 
     def __init__(self, observed: ExternalTimeline) -> None:
         evidence = observed.failure.evidence if observed.failure else None
+        # If a read returned the value of another key, the traffic on other keys is relevant too.
         key = None if evidence is None or evidence.anomaly == ANOTHER_KEY else evidence.key
         self._key = _words(str(key))
         operations = () if key is None else observed.operations.values()
@@ -27,7 +28,7 @@ class OtherKeys:
         if not isinstance(subject, Transfer | FileCall):
             return False
         words = _words(subject.data.decode(errors="replace"))
-        if self._key <= words:
+        if self._key <= words:  # The data also names the failing key.
             return False
         if isinstance(subject, Transfer) and (
             self._is_pending(subject.src, subject.sent) or self._is_pending(subject.dst, subject.arrived - 1)

@@ -1,4 +1,8 @@
-"""Selects the faults and leader changes that are most likely relevant to a counterexample."""
+"""Selects the faults and leader changes that are most likely relevant to a counterexample.
+
+The choice is a heuristic, and only decides which rows a trace shows. `involved` are the faults that delayed a missed
+value's replication. A *stop* is a kill or a pause. `active` returns the faults that overlap an interval.
+"""
 
 from collections.abc import Collection, Sequence
 from typing import Final
@@ -54,7 +58,7 @@ def _failovers(observed: ExternalTimeline, servers: Sequence[str], first: int, l
     """Return the first and last election in the period, or else the last earlier one during an overlapping fault."""
     leaders = elections(observed, servers)
     between = [span for span in leaders if first < span.start <= last]
-    between = [span for span in between if span is not leaders[0]] or between
+    between = [span for span in between if span is not leaders[0]] or between  # The first election is no failover.
     during = active(observed.faults, first, last)
     before = [span for span in leaders if any(fault.start <= span.start <= first for fault in during)]
     return [*between[:1], *between[-1:]] or before[-1:]
@@ -86,12 +90,14 @@ def _suspects(
     *others, culprit = operations
     first, last = _extent(operations)
     server = observed.server_of(culprit)
+    # The start of the latest other operation, or of the culprit if that is earlier.
     contradicted_at = min(culprit.invoked, max((op.invoked for op in others), default=culprit.invoked))
     earlier = active(observed.faults, 0, last)
     during = active(observed.faults, first, last)
     recent = active(observed.faults, contradicted_at, last)
 
     # Keep the first data loss and one other, preferably a torn write.
+    # Corruption counts at any time. Lost unsynced changes (`harms_files`) count only if they are recent.
     losses = [fault for fault in earlier if fault.corrupts_files or (fault.harms_files and fault in recent)]
     losses[1:] = sorted(losses[1:], key=lambda fault: "(torn" not in fault.detail)[:1]
     stops = [fault for fault in recent if fault.family in STOPS and server in fault.targets]
@@ -103,6 +109,7 @@ def _suspects(
 
     # Too few are likely, so fill up with other faults from that time.
     kills = [fault for fault in earlier if fault.family in KILLS and (server in fault.targets or not server)]
+    # An old kill is a suspect only if the culprit stands alone, or no fault overlaps the counterexample.
     last_kill = [] if others and during else kills[-1:]
     possible = (*likely, *_by_weight(recent)[:1], *last_kill, *_by_weight(recent), *_by_weight(during))
     return list(dict.fromkeys(possible))[:MIN_SUSPECTS]

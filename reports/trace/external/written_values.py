@@ -1,4 +1,8 @@
-"""Selects the messages and file writes that carried the values of a counterexample."""
+"""Selects the messages and file writes that carried the values of a counterexample.
+
+For example, `write x 7` is acknowledged, and a later read (the *culprit*) returns 5. The traffic is searched for the
+bytes of 7, the *missed* value. Its *copies* are its first transfers to each other server.
+"""
 
 from collections.abc import Collection, Iterator, Mapping
 from functools import cached_property
@@ -54,7 +58,9 @@ class WrittenValues:
 
     @cached_property
     def followed(self) -> list[tuple[ValueFlow, list[Sighting]]]:
+        """The path of each followed value as text, and the transfers and file writes in which it was found."""
         culprit, observed = self._culprit, self._observed
+        # A cas observes its expected value.
         seen = culprit.input[0] if culprit.f == "cas" and isinstance(culprit.input, tuple) else culprit.output
         earlier = (op for op in observed.operations.values() if op.invoked <= observed.failed_at)
         sources = [op for op in earlier if written(op) == seen][-1:]
@@ -80,10 +86,10 @@ class WrittenValues:
         if missed is not None:
             yield from self._copies(missed)
             yield from last_election(self._observed, self._reader, missed.write.invoked, self._responded)
-            if not missed.was_copied:
+            if not missed.was_copied:  # No other server had the value in a file at the acknowledgement.
                 yield from self._last_peer_message(missed.server, missed.write.invoked, missed.acknowledged)
             yield from self._acknowledgement(missed)
-        if self._responded - self._culprit.invoked >= LATE_NS:
+        if self._responded - self._culprit.invoked >= LATE_NS:  # A slow read may have waited for a peer.
             yield from self._last_peer_message(self._reader, self._culprit.invoked, self._responded)
 
     def fields(self) -> Iterator[Field]:
@@ -123,7 +129,7 @@ class WrittenValues:
         """Select the sending of the write's acknowledgement, if that is a separate event."""
         for transfer in self._observed.traffic.transfers:
             if (transfer.sent, transfer.src, transfer.dst) == (missed.acknowledged, missed.server, missed.write.node):
-                *sends, _ = self._observed.network.refs_of(transfer)
+                *sends, _ = self._observed.network.refs_of(transfer)  # The last event is the delivery.
                 yield from ((send, KeyEventReason("acknowledgement", IMPORTANT)) for send in sends)
 
     def _copies(self, missed: ValueLocations) -> Selected:
@@ -141,10 +147,11 @@ class WrittenValues:
             if not files:
                 continue
 
-            rank = RELEVANT if until < self._responded else CONTEXT
+            rank = RELEVANT if until < self._responded else CONTEXT  # The disk matters more after a kill.
             path, write = next(iter(files.items()))
             yield refs.file_call(write), KeyEventReason(reason, rank)
             later = (call for call in missed.calls(server, until) if call.time >= write.time)
+            # The file may have been renamed to `path`. A sync with the path "" covers all files.
             if syncs := [call for call in later if call.call == "sync" and call.path in (path, write.path, "")]:
                 yield refs.file_call(syncs[0]), KeyEventReason("next sync of the file", rank)
 

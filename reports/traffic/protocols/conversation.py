@@ -23,8 +23,8 @@ class Conversation:
     def __init__(self) -> None:
         self.is_opaque = False
         self._decoder: Decoder | None = None
-        self._opening = b""
-        self._client_opens: bool | None = None
+        self._opening = b""  # The bytes so far, until the protocol is known.
+        self._client_opens: bool | None = None  # Whether the client sent first. In MySQL, the server does.
 
     def feed(self, data: bytes, *, from_client: bool) -> list[Request | Reply]:
         """Return the messages that these bytes complete. Malformed data sets `is_opaque` instead of raising."""

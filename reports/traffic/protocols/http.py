@@ -22,11 +22,11 @@ _ROUTINE: Final = re.compile(
 
 
 class Http:
-    CLIENT_OPENS: Final = True
+    CLIENT_OPENS: Final = True  # `Conversation` detects the protocol by who sends first, and by these first bytes.
     OPENING: Final = re.compile(rb"(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) (/|\*|http:)")
 
     def __init__(self) -> None:
-        self._methods: deque[bytes] = deque()
+        self._methods: deque[bytes] = deque()  # Of the requests that await responses.
         self._requests = _Direction(lambda: h11.Connection(h11.SERVER))
         self._replies = _Direction(self._waiting_client)
 

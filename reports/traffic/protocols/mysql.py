@@ -1,4 +1,9 @@
-"""Decodes the protocol of MySQL and MariaDB, with simple and prepared statements."""
+"""Decodes the protocol of MySQL and MariaDB, with simple and prepared statements.
+
+The server greets, the client logs in, and commands follow. The form of a response depends on its command, so each
+command queues a `_Reader`, in which `(yield)` receives the next packet. A *handshake* is any request that only sets up
+the connection. `length` reads a length-encoded integer.
+"""
 
 import re
 from collections import deque
@@ -44,7 +49,7 @@ class _Statement:
 
 class Mysql:
     CLIENT_OPENS: Final = False
-    OPENING: Final = re.compile(rb"..\0\0\x0a\d+\.\d", re.DOTALL)
+    OPENING: Final = re.compile(rb"..\0\0\x0a\d+\.\d", re.DOTALL)  # Packet 0, protocol 10, the server's version.
 
     def __init__(self) -> None:
         self._from_client = bytearray()
@@ -85,7 +90,7 @@ class Mysql:
         self._is_greeted = True
 
     def _log_in(self, packet: bytes) -> Request:
-        self._capabilities &= int.from_bytes(packet[:4] + packet[28:32], "little")
+        self._capabilities &= int.from_bytes(packet[:4] + packet[28:32], "little")  # Only what both sides support.
         if self._capabilities & (_TLS | _COMPRESS | _ZSTD):
             raise UndecodableError("the connection is encrypted or compressed")
         self._has_logged_in = True
@@ -97,7 +102,7 @@ class Mysql:
         if command == _QUERY:
             if self._capabilities & _ATTRIBUTES:
                 count, _sets = length(body), length(body)
-                self._parameters(body, _Statement(""), count)
+                self._parameters(body, _Statement(""), count)  # Skips the query attributes.
             sql = text_of(body.rest())
             self._expect_response(self._results(_Statement(sql), is_binary=False))
             yield statement(sql)
@@ -110,6 +115,7 @@ class Mysql:
             prepared = self._prepared(body)
             flags = body.number(1)
             _iterations = body.take(4)
+            # Flag 8 is PARAMETER_COUNT_AVAILABLE.
             has_count = self._capabilities & _ATTRIBUTES and (prepared.parameters or flags & 8)
             parameters = self._parameters(body, prepared, length(body) if has_count else prepared.parameters)
             self._expect_response(self._results(prepared, is_binary=True))
@@ -144,6 +150,7 @@ class Mysql:
         self._readers.append(reader)
 
     def _acceptance(self, ends: tuple[bytes, ...]) -> _Reader[Reply]:
+        """Skip packets, such as authentication rounds, until one starts with a byte in `ends`."""
         while not (packet := (yield)).startswith(ends):
             pass
         return _error(packet) if packet.startswith(_ERROR) else Reply("OK")
@@ -179,6 +186,7 @@ class Mysql:
         query.columns = (yield from self._columns(0 if is_cached else count)) or query.columns
         rows = []
         while not (packet := (yield)).startswith((_END, _ERROR)):
+            # A binary row has a header byte, and a NULL bitmap whose first two bits are unused.
             body = Cursor(packet[1:] if is_binary else packet, "little")
             rows.append(binary_row(body, query.columns, nulls(body, count, 2)) if is_binary else text_row(body, count))
         if packet.startswith(_ERROR):
@@ -186,14 +194,14 @@ class Mysql:
         if self._capabilities & _NO_EOF:
             self._ok(packet)
         else:
-            self._status = int.from_bytes(packet[3:5], "little")
+            self._status = int.from_bytes(packet[3:5], "little")  # An EOF packet: marker, warning count, status.
         return Reply(rows=tuple(rows), columns=tuple(column.name for column in query.columns))
 
     def _columns(self, count: int) -> _Reader[list[Column]]:
         columns: list[Column] = []
         while len(columns) < count:
             columns.append(column((yield)))
-        if not self._capabilities & _NO_EOF:
+        if not self._capabilities & _NO_EOF:  # An EOF packet ends the definitions.
             yield
         return columns
 
@@ -206,6 +214,7 @@ class Mysql:
 
 
 def _error(packet: bytes) -> Reply:
+    """The packet has a marker, a 2-byte code, optionally `#` and a 5-byte SQLSTATE, and the message."""
     message = packet[9:] if packet[3:4] == b"#" else packet[3:]
     return Reply(f"ERROR {int.from_bytes(packet[1:3], 'little')}: {text_of(message)}", is_error=True)
 

@@ -30,7 +30,8 @@ def length(body: Cursor) -> int:
 def column(packet: bytes) -> Column:
     """Parse a column definition. Read the type from the end, because MariaDB may add a field after the names."""
     body = Cursor(packet, "little")
-    *_, name, _original = (_string(body) for _ in range(6))
+    *_, name, _original = (_string(body) for _ in range(6))  # After the catalog, schema and two table names.
+    # The packet ends with the type (1 byte), flags (2; 0x20 is UNSIGNED), decimals (1) and filler (2).
     return Column(text_of(name), packet[-6], bool(packet[-5] & 0x20))
 
 
@@ -87,6 +88,7 @@ def _string(body: Cursor) -> bytes:
 
 
 def _length_or_null(body: Cursor) -> int | None:
+    """A first byte below 0xFB is the number itself. 0xFB is NULL, and the others announce a longer number."""
     first = body.number(1)
     if first == 0xFB:
         return None

@@ -1,4 +1,9 @@
-"""Decodes version 3 of PostgreSQL's protocol, with simple and prepared statements."""
+"""Decodes version 3 of PostgreSQL's protocol, with simple and prepared statements.
+
+A client sends either a simple Query, or Parse, Bind, Describe and Execute, followed by Sync. It need not wait for
+responses, which come in order. `_awaited` has the requests that still lack theirs. Rows and command *tags*, such as
+`UPDATE 1`, accumulate until the oldest request is complete.
+"""
 
 import re
 from collections import deque
@@ -39,6 +44,7 @@ _Awaited = Literal["encryption", "query", "describe", "execute", "sync"]
 
 class Postgres:
     CLIENT_OPENS: Final = True
+    # A length, followed by protocol version 3 or one of the `_ENCRYPTION` codes.
     OPENING: Final = re.compile(rb"\0\0..(\0\x03\0.|\x04\xd2\x16[\x2f\x30])", re.DOTALL)
 
     def __init__(self) -> None:
@@ -60,7 +66,7 @@ class Postgres:
 
     def replies(self, data: bytes) -> Iterator[Reply]:
         if self._awaits("encryption"):
-            if data != b"N":
+            if data != b"N":  # The server declines with this single byte.
                 raise UndecodableError("the connection is encrypted")
             yield self._reply()
             return
@@ -123,10 +129,10 @@ class Postgres:
             case b"E":  # ErrorResponse
                 yield from self._failure({part[:1]: text_of(part[1:]) for part in body.rest().split(b"\0")})
             case b"Z":  # ReadyForQuery
-                self._in_transaction = body.take(1) != b"I"
+                self._in_transaction = body.take(1) != b"I"  # I means idle.
                 yield from self._ready()
             case b"A":  # NotificationResponse
-                body.take(4)
+                body.take(4)  # The sender's process id.
                 yield Reply("NOTIFY", ((text_of(body.until()), text_of(body.until())),), is_pushed=True)
             case _ if kind not in b"123GHKNRScdv":  # Replication begins with W.
                 raise UndecodableError("an unknown response")
@@ -136,10 +142,11 @@ class Postgres:
         self._tags.append(tag)
         if tag in ("BEGIN", "START TRANSACTION"):
             self._in_transaction = True
-        elif tag in ("COMMIT", "ROLLBACK") and " TO " not in sql.upper():
+        elif tag in ("COMMIT", "ROLLBACK") and " TO " not in sql.upper():  # ROLLBACK TO a savepoint keeps it open.
             self._in_transaction = False
 
     def _failure(self, fields: dict[bytes, str]) -> Iterator[Reply]:
+        """The error's fields are S (severity), V (untranslated severity), C (SQLSTATE) and M (message)."""
         self._error = f"{fields.get(b'S', 'ERROR')} {fields.get(b'C', '')}: {fields.get(b'M', '')}"
         if self._awaits("sync"):  # For example, a commit conflict after the statement's reply was sent.
             yield Reply(self._error, is_error=True, is_pushed=True)

@@ -35,7 +35,7 @@ def _integer(data: bytes) -> int:
 def _numeric(data: bytes) -> str:
     """Decode a `numeric`. Its digits are in base 10,000, and `weight` is the exponent of the first digit."""
     count, weight, sign, scale = struct.unpack_from("!HhHH", data)
-    if sign not in (0, 0x4000):
+    if sign not in (0, 0x4000):  # Positive and negative.
         return {0xD000: "Infinity", 0xF000: "-Infinity"}.get(sign, "NaN")
     digits = "".join(f"{digit:04}" for digit in struct.unpack_from(f"!{count}H", data, 8))
     minus = "-" if sign else ""
@@ -64,4 +64,5 @@ _SCALARS: Final[Mapping[int, Callable[[bytes], object]]] = {
     2950: lambda data: UUID(bytes=data),
     3802: lambda data: text_of(data[1:]),  # jsonb, after its version
 }
+# Arrays of bool, int2, int4, text, varchar, int8, float4, float8, numeric and uuid.
 _ARRAYS: Final = (1000, 1005, 1007, 1009, 1015, 1016, 1021, 1022, 1231, 2951)

@@ -1,4 +1,8 @@
-"""Decodes the protocol of Redis, in its versions RESP2 and RESP3."""
+"""Decodes the protocol of Redis, in its versions RESP2 and RESP3.
+
+Each item starts with a type byte, such as `*` for an array and `>` for a push. A command is an array of strings. Values
+are flattened into rows of cells: `[1, [2, [3]]]` becomes the rows `(1)` and `(2, 3)`.
+"""
 
 import re
 from collections import deque
@@ -22,7 +26,7 @@ class Redis:
     def __init__(self) -> None:
         self._from_client = _Stream()
         self._from_server = _Stream()
-        self._waiting: deque[str] = deque()
+        self._waiting: deque[str] = deque()  # The names of the commands that await replies.
         self._has_subscribed = False
         self._in_transaction = False
 
@@ -42,6 +46,7 @@ class Redis:
             first = str(next(iter(cells), ""))
             rows = (cells,) if cells else ()
             is_published = kind == b">" or (kind == b"*" and self._has_subscribed and _PUBLISHED.fullmatch(first))
+            # The reply to SUBSCRIBE looks like a published message, but starts with the command's name.
             if not self._waiting or (is_published and first.upper() != self._waiting[0]):
                 yield Reply(rows=rows, is_pushed=True)
                 continue
@@ -84,7 +89,7 @@ class _Stream:
         return not self._missing_rows and not self._missing_items
 
     def _add(self, kind: bytes, cells: Row, children: int) -> None:
-        if self._is_complete:
+        if self._is_complete:  # This item starts a new value.
             self._kind = kind
             self._rows = []
             if kind == b"*" and not cells:
@@ -96,7 +101,7 @@ class _Stream:
             self._missing_rows -= 1
             self._missing_items = 1
         self._rows[-1] += cells
-        self._missing_items += children - 1
+        self._missing_items += children - 1  # The item fills one slot, and opens one for each child.
 
 
 def _item(cursor: Cursor) -> tuple[bytes, Row, int]:

@@ -9,7 +9,7 @@ MAX_DEPTH: Final = 40
 MAX_MESSAGE_BYTES: Final = 4 << 20
 MAX_VALUES: Final = 2_000_000
 """The limit for a whole run. It counts values instead of seconds, so that equal runs get equal reports."""
-BYTES_PER_VALUE: Final = 64
+BYTES_PER_VALUE: Final = 64  # This many bytes of raw data cost as much of the budget as one value.
 
 
 class Decoded(NamedTuple):

@@ -19,10 +19,11 @@ MAX_DESCRIPTOR_BYTES: Final = 1 << 20
 
 _GZIP_HEADER: Final = re.compile(rb"\x1f\x8b\x08\0\0\0\0\0\x02\xff")
 """Older generators for Go compress their descriptors."""
+# A tag is `field number << 3 | wire type`. These are the tags of the fields of `FileDescriptorProto`.
 _END_OF_NAME: Final = re.compile(rb"\.proto(?=[\x12\x1a\x22\x2a])")
 _NAME_TAG, _SYNTAX_TAG = 0x0A, 0x62
-_SINGLE_TAGS: Final = b"\x12\x42\x62\x70"
-_REPEATED_TAGS: Final = b"\x1a\x22\x2a\x32\x3a\x50"
+_SINGLE_TAGS: Final = b"\x12\x42\x62\x70"  # package, options, syntax, edition
+_REPEATED_TAGS: Final = b"\x1a\x22\x2a\x32\x3a\x50"  # dependency, message, enum, service, extension, public dependency
 _LENGTH_DELIMITED: Final = 2
 
 
@@ -74,7 +75,7 @@ def _in_program(program: mmap.mmap) -> Iterator[FileDescriptorProto]:
 def _in_bytes(data: bytes | mmap.mmap) -> Iterator[FileDescriptorProto]:
     """A descriptor starts with its file name: a tag, a length, and text that ends with `.proto`."""
     for name in islice(_END_OF_NAME.finditer(data), 10 * MAX_DESCRIPTORS):
-        for length in range(len("a.proto"), 128):
+        for length in range(len("a.proto"), 128):  # Search backwards for the tag and a matching one-byte length.
             start = name.end() - length - 2
             if start >= 0 and data[start] == _NAME_TAG and data[start + 1] == length:
                 with suppress(DecodeError, IndexError):

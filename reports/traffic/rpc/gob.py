@@ -17,6 +17,7 @@ from .decoder import MAX_MESSAGE_BYTES, Budget, Decoded
 OPENING: Final = re.compile(rb"(?s)(?:[\0-\x7f]|\xff.|\xfe..)(?:\x7f|\xff.|\xfe..)[\x01-\x07]\x01[\x01\x02]")
 """A chunk's length, a negative type id, and the start of that type's definition."""
 
+# The type ids that gob predefines. `_OPAQUE` describes a type that has its own encoding.
 _BOOL, _INT, _UINT, _FLOAT, _BYTES, _STRING, _COMPLEX, _INTERFACE = range(1, 9)
 _DEFINITION, _ARRAY, _COMMON, _SLICE, _STRUCT, _FIELD, _FIELDS, _MAP, _OPAQUE = range(16, 25)
 _FIRST_USER_TYPE: Final = 64
@@ -36,6 +37,7 @@ def _struct(**fields: int) -> _Type:
     return _Type("struct", fields=tuple(fields.items()))
 
 
+# A type definition is itself a gob value, of the type `_DEFINITION`. Its one present field gives the kind of type.
 _BUILT_IN: Final = {
     _DEFINITION: _struct(
         array=_ARRAY, slice=_SLICE, struct=_STRUCT, map=_MAP, gob=_OPAQUE, binary=_OPAQUE, text=_OPAQUE
@@ -83,12 +85,12 @@ class Gob:
         self._budget = budget
         self._types = dict(_BUILT_IN)
         self._cursor = Cursor(b"")
-        self._end = 0
+        self._end = 0  # The end of the current chunk in `unread`.
 
     def feed(self, data: bytes) -> Iterator[tuple[str, Any]]:
         """Yield the type name and the content of each value that the data completes."""
         self.unread += data
-        with suppress(_IncompleteError):
+        with suppress(_IncompleteError):  # The next call parses an incomplete value again from its start.
             while self.unread:
                 self._cursor = Cursor(self.unread)
                 self._end = 0
@@ -115,7 +117,7 @@ class Gob:
     def _type_id(self, depth: int) -> int:
         """Read the type of the next value, and any definitions before it."""
         type_id = self._int()
-        while type_id < 0:
+        while type_id < 0:  # A negated id introduces that type's definition.
             self._define(-type_id, self._value(_DEFINITION, depth))
             if self._cursor.position == self._end:
                 self._open_chunk()
@@ -157,6 +159,7 @@ class Gob:
         self._budget.spend(len(type_.fields))
         values: dict[str, Any] = {name: _ZEROS.get(type_id) for name, type_id in type_.fields}
         index = -1
+        # Each field starts with its distance from the previous one. 0 ends the struct.
         for step in iter(self._uint, 0):
             index += step
             if index >= len(type_.fields):
@@ -179,7 +182,7 @@ class Gob:
         if type_id == _COMPLEX:
             return complex(self._scalar(_FLOAT), self._scalar(_FLOAT))
         number = self._uint()
-        if type_id == _FLOAT:
+        if type_id == _FLOAT:  # Sent as an integer, with its bytes reversed.
             return struct.unpack(">d", number.to_bytes(8, "little"))[0]
         if type_id == _BYTES:
             return self._cursor.take(number)
@@ -194,7 +197,7 @@ class Gob:
 
     def _int(self) -> int:
         number = self._uint()
-        return ~(number >> 1) if number & 1 else number >> 1
+        return ~(number >> 1) if number & 1 else number >> 1  # The lowest bit is the sign.
 
     def _uint(self) -> int:
         """A number below 128 is one byte. A larger one starts with its negated length."""

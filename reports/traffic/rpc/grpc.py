@@ -1,4 +1,8 @@
-"""Decodes gRPC from plaintext HTTP/2 frames (RFC 9113). It needs the `grpc` extra."""
+"""Decodes gRPC from plaintext HTTP/2 frames (RFC 9113). It needs the `grpc` extra.
+
+Each call has a numbered *stream*. A frame's header has a length (3 bytes), a type, flags and the stream (4 bytes). The
+DATA frames of a stream carry gRPC messages, whose header has a compression flag and a length (4 bytes).
+"""
 
 import zlib
 from collections import defaultdict
@@ -13,8 +17,8 @@ from ..protocols.messages import UndecodableError
 from .decoder import MAX_MESSAGE_BYTES, Budget, Decoded
 from .protobuf import Schemas
 
-_DATA, _HEADERS, _RESET, _CONTINUATION = 0, 1, 3, 9
-_END_HEADERS, _PADDED, _PRIORITY = 4, 8, 32
+_DATA, _HEADERS, _RESET, _CONTINUATION = 0, 1, 3, 9  # Frame types.
+_END_HEADERS, _PADDED, _PRIORITY = 4, 8, 32  # Frame flags.
 _FRAME_HEADER_BYTES: Final = 9
 _MESSAGE_HEADER_BYTES: Final = 5
 _PRIORITY_BYTES: Final = 5
@@ -30,7 +34,7 @@ class Grpc:
 
     def __init__(self, schemas: Schemas, budget: Budget, methods: dict[int, str], *, is_response: bool) -> None:
         self._schemas = schemas
-        self._budget = budget
+        self._budget = budget  # Raises UndecodableError once the run's decoders have done too much work.
         self._methods = methods
         self._is_response = is_response
         self._unread = bytearray()

@@ -20,7 +20,7 @@ class Schemas:
 
     def __init__(self, files: Iterable[str], budget: Budget) -> None:
         self._pool = pool_of(files)
-        self._budget = budget
+        self._budget = budget  # Raises UndecodableError once the run's decoders have done too much work.
 
     def decode(self, path: str, data: bytes, *, is_response: bool) -> dict[str, Any]:
         """Decode a message of the method at a `path` such as `/etcdserverpb.KV/Put`."""
@@ -30,7 +30,7 @@ class Schemas:
             message_class = message_factory.GetMessageClass(method.output_type if is_response else method.input_type)
             return self._fields(message_class.FromString(data), 0)
         with suppress(DecodeError):
-            return self._fields(empty_pb2.Empty.FromString(data), 0)
+            return self._fields(empty_pb2.Empty.FromString(data), 0)  # `Empty` keeps all fields as unknown ones.
         return {"bytes": data}
 
     def _fields(self, message: Any, depth: int) -> dict[str, Any]:

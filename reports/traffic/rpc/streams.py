@@ -37,7 +37,7 @@ class RpcStreams:
 
     def decode(self, transfers: Sequence[Transfer]) -> Iterator[Completed]:
         """Decode one connection's transfers, given in the order of sending. Each direction stops at its first error."""
-        requests = [piece for piece in transfers if piece.src == piece.dialler]
+        requests = [piece for piece in transfers if piece.src == piece.dialler]  # The dialler opened the connection.
         responses = [piece for piece in transfers if piece.src != piece.dialler]
         for decoder, direction in zip(self._decoders(_opening(requests)), (requests, responses), strict=False):
             with suppress(ValueError):
@@ -47,7 +47,7 @@ class RpcStreams:
         to_skip = _preface_size(_opening(transfers))
         pieces = []
         for transfer in transfers:
-            if len(transfer.data) < transfer.size:
+            if len(transfer.data) < transfer.size:  # Only a prefix was recorded.
                 return
             pieces.append(transfer)
             decoded = decoder.feed(transfer.data[to_skip:])
@@ -58,6 +58,7 @@ class RpcStreams:
                 pieces = []
 
     def _decoders(self, opening: bytes) -> list[Decoder]:
+        """Return the decoders for requests and for responses, or none if the protocol cannot be decoded."""
         if gob.OPENING.match(opening, _preface_size(opening)):
             return [gob.NetRpc(self._budget), gob.NetRpc(self._budget)]
         if not opening.startswith(_HTTP2) or self.needs_grpc_extra:
@@ -87,7 +88,7 @@ class RpcStreams:
     def _content(self, data: bytes, depth: int) -> Any:
         if gob.OPENING.match(data):
             parser = gob.Gob(self._budget)
-            ((_, value),) = parser.feed(data)
+            ((_, value),) = parser.feed(data)  # Unless there is exactly one value, the ValueError keeps the bytes.
             return data if parser.unread else self._unpacked(value, depth)
         if data.startswith(b'{"'):
             return self._unpacked(json.loads(data), depth)

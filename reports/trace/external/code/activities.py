@@ -2,6 +2,10 @@
 
 A task that waits for the disk or is suspended stays in its activity. After any other wait, the reason for its work is
 unknown, unless it then responds to a request: see `Activity.continued`.
+
+A *task* is a thread or a goroutine. For example, a task reads a request, waits for replication, and responds after a
+peer's message has woken the server. These are two activities. The task's steps in the second are `continued` in the
+first, and the second has all its steps in `handlers`.
 """
 
 from collections.abc import Container, Iterable
@@ -45,7 +49,7 @@ class _Grouper:
         self._server = server
         self._accepted = accepted
         self._current: Activity | None = None
-        self._blocked: dict[int, Activity] = {}
+        self._blocked: dict[int, Activity] = {}  # The activity of each task that has made a file call or was suspended.
         self._suspended: set[int] = set()
         self._histories: dict[int, list[tuple[Activity, Step]]] = {}
         """The steps of each task since it started or last looked for input."""
@@ -53,14 +57,15 @@ class _Grouper:
     def add(self, step: Step) -> None:
         match step.kind:
             case "idle":
+                # A startup does not end before its first recorded step.
                 is_loading = self._current is not None and self._current.is_start and not self._current.steps
                 self._current = self._current if is_loading else None
-            case "gap" | "start":
+            case "gap" | "start":  # The recording pauses, or the server restarts.
                 self._interrupt(step)
             case "sleep":
                 if step.task not in self._suspended:  # A goroutine is suspended by putting it to sleep.
                     self._blocked.pop(step.task, None)
-            case "poll" | "exit":
+            case "poll" | "exit":  # The task looks for more input, or ends.
                 self._blocked.pop(step.task, None)
                 history = self._histories.pop(step.task, [])
                 # A goroutine that ends after its response was started for the request, as in net/rpc.
@@ -99,6 +104,7 @@ class _Grouper:
         return self._current
 
     def _link_response(self, history: list[tuple[Activity, Step]]) -> None:
+        """Fill `continued` and `handlers`, if the task responded in a later activity than that of its request."""
         request, first = history[0]
         reads = [first] if first.kind == "read" else request.reads
         connections = {read.connection for read in reads if read.connection in self._accepted}

@@ -1,4 +1,8 @@
-"""Fills `Event.code` and `Trace.functions`, within a size limit. Key events have priority."""
+"""Fills `Event.code` and `Trace.functions`, within a size limit. Key events have priority.
+
+An *activity* is a server's work from a wake-up until it is idle. `Executed` has the lines of one event within it. If
+the server read several messages at once, they share these lines, and `burst` is their number.
+"""
 
 import zlib
 from collections import Counter, defaultdict
@@ -19,11 +23,11 @@ from .activities import Activity
 from .attribution import Attribution, Executed
 from .functions import TOP_LEVEL, FunctionIndex, SourceFunction
 
-MAX_CALLS: Final = 40
+MAX_CALLS: Final = 40  # Per event.
 MAX_CALLS_BYTES: Final = 12_000
 MAX_SOURCE_BYTES: Final = 18_000
 """Both are compressed sizes. Base64 adds a third in a report."""
-UNFOLDED_CALLS: Final = 4
+UNFOLDED_CALLS: Final = 4  # The viewer collapses an event's other functions.
 SMALL_FUNCTION_LINES: Final = 3
 LOOK_AT_EVENTS: Final = 3
 
@@ -73,6 +77,7 @@ class _Annotator:
             return event
 
         ranked = sorted(lines, key=lambda function: self._relevance(function, lines[function]), reverse=True)
+        # If the last line led directly to the event, as for a file write, its function comes first.
         if executed.ends_at_event and (last := self._index.function_at(executed.lines[-1])):
             ranked.sort(key=lambda function: function is not last)
             entry = executed.lines[-1]
@@ -85,7 +90,7 @@ class _Annotator:
             Call(
                 function=numbers[function],
                 lines=tuple(sorted(line.number for line in lines[function])),
-                depth=min(rank, 1),
+                depth=min(rank, 1),  # Call stacks are not recorded, so all functions appear below the first.
                 entry=entry.number if rank == 0 else 0,
                 is_minor=rank >= UNFOLDED_CALLS,
             )
@@ -143,7 +148,7 @@ class _SizeLimit:
         self._compressor = zlib.compressobj()
 
     def admits(self, value: object) -> bool:
-        compressor = self._compressor.copy()
+        compressor = self._compressor.copy()  # A rejected value must leave no trace in the stream.
         emitted = len(compressor.compress(msgspec.json.encode(value)))
         if emitted + len(compressor.copy().flush()) > self._bytes_left:
             return False

@@ -1,4 +1,9 @@
-"""Finds the executed lines that belong to each event. Reads are matched to messages by connection and byte offset."""
+"""Finds the executed lines that belong to each event. Reads are matched to messages by connection and byte offset.
+
+A *step* is one recorded action of a *task* (a thread or goroutine): executed lines, a read, a send or a file call. An
+*activity* has a server's steps from a wake-up until it is idle. A message may arrive in several transfers, and is
+represented by the last. `control` transfers carry no message. Connection 0 stands for UDP and the loopback.
+"""
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
@@ -83,6 +88,7 @@ class Attribution:
         self._file_calls: dict[tuple[str, int], _Position] = {}  # By server and call number.
         self._positions: defaultdict[tuple[str, str], list[_Position]] = defaultdict(list)  # By server and step kind.
         for server, steps in observed.execution.steps.items():
+            # The `dialler` of a connection is the node that opened it.
             accepted = {stream[0].connection for stream in self._streams.values() if stream[0].dialler != server}
             self.activities += activities_of(server, steps, accepted - {0})
         for activity in self.activities:
@@ -94,6 +100,7 @@ class Attribution:
         """Yield the activities that sent a message or changed a file without having read a known message."""
         traffic = self._observed.traffic
         sends = filter(None, map(self._send_of, (*traffic.transfers, *traffic.undelivered)))
+        # A send in `handlers` is the response to an earlier request, which already has an event.
         senders = {send.activity for send in sends if send.step not in send.activity.handlers}
         readers = {activity for activities in self._readers.values() for activity in activities}
         for activity in self.activities:
@@ -114,7 +121,7 @@ class Attribution:
                 return self._after_read(transfer)
             case Transfer() as transfer:
                 return self._before_send(transfer)
-            case int(index):
+            case int(index):  # An operation.
                 return self._of_operation(index, is_request=ref.stage == "invoke")
             case FileCall() as call if position := self._file_calls.get((call.server, call.number)):
                 return position.lines_leading_here()
@@ -146,6 +153,7 @@ class Attribution:
         return None if is_control else self._sends.get((transfer.src, transfer.connection, transfer.sent))
 
     def _messages_of(self, server: str, reads: Iterable[Step]) -> set[Transfer]:
+        """Return the messages whose bytes overlap these reads."""
         pieces = []
         for read in reads:
             key = server, read.connection
@@ -178,6 +186,7 @@ class Attribution:
         return Executed(activities[-1], _lines(steps), self._message_count(server, reads), "all threads after the read")
 
     def _before_send(self, message: Transfer) -> Executed | None:
+        """Return the lines from the wake-up to the send. A response omits the tasks that read other messages."""
         send = self._send_of(message)
         if send is None:
             return None
@@ -212,6 +221,7 @@ class Attribution:
         return executed
 
     def _last_step(self, server: str, kind: str, time: int, tolerance: int) -> _Position | None:
+        """Return the server's last step of this kind, from `time - tolerance` to `time`."""
         positions = self._positions[server, kind]
         index = bisect_right(positions, time, key=lambda position: position.step.time) - 1
         return positions[index] if index >= 0 and positions[index].step.time >= time - tolerance else None

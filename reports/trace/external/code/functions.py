@@ -26,6 +26,7 @@ _SIGNATURES: Final = {
     "go": re.compile(r"^(?:func\s+(?:\(.*?\)\s*)?|var\s+(?=.*\bfunc\())(\w+)", re.MULTILINE),
     "rs": re.compile(r"\bfn\s+(\w+)"),
 }
+# For all other languages: the name before a parenthesis, such as `put`, `Log::~Log` or `operator==`.
 _C_SIGNATURE: Final = re.compile(r"(?<![\w:~])(?!__attribute__|alignas)([\w:~]*operator[^\w(]+|[\w:~]+)\s*\(")
 _DELIMITER: Final = re.compile(r"[{};]")
 
@@ -80,9 +81,10 @@ def _python_functions(file: SourceFile) -> Iterator[SourceFunction]:
 
 def _braced_functions(file: SourceFile) -> Iterator[SourceFunction]:
     """A function is a block that follows a signature. Other blocks, such as classes, may contain functions."""
-    code = _IGNORED.sub(lambda ignored: "\n" * ignored[0].count("\n"), file.text)
+    code = _IGNORED.sub(lambda ignored: "\n" * ignored[0].count("\n"), file.text)  # Preserves line numbers.
     newlines = [newline.start() for newline in re.finditer("\n", code)]
     pattern = _SIGNATURES.get(file.path.rpartition(".")[2], _C_SIGNATURE)
+    # `start` follows the previous delimiter. `signature` is set within a function.
     signature, depth, start = None, 0, 0
     for delimiter in _DELIMITER.finditer(code):
         if signature is None and delimiter[0] == "{":

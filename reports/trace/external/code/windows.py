@@ -8,7 +8,7 @@ from splitbrain.support.units import MILLISECOND
 from ....events.schema import Event, Trace
 from ....traffic.execution import Intervals, Windows
 
-MARGIN_NS: Final = 20 * MILLISECOND
+MARGIN_NS: Final = 20 * MILLISECOND  # Lines are recorded for this long before and after an event.
 CONTEXT_EVENTS: Final = 400
 """The number of events before the failure that get source lines, besides the key events and the nearby ones."""
 LAST_FAULTS: Final = 4
@@ -26,6 +26,7 @@ def windows_of(trace: Trace) -> Windows:
 
 
 def _around(events: Sequence[Event], servers: Sequence[str]) -> Iterator[tuple[str, int, int]]:
+    """Yield `(server, start, end)` for each event's servers, or for all servers if it names none."""
     for event in events:
         involved = [name for name in servers if name in (event.node, event.sender, event.server, *event.targets)]
         for server in involved or servers:
@@ -37,7 +38,7 @@ def _suspensions(events: Sequence[Event]) -> Iterator[tuple[str, int, int]]:
     """Yield the intervals of thread suspensions, because the other side of a race runs during them."""
     starts: dict[int | None, int] = {}
     for event in events:
-        if event.kind == "stall":
+        if event.kind == "stall":  # The start and the end of a suspension have this kind, and the same fault id.
             yield event.node, starts.setdefault(event.fault, event.time), event.time
 
 
