@@ -198,7 +198,13 @@ def _is_typed(message: type[Message]) -> bool:
     for annotation in annotations:  # The list grows, until it has every nested annotation.
         inner = _hints(annotation).values() if _is_message(annotation) else get_args(annotation)
         annotations += [part for part in inner if part not in annotations]
-    return not any(map(_is_polymorphic, annotations))
+    if any(map(_is_polymorphic, annotations)):
+        return False
+    try:
+        msgspec.msgpack.Decoder(message)
+    except TypeError:  # msgspec rejects unions of similar types, such as `str | bytes`.
+        return False
+    return True
 
 
 def _labelled(value: object) -> object:

@@ -72,6 +72,21 @@ def test_messages_come_back_equal(message: Message) -> None:
     assert codec.decode(data) == ("inner", message)
 
 
+class Unions(Message, frozen=True):
+    text: str | bytes
+    items: Entry | tuple[int, ...] | tuple[str, ...]
+
+
+class UnionServer(Node):
+    def on_Unions(self, ctx: Context, src: str, msg: Unions) -> None: ...
+
+
+@pytest.mark.parametrize("message", [Unions("a", (1, 2)), Unions(b"a", ("Entry", "k")), Unions("", Entry("k"))])
+def test_unions_of_similar_types_come_back_equal(message: Unions) -> None:
+    codec = Codec([UnionServer])
+    assert codec.decode(codec.encode(message)) == ("", message)
+
+
 def test_a_message_that_nobody_handles_cannot_be_decoded() -> None:
     codec = Codec([Base])
     with pytest.raises(ContractError, match=r"no node handles .*\.Batch: add the method on_Batch$"):
