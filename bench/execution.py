@@ -36,12 +36,12 @@ class Timing:
     """The data beyond the history that is needed to reproduce a run with fixed requests. Times are in nanoseconds.
 
     Attributes:
-        due_at: When each fault was injected or armed, by unit.
+        due_at: When each fault was injected or armed, by unit (fault id).
         requested: When each operation was assigned to its client, if the history has the clients' own times.
         first_final: The number of the first final request.
-        chosen: The faults that a crash-point or churn run chose, or all faults of a run with random stalls.
-        timeouts: See `RunnerSummary`.
-        undone_at: See `RunnerSummary`.
+        chosen: The faults that a crash-point or churn run chose, or all faults of a run with thread suspension.
+        timeouts: The timeout of each operation that exceeded a timeout of its own.
+        undone_at: When the runner ended each fault, by unit.
         aimed_at: The servers that each fault targeted, by unit.
     """
 
@@ -56,6 +56,7 @@ class Timing:
 
     def lasted(self, effect: Effect, end: int) -> int:
         """Return the `Fault.lasts` that reproduces an effect. A fault that never ended lasts until `end`."""
+        # A kill's effect stops only once its server is ready again. The fault itself was undone earlier.
         start, stop = effect.started or 0, end if effect.stopped is None else effect.stopped
         undone = self.undone_at.get(effect.unit, stop)
         return max(1, (undone if start < undone < stop else stop) - start)
@@ -80,6 +81,7 @@ def execute_test(
     system = prepared.system
     workload = prepared.workload
     on_progress = progress or (lambda _: None)
+    # Monitors check invariants on node objects, which only a mode with `inspect` exposes.
     has_monitors = bool(system.monitors) and prepared.kind.inspect is not None
     live_checker = live_checker_for(prepared, has_monitors=has_monitors)
     with closing(EventRecorder(writer.journal, live_checker)) as events:
@@ -107,23 +109,25 @@ def execute_test(
             plan=prepared.plan,
         )
         try:
+            # `own_loop` hides an asyncio loop that is already running, as in a notebook.
             with own_loop(), prepared.kind.open(config) as runtime:
                 ending = drive(runner, runtime, live_checker, progress, prepared)
         except SystemExit:
             raise ContractError(f"the code of {test.system} called sys.exit") from None
     with INTERRUPTS.deferred():
         recorded = runtime.record()
+        # `spans` are the operations' times as the clients measured them, which are tighter than the runner's.
         history = History.from_events(narrowed(events.events, recorded.spans))
         summary = replace_data(
             runner.summary, findings=(*runner.summary.findings, *recorded.findings, *ending.findings)
         )
         reported_faults, chosen_faults = _faults_of(prepared, summary, bool(ending.interrupted))
-        if recorded.servers is not None and recorded.trace.transfers:
+        if recorded.servers is not None and recorded.trace.transfers:  # Infer each operation's server from the traffic.
             recorded = msgspec.structs.replace(
                 recorded, servers=with_contacts(recorded.servers, history, recorded.trace.transfers)
             )
         finished = FinishedRun(history, summary, reported_faults, recorded, ending.interrupted, ending.is_overloaded)
-        if test.workload == TESTS:
+        if test.workload == TESTS:  # The operations are an application's own test programs.
             finished = with_failed_programs(finished)
         warnings = (
             *group_name_warnings(system, prepared.deployment),
@@ -158,8 +162,9 @@ def _faults_of(
     plan = prepared.plan
     started = tuple(unit.fault for unit in summary.units)
     planned_units = {fault.unit for fault in plan.faults}
+    # Thread suspensions are chosen during the run, so they are the started faults that the plan lacks.
     stalls = tuple(fault for fault in started if fault.unit not in planned_units) if plan.stalls else ()
-    if plan.chooses_faults:
+    if plan.chooses_faults:  # crash-point injection or quorum churn
         return started + stalls, started
     reported = started if prepared.workload.script else _reached_faults(prepared, summary, interrupted)
     chosen = plan.faults + stalls if stalls else ()

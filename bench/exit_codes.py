@@ -9,7 +9,7 @@ INVALID: Final = 1
 NOT_A_PASS: Final = 2
 """The result is unknown or inconclusive, or the run was interrupted."""
 BAD_INPUT: Final = 254
-OWN_ERROR: Final = 255
+OWN_ERROR: Final = 255  # Splitbrain itself failed, not the system under test.
 
 SEVERITY: Final = (INVALID, OWN_ERROR, BAD_INPUT, NOT_A_PASS, VALID)
 """The exit codes, most severe first."""

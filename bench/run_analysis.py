@@ -1,4 +1,9 @@
-"""Steps 4 to 6 of a run: check the history, trace a failure, and save the results."""
+"""Steps 4 to 6 of a run: check the history, trace a failure, and save the results.
+
+run.py calls `check`, `build_trace` and `save`, in this order. If the run reproduces an earlier one, it has a
+`Recording`, whose *annotations* are the conclusions about that run. In a record, `event_log` is the hash of all events,
+and `again` states how exactly the printed command reproduces the run. `result.found_by` names the failed checks.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace as replace_data
@@ -104,7 +109,7 @@ class RunAnalysis:
             if self._checked.interrupted or finished.interrupted:
                 return
             INTERRUPTS.raise_if_pending()
-            if prepared.kind.inspect is not None:
+            if prepared.kind.inspect is not None:  # The nodes are Python objects in the simulator.
                 key_events, steps = self._trace_python() if self.result.found_by else (None, ())
                 events = () if log.compressed else log.events()
                 servers = servers_of(tuple(prepared.deployment.servers), events, steps, finished.runtime.roles)
@@ -113,7 +118,7 @@ class RunAnalysis:
                 with_source, was_replayed = self._with_source_lines(cpu_seconds)
                 if with_source is not None:
                     key_events, servers = self._use_trace(with_source)
-                if prepared.kind.is_deterministic and not log.forced:
+                if prepared.kind.is_deterministic and not log.forced:  # `forced`: a program had to be preempted.
                     self._check_determinism(was_replayed=was_replayed)
             if key_events is None and self.result.found_by:
                 key_events = summarize_history(CheckedRun(self.result.record, finished.history, verdicts, servers))
@@ -172,6 +177,7 @@ class RunAnalysis:
 
         failed = CheckedRun(self.result.record, self._finished.history, self._checked.verdicts)
         rerun = TraceRerun(self._prepared, failed, self._remaining_seconds, self.result.events)
+        # Campaign runs have no `keep_valid` by default, and so skip the reruns that test each fault.
         with_counterfactuals = self._settings.keep_valid and self._settings.find_required_faults
         self._trace = rerun.trace(with_counterfactuals=with_counterfactuals, minimal=self._annotations.minimal)
         guarantee = replay_guarantee(self._prepared.test, self._finished.runtime.trace, rerun.is_identical)
@@ -213,11 +219,12 @@ class RunAnalysis:
         from .diagnosis.source_lines import with_source_lines  # Its libraries exist only where the tracer does.
 
         announce = partial(self._on_progress, Progress("rerunning to record source lines", 0, 0, KEEPS_FAILURE))
-        free_seconds = 0.0 if self._is_replay else cpu_seconds
+        free_seconds = 0.0 if self._is_replay else cpu_seconds  # The time that a separate check would take.
         return with_source_lines(self._prepared, self._failed_run, self._trace, free_seconds, announce)
 
     @property
     def _is_replay(self) -> bool:
+        """Whether this run replays a saved run, or equals an unsaved one. Neither needs a determinism check."""
         recording = self._recording or Recording(None, "")
         return bool(recording.event_log) or recording.attempt_log == self.result.record.event_log
 
@@ -238,7 +245,7 @@ class RunAnalysis:
         """Write `results.json`, and replace `result`."""
         writer, finished = self._writer, self._finished
         if self._recording is not None and self._recording.event_log not in ("", record.event_log):
-            record = msgspec.structs.replace(record, again=NO_PROMISE)
+            record = msgspec.structs.replace(record, again=NO_PROMISE)  # The replay differed from the saved run.
         record = writer.with_own_command(record)
         writer.write_results(record, checked, finished.history, self._executed.events)
         history = finished.history.with_source(began=record.started_at)
@@ -251,6 +258,7 @@ class RunAnalysis:
             directory=writer.path,
             unwritten=writer.unwritten,
             next=checked.next,
+            # This flag is for a Ctrl-C that the verdict does not show, as when the run had already failed.
             interrupted=checked.interrupted
             or (finished.interrupted == INTERRUPTED_BY_USER and record.grade != "interrupted"),
             events=finished.runtime.trace.count,

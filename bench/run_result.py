@@ -106,6 +106,7 @@ class RunResult:
 
         Raises RunDirectoryError if it cannot be written.
         """
+        # Loaded by name, because run.py imports this module.
         save: Callable[[RunResult, Path], RunResult] = resolve("splitbrain.bench.run:save_with_rerun")
         saved = self if self.directory else save(self, run_path(Path("runs"), REPORT_FOLDER, self.test))
         if saved.directory is None or not (saved.directory / REPORT).is_file():
@@ -120,7 +121,7 @@ class RunResult:
         prepared = prepare(self.test, self.plan)
         key_events = None
         failed = CheckedRun(self.record, self.history, self.verdicts)
-        if prepared.kind.inspect is not None:
+        if prepared.kind.inspect is not None:  # The nodes are Python objects in the simulator.
             from .diagnosis.trace_rerun import TraceRerun  # Only failures need it.
 
             trace = TraceRerun(prepared, failed, Budget().seconds, self.events).trace()
@@ -139,7 +140,7 @@ class RunResult:
         checks = {verdict.checker for verdict in self.verdicts if verdict.validity is Validity.INVALID}
         checks |= {finding.monitor for finding in self.record.findings}
         checks |= {"crash"} if self.record.grade == "crashed" else set()
-        return tuple(sorted(checks)) or ("liveness",)
+        return tuple(sorted(checks)) or ("liveness",)  # the only other way to fail
 
     def happens_before(self) -> "nx.DiGraph[int]":
         """Return the happens-before graph of a simulated run (Lamport 1978).

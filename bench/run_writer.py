@@ -1,4 +1,8 @@
-"""Writes the run directory file by file, so that an error in one file does not lose the other files."""
+"""Writes the run directory file by file, so that an error in one file does not lose the other files.
+
+The *journal* is the history file, to which events are appended during the run. `write_results` follows after each stage
+of the check, and `write_remaining` at the end. `write_finished` instead saves an earlier result in one call.
+"""
 
 import shutil
 from collections.abc import Callable, Sequence
@@ -203,7 +207,7 @@ class RunWriter:
             for event in events:
                 self.write(event)
         data: dict[str, object] = {"verdicts": checked.verdicts, "beyond": None}
-        if checked.graded:
+        if checked.graded:  # "beyond" lists the weaker guarantees that the history still satisfies.
             from splitbrain.checkers.consistency.grading import as_data  # Only an invalid history is graded.
 
             data["beyond"] = as_data(checked.graded)
@@ -256,6 +260,7 @@ class RunWriter:
         except KeyboardInterrupt:
             self.interrupted = True
             self.unwritten += ("interrupted before all files were written",)
+        # A deterministic run has an event hash. If it was written beside an identical run, merge the two directories.
         if record.event_log and not self.unwritten:
             self._run_dir.journal.close()
             with INTERRUPTS.deferred():

@@ -1,4 +1,8 @@
-"""Records the source lines of a failed run of external servers in a replay."""
+"""Records the source lines of a failed run of external servers in a replay.
+
+The result is an `Execution`: the lines that the servers ran (`steps`), or the `problem` to report instead. An empty one
+adds nothing to the report. `Explained` is the finished trace with its key events.
+"""
 
 import os
 from collections.abc import Callable, Sequence
@@ -56,6 +60,7 @@ def _record(
 ) -> Execution:
     setting = os.environ.get(VARIABLE, "")
     original = finished.runtime.trace
+    # A bundled system is not the user's code, unless the user passed their own `binaries`.
     if setting == "off" or (bundled(prepared.test.system) and not prepared.test.binaries):
         return Execution()
     if setting and not os.path.isdir(setting):
@@ -64,7 +69,7 @@ def _record(
     tables = LineTables(Project(Path(setting).resolve() if setting else None), limit.check)
     if not _may_have_source(original.server_files(), tables):
         return Execution(problem=_missing_source(tables))
-    if original.forced:
+    if original.forced:  # A program was preempted at a moment that the seed did not choose.
         return Execution(problem="this run cannot be reproduced exactly")
     announce()
     recording = LineRecording(tables, windows_of(trace), original.origin, limit.check)
@@ -93,6 +98,7 @@ class _CpuLimit:
 
 
 def _may_have_source(files: Sequence[str], tables: LineTables) -> bool:
+    """Whether any file that the servers ran or read may be project code, so that a replay is worthwhile."""
     for path in files:
         if path.endswith(".py") and tables.project.source(path):
             return True

@@ -1,4 +1,9 @@
-"""Builds the trace of a failed simulated run: reruns it with every step recorded, and finds the required faults."""
+"""Builds the trace of a failed simulated run: reruns it with every step recorded, and finds the required faults.
+
+A *step* is one run of a handler. Copying node states is expensive, so it is limited to time *windows* around the
+*focus*: the time, operations and keys of the failure. A *stall* is a liveness failure here. *Counterfactuals* are
+further reruns with one fault removed, or with other message delays.
+"""
 
 from collections.abc import Sequence
 from math import inf
@@ -68,7 +73,7 @@ class TraceRerun:
         self._focus = focus_of(run)
         self._event_count = events
         platform = prepared.deployment.platform
-        self._is_service = isinstance(platform, Programs)
+        self._is_service = isinstance(platform, Programs)  # asyncio services; plain Python nodes have no platform
         max_seconds = inf if platform is None or self._is_service else TIMEOUT_SECONDS
         self._deadline = monotonic() + min(inf if seconds is None else seconds, max_seconds)
         self._cpu_deadline = process_time() + MAX_CPU_SECONDS
@@ -97,6 +102,7 @@ class TraceRerun:
         if minimal or not record.faults_begun:
             trace = with_minimal_faults(trace, record.effects, self._focus.time)
         elif self._focus.stalled_since is not None and (absences := record.absences(record.effects)):
+            # Absences are the faults that take servers away after the fault phase.
             trace = with_required_faults(trace, absences[-1:], "Last fault before the stall")
         counterfactuals = self._counterfactuals(trace) if with_counterfactuals else None
         if counterfactuals is None:
@@ -140,7 +146,7 @@ class TraceRerun:
         deployment, focus = self._prepared.deployment, self._focus
         groups = {name: deployment.groups.get(name, "") for name in deployment.servers}
         index = Index(trace_of_steps(recording, self._run, groups))
-        shard_path = deployment.shard_path
+        shard_path = deployment.shard_path  # In a sharded system, locates a key's shard within a node's state.
         shards = {key: ("memory", *map(segment, shard_path(key))) for key in focus.keys} if shard_path else {}
         trace = with_key_events(index, focus, shards.values())
         trace = with_executed_twice(trace, index, self._run.history.operations)
@@ -191,7 +197,7 @@ def _windows(focus: Focus, span: float) -> list[tuple[float, float]]:
             (focus.stalled_since - span / 2, focus.stalled_since + reach),
             (focus.time - reach, inf),
         ]
-    last_end = windows[-1][1]
+    last_end = windows[-1][1]  # Merge overlapping windows, without extending one past this end.
     merged: list[tuple[float, float]] = []
     for first, last in sorted(windows):
         if merged and first <= merged[-1][1]:

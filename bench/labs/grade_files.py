@@ -93,10 +93,10 @@ def _junit(exam: Exam, grade: Grade) -> bytes:
 
 def _failure_lines(exam: Exam, result: CaseResult) -> list[str]:
     """The lines for a student about a failed case."""
-    if result.seed is None:
+    if result.seed is None:  # The case passed, or the submission had nothing to run.
         return [printable(result.reason)] if result.reason else []
     lines = [f"Case: {exam.cases[result.number - 1].summary}", f"Failure: {result.reason}"]
-    if result.number <= len(exam.lab.cases):
+    if result.number <= len(exam.lab.cases):  # Hidden cases come after the public ones, and students cannot run them.
         lines.append(f"To find a failing seed, run `splitbrain lab check` with --case {result.number} --seeds 100")
     return [printable(line) for line in lines]
 

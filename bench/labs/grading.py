@@ -54,10 +54,11 @@ def score_case(exam: Exam, number: int, folder: Path) -> CaseResult:
 
 def with_report(exam: Exam, result: CaseResult, folder: Path, runs: Path) -> CaseResult:
     """Rerun a failed case, and save it with a report under `runs`. There is no report if the nodes fail to start."""
-    if result.seed is None:
+    if result.seed is None:  # The case passed, or never ran.
         return result
     test = _test(exam, result.number, folder, result.seed)
     try:
+        # The recording only sets the report's command. `trials=False` skips the search for required faults.
         saved = run(test, run_path(runs, "labs", test), recording=Recording(None, result.command), trials=False)
     except RunDirectoryError:
         raise
@@ -105,6 +106,7 @@ def _test(exam: Exam, number: int, folder: Path, seed: int) -> Test:
 
 
 def _attempt(test: Test) -> str:
+    """Run a case on one seed. Return why it failed, or "" if it passed."""
     try:
         return failure_reason(run(test))
     except (ContractError, UsageError) as error:

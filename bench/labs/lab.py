@@ -38,6 +38,7 @@ class Part:
     layout: Callable[[int], tuple[Mapping[str, Constructor], Constructor]]
     workload: str = ""
     servers: int = 3
+    # The watcher is called whenever simulated time advances, and may fail the case.
     rules: Callable[[Scenario], Callable[[], None]] | None = None
 
     def __post_init__(self) -> None:
@@ -65,7 +66,7 @@ class Case(Workload):
             servers=self.servers,
             clients=self.clients,
             faults="none",
-            beyond_tolerance=True,
+            beyond_tolerance=True,  # The script's faults are not weakened to fit a fault model.
         )
 
 
@@ -75,7 +76,7 @@ def case(part: Part, points: int, *, servers: int | None = None, clients: int = 
     return lambda script: Case(
         name=script.__name__,
         summary=" ".join((script.__doc__ or "").split()),
-        calls=lambda test, random: Calls(Each(()), ()),
+        calls=lambda test, random: Calls(Each(()), ()),  # No generated requests: the script sends them all.
         checkers=checkers,
         script=partial(run_script, script, part.rules),
         part=part,

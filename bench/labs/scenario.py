@@ -65,11 +65,11 @@ class Scenario:
         self.servers = list(world.roles())
         self.clients = range(test.clients)
         self.random = stream(test.seed, "case")
-        self.answers: dict[int, Value] = {}
+        self.answers: dict[int, Value] = {}  # The output of each completed operation, by its number.
         self.watchers: list[Callable[[], None]] = []
         self.world = world
         self._runner = runner
-        self._open: dict[int, Invocation] = {}
+        self._open: dict[int, Invocation] = {}  # by client
         self._busy: dict[int, tuple[Callable[[int], Request], float, float]] = {}
         """The `request`, `pause` and `within` arguments of `busy`, by client."""
         self._counts_at_invocation: dict[int, tuple[int, int]] = {}
@@ -100,6 +100,7 @@ class Scenario:
 
     def fail(self, sentence: str, node: str = "") -> NoReturn:
         """Fail the case."""
+        # An unmet requirement is recorded as a violation of an invariant named "handout".
         self._runner.handle(InvariantBroken(HANDOUT, sentence, node or self.servers[0]), self.world.now)
         raise _CaseFailedError
 
@@ -197,7 +198,7 @@ class Scenario:
         With `seen`, only write sequences that have occurred at most that many times since the first `tear` qualify.
         """
         trigger = Trigger(moment="writes", n=seen, node=",".join(servers or self.servers))
-        return self.inject("kill", "trigger", at=trigger)
+        return self.inject("kill", "trigger", at=trigger)  # The target "trigger" is the server at which it fires.
 
     def cut(self, *servers: str) -> int:
         """Separate these servers from the other servers. Clients reach all."""
@@ -213,6 +214,7 @@ class Scenario:
             unit=next(self._fault_ids), family="partition", at=self.world.now, lasts=0, on=",".join(some), shape="link"
         )
         self._active_faults.append(fault.unit)
+        # Inject the fault with its cut links (`grudge`) already resolved.
         self.world.begin(Unit(fault=fault, grudge=split(some, others), chosen=tuple(some)))
         self._advance(self.world.now)
         return fault.unit
@@ -263,6 +265,7 @@ class Scenario:
         results = {name: nodes[name].probe() for name in self.servers if name in nodes}
         for name, probe in results.items():
             for key, kind in types.items():
+                # The default is `...`, so that a missing key fails even where None is allowed.
                 if not isinstance(probe, dict) or not isinstance(probe.get(key, ...), kind):
                     self.fail(
                         f"probe() of {name} returned {probe!r:.100}, but the handout requires a valid {key!r}", name

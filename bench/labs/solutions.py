@@ -2,6 +2,8 @@
 
 `PART@FOLDER` runs in the sandbox. `trusted:PART@FOLDER` makes the same runs in this process, and
 `unconfined:PART@FOLDER` has bare nodes for a search. `lab:PATH:` before the part names a teacher's own lab.
+
+For example, `trusted:raft@anna` is the part `raft` (one deployment within a lab), built from `anna/solution.py`.
 """
 
 import os

@@ -39,6 +39,7 @@ def read_sources(folder: Path, provided_files: Iterable[Path]) -> dict[str, byte
     if sum(file.stat().st_size for file in files) > MAX_SOLUTION_BYTES:
         raise UsageError(f"{folder}: {TOO_LARGE}")
     try:
+        # The lab's files come last, and so replace a student's edited copies.
         return {file.stem: file.read_bytes() for file in (*files, *provided_files)}
     except OSError as error:
         raise UsageError(f"{error.filename} cannot be read: {error.strerror}") from None
@@ -81,6 +82,7 @@ def node_class(name: str, *, client: bool) -> type[Node]:
 
 
 def _import(name: str, *arguments: Any, **options: Any) -> ModuleType:
+    """`__import__` for student code: `splitbrain` is `STUDENT_API`, and its submodules are hidden."""
     if name.startswith(f"{STUDENT_API.__name__}."):
         package = ".".join(name.split(".")[:2])
         raise ModuleNotFoundError(f"a solution cannot import {package}: see the list in the handout", name=package)

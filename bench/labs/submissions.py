@@ -1,4 +1,8 @@
-"""Finds the solution in what a student has handed in: a folder, a zip file or a Python file."""
+"""Finds the solution in what a student has handed in: a folder, a zip file or a Python file.
+
+Besides solution.py, a student's folder has the code that the lab provides (given.py), and a `MARKER` file (lab.toml)
+that names the lab.
+"""
 
 import os
 import re
@@ -93,6 +97,7 @@ def _unused(files: Collection[PurePosixPath], lab: str, read: Read) -> list[Pure
             return False
         if file.parent / MARKER in files and parse_marker(read(file.parent / MARKER)) not in (lab, ""):
             return False
+        # Another solution is listed once, by its solution.py, without its helper modules.
         is_part_of_another = file.parent != folder and file.parent / SOLUTION in files and file.name != SOLUTION
         return not is_part_of_another and not file.name.startswith("test_")
 
@@ -104,6 +109,7 @@ def _import_closure(solution: PurePosixPath, files: Collection[PurePosixPath], r
     reached = {solution}
     waiting = [solution]
     while waiting:
+        # An approximation without parsing: any word on a line with `import` may name a module.
         lines = re.findall(r"(?m)^.*\bimport\b.*", read(waiting.pop()).decode(errors="replace"))
         named = {solution.with_name(f"{word}.py") for word in re.findall(r"\w+", " ".join(lines))}
         waiting += [file for file in named - reached if file in files]
@@ -199,7 +205,7 @@ def _is_module(path: PurePosixPath) -> bool:
 def _read(file: Path) -> bytes:
     _require_regular_file(file)
     with file.open("rb") as opened:
-        return opened.read(MAX_SOLUTION_BYTES + 1)
+        return opened.read(MAX_SOLUTION_BYTES + 1)  # The extra byte lets the later size check fail.
 
 
 def _require_regular_file(file: Path) -> None:

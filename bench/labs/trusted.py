@@ -20,6 +20,7 @@ class TrustedNodeFactory(ConfiguringFactory):
 
     def configure(self, host: Host) -> None:
         # As in `Proxy.start`, the host's original stream provides one seed for each incarnation.
+        # This runs at every start of the node, so the first call saves that stream on the host.
         seeds = vars(host).setdefault("seeds_of_lives", host.random)
         host.random = stream(seeds.getrandbits(63), "node", host.name)
         host.context = _Context
@@ -27,7 +28,7 @@ class TrustedNodeFactory(ConfiguringFactory):
 
 def print_to_log(*values: object, sep: str | None = None, **_: object) -> None:
     """`print` for a solution: write to the log of the node whose handler is running."""
-    for frame, _line in walk_stack(sys._getframe()):
+    for frame, _line in walk_stack(sys._getframe()):  # The nearest caller that has a `ctx` is that handler.
         for value in frame.f_locals.values():
             if isinstance(value, NodeContext):
                 for line in (" " if sep is None else sep).join(map(str, values)).splitlines():

@@ -5,6 +5,10 @@ allow, `row[NODES + 1]` is the state id of the second node, and `row[space.netwo
 
 A *reduced* search skips two kinds of work: states that another state covers (`MaximalStates`), and the orders of
 deliveries that only send messages (`Successors._finish_step`).
+
+Message `m` goes to node `m % space.nodes`. Its *rank* is its link if links are FIFO, and otherwise `m` itself. With
+`space.lasting`, delivered messages stay in the network, so they can arrive any number of times. A *wait* advances all
+clocks. A transition *stalls* if its disk sync does not finish; the only next step is then that node's restart.
 """
 
 from bisect import insort
@@ -46,6 +50,7 @@ except ImportError:
 else:
     NATIVE = native.ENABLED
 
+# How a search ended: all states visited, a limit hit, a violation found, or the staged goal (`--first`) reached.
 EXHAUSTED, STOPPED, FAILED, REACHED = range(4)
 LIMIT_CHECK_INTERVAL: Final = 256
 """The limits are checked after this many states were expanded."""
@@ -107,7 +112,7 @@ def search(space: Space, first: Row, should_continue: ShouldContinue, *, native:
                 if after not in parents and (covering is None or covering.add(after)):
                     parents[after] = (row, position)
                     next_level.append(after)
-                    size += 200 + 8 * len(after)
+                    size += 200 + 8 * len(after)  # an estimate in bytes
                     succeeded = max(succeeded, after[SUCCEEDED])
                     if space.milestone and space.reached(after[SUCCEEDED], *after[NODES : NODES + space.nodes]):
                         return result(REACHED, (row, position))
@@ -165,6 +170,7 @@ class MaximalStates:
         return own in known
 
     def _find(self, row: Row) -> tuple[list[Resources], Resources]:
+        # The key is the row without its `Resources`: TIMERS, KILLS and the messages.
         known = self._resources_by_state.setdefault((row[OPERATIONS], *row[DUPLICATES : self._network]), [])
         return known, Resources(row[TIMERS], row[KILLS], frozenset(row[self._network :]))
 
@@ -179,7 +185,7 @@ class Successors:
     def of(self, row: Row) -> Iterator[Successor]:
         """The successors, always in the same order."""
         space = self._space
-        killable = self._killable(*row[NODES : NODES + space.servers]) if row[KILLS] else 0
+        killable = self._killable(*row[NODES : NODES + space.servers]) if row[KILLS] else 0  # a bit mask of servers
         if row[STALLED]:
             stalled_node = row[STALLED] - 1
             if killable >> stalled_node & 1:
@@ -195,7 +201,7 @@ class Successors:
                 yield from self._after_event(row, row[index] % space.nodes, RECEIVE, row[index], slice(head, index + 1))
 
         for node in range(space.nodes):
-            yield from self._after_event(row, node, PROMPT)
+            yield from self._after_event(row, node, PROMPT)  # Timers without a delay do not count against the bound.
             if row[TIMERS]:
                 yield from self._after_event(row, node, FIRE)
             if killable >> node & 1:
@@ -233,6 +239,7 @@ class Successors:
                 if not space.lasting:
                     del after[consumed]
                 yield self._finish_step(after, node, transition)
+            # Waiting first matters only if a handler read the clock (`timed`).
             if not row[WAITS] or not any(transition.timed for transition in transitions):
                 return
 
@@ -268,6 +275,7 @@ class Successors:
         steps = [transition.step]
         waiting = self._add_messages(row, transition)
         if space.reduced and not row[STALLED]:
+            # The node's state may have changed, so its earlier messages may now have a different effect.
             waiting += [message for message in row[space.network :] if message % space.nodes == node]
             while waiting and len(steps) <= MAX_EAGER_DELIVERIES:
                 message = waiting.pop()

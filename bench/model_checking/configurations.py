@@ -1,6 +1,10 @@
 """Decides linearizability event by event, with a state that can be part of the state of a search.
 
 This is just-in-time linearization (Lowe, "Testing for linearizability", 2017).
+
+An operation is linearized only when a response requires it. For example, x is 0, and write(1) and a read are open. If
+the read returns 1, one configuration remains: x is 1, and the write has taken effect. If a later read returns 0, none
+remains, which is a violation. An *object* is a part of the state that is checked independently, usually one key.
 """
 
 from collections.abc import Hashable, Iterator
@@ -74,7 +78,7 @@ class Configurations:
             done = dict(outputs)
             if response.operation in done:
                 allowed = done.pop(response.operation)
-                if allowed is ANY or model.agrees(response.output, allowed):
+                if allowed is ANY or model.agrees(response.output, allowed):  # ANY: the model accepts every output.
                     yield Configuration(state, tuple(done.items()))
                 continue
             for operation in concurrent:

@@ -1,4 +1,9 @@
-"""Runs the nodes of a problem move by move, checks the goals after each move, and records the trace."""
+"""Runs the nodes of a problem move by move, checks the goals after each move, and records the trace.
+
+A `Move` runs one handler, as in `s2 receives Vote from s1`. It names its message as the `nth` of its class (`subject`)
+that was `sent` in a given step. If a move `stalls`, its disk sync never finishes, and the node can only restart. A
+restart `keeps` some of the unsynced writes. An `Envelope` is a sent message with its link.
+"""
 
 from collections.abc import Iterable
 from typing import Final, NamedTuple
@@ -77,7 +82,7 @@ class Execution:
 
         If `punctual`, the clocks advance to the deadline of each timer that fires.
         """
-        new_numbers = {0: 0}
+        new_numbers = {0: 0}  # Maps old step numbers to new ones. Step 0 is the start; -1 below matches no step.
         for number, step in steps:
             if self.failure:
                 break
@@ -107,13 +112,14 @@ class Execution:
         if host.name in simulator.stalled:
             return None
         if move.verb == "invokes":
-            return step if host.open is None else None
+            return step if host.open is None else None  # A client has one open operation at a time.
         if move.verb == "fires":
             return step if move.subject in simulator.may_fire(host) else None
 
         envelope = simulator.envelope_of(replace(move, sent=sent))
         if envelope is None or (envelope.delivered and not self.problem.allows_duplicates):
             link = self.hosts[move.src].links[move.node]
+            # Only the last 59 messages are searched, newest first.
             waiting = (other for other in simulator.sent[:-60:-1] if other.link is link and not other.delivered)
             same_class = (other for other in waiting if type(other.message).__name__ == move.subject)
             envelope = next(filter(simulator.may_arrive, same_class), None)
@@ -146,7 +152,7 @@ def start_nodes(problem: Problem, monitors: tuple[Monitor, ...]) -> tuple[Steere
         host = hosts[name] = Host(name, make, problem.test.seed, simulator, name not in deployment.servers)
         host.links = {dst: Link(name, dst, ordered=faults.fifo, reliable=faults.reliable) for dst in problem.names}
         simulator.start(host.name)
-    simulator.take_over()
+    simulator.take_over()  # From now on, moves set the clocks and the random draws.
     return simulator, hosts
 
 

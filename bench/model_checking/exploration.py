@@ -1,4 +1,9 @@
-"""Drives an exploration: staged goals, breadth-first searches, random walks, then shrinking."""
+"""Drives an exploration: staged goals, breadth-first searches, random walks, then shrinking.
+
+A *staged goal*, such as `--first leader`, moves the start of the search to a state where it holds. `Bounds` limit the
+operations, timers and faults of a trace. A `Row` is a global state (space.py). A *reduced* search skips redundant
+states, which is possible only with unlimited duplicates (`duplicates=None`, or `space.lasting`).
+"""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -23,6 +28,7 @@ from .random_walks import RandomWalk
 from .shrinking import shrink_trace
 from .space import CLOCK, NODES, SUCCEEDED, Row, Space
 
+# "exhausted": no violation within the bounds. "vacuous": the same, but no operation succeeded in any trace.
 Verdict = Literal["found", "exhausted", "vacuous", "out of time", "out of memory", "interrupted"]
 
 BFS_TIME_FRACTION: Final = 0.1
@@ -105,6 +111,7 @@ def explore(
     with rare_collections():
         with Guard():
             exploration = _Exploration(problem, strategy, on_progress)
+        # `shared` detects changes to state outside the nodes, such as globals. `Guard` rejects nondeterministic calls.
         shared = SharedState(makers, [make() for make in makers], trusted=[__name__.partition(".")[0]])
         try:
             with Guard():
@@ -214,8 +221,10 @@ class _Exploration:
                 result.verdict = "out of memory"
                 return False
             result.verdict = "out of time"
+            # After a failure, only shorter traces are of interest.
             is_too_deep = result.failed is not None and result.staged + depth >= len(result.failed.steps)
             if may_widen and states >= strategy.widen_after_states and self._wider is None:
+                # A quarter of the remaining time is reserved for resuming this search.
                 self._widen(bounds, deadline - (deadline - process_time()) / 4, strategy.memory - size)
             return not is_too_deep and not self._is_proved and process_time() < deadline
 
@@ -256,9 +265,11 @@ class _Exploration:
 
     @property
     def _is_proved(self) -> bool:
+        """Whether the wider search finished without a violation, which also covers the requested bounds."""
         return self._wider is not None and self._wider[1].status == EXHAUSTED
 
     def _initial_row(self, bounds: Bounds) -> Row:
+        """The state after the staged goals, with its first five counters reset to the bounds."""
         return bounds.operations, bounds.timers, bounds.kills, bounds.duplicates or 0, bounds.waits, *self._row[CLOCK:]
 
     def _execute(self, steps: Sequence[Step]) -> Execution:
@@ -326,6 +337,7 @@ def _growing_bounds(problem: Problem) -> Iterator[Bounds]:
 
 
 def _cost(execution: Execution) -> tuple[bool, int]:
+    """Lower is better: prefer a trace in which no timer fires early, and then the shorter one."""
     return not execution.punctual, len(execution.steps)
 
 

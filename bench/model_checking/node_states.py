@@ -1,4 +1,8 @@
-"""Assigns ids to the states of individual nodes, and runs handlers on copies of those states."""
+"""Assigns ids to the states of individual nodes, and runs handlers on copies of those states.
+
+space.py calls `handle` for each new pair of state and event. Random draws are explored as a tree: if a handler calls
+`randrange(3)`, it is rerun with `draws` of (0,), (1,) and (2,), and each rerun may reveal a further draw.
+"""
 
 import pickle
 from collections.abc import Iterator, Sequence
@@ -34,8 +38,8 @@ class NodeState(NamedTuple):
     name: str
     memory: bytes
     disk: Disk
-    epoch: int
-    open: int | None
+    epoch: int  # counts the node's starts
+    open: int | None  # a client's open operation
     next_timers: tuple[tuple[str, int], ...]
 
 
@@ -61,7 +65,7 @@ class NodeStates:
         self._fingerprints: dict[bytes, bytes] = {}
         self._affects_only_delays: dict[int, bool] = {}
         """For each large range `n`: whether a draw from it leaves memory, disk and messages unaffected."""
-        self.first = tuple(map(self._intern, self._hosts.values()))
+        self.first = tuple(map(self._intern, self._hosts.values()))  # the initial state of each node
         self.first_sent = tuple(self._simulator.sent)
 
     def handle(self, state: int, move: Move, subject: Envelope | Invocation | None) -> Iterator[HandlerResult]:
@@ -70,17 +74,18 @@ class NodeStates:
         while pending_draws:
             variant = replace(move, draws=pending_draws.pop())
             host = self._run(state, variant, subject)
-            extra_draws = self._simulator.draws.taken[len(variant.draws) :]
+            extra_draws = self._simulator.draws.taken[len(variant.draws) :]  # (result, range) of each unscripted draw
             if not all(self._affects_only_delays.get(n) for _, n in extra_draws):
                 _, next_range = extra_draws[0]
                 results = self._draw_outcomes(state, variant, subject, next_range)
                 pending_draws += [(*variant.draws, result) for result in reversed(results)]
                 continue
             before = self.states[state].disk
+            # The number of writes that this handler made durable.
             synced = 0 if host is None else host.disk.writes - host.disk.unsynced - (before.writes - before.unsynced)
             yield self._result(variant, host)
             if host is not None and not host.is_client and synced > 1 and move.verb != "restarts":
-                stalling = replace(variant, stalls=True)
+                stalling = replace(variant, stalls=True)  # The sync does not finish, so a restart may keep only some.
                 yield self._result(stalling, self._run(state, stalling, subject))
 
     def _node(self, state: int) -> Node:
@@ -91,7 +96,7 @@ class NodeStates:
         """The results that are tried for the next draw of a number below n."""
         if n <= MAX_EXHAUSTIVE_OUTCOMES:
             return range(n)
-        if n <= FRACTIONS:
+        if n <= FRACTIONS:  # This includes `random()`. The two extremes take both branches of `random() < p`.
             return 0, n - 1
         if n not in self._affects_only_delays:
             effects = set()
@@ -121,7 +126,7 @@ class NodeStates:
         for key, delay, arguments in timers:
             path, _, name = key.rpartition("/")
             host.parts[path].context.set_timer(name, delay, *arguments)
-            simulator.alarms[host.name, key] = (delay, 0)
+            simulator.alarms[host.name, key] = (delay, 0)  # (delay, deadline); this search ignores deadlines
         host.outputs.clear()
 
         try:
@@ -137,11 +142,13 @@ class NodeStates:
         return HandlerResult(move, state, tuple(simulator.sent), response, simulator.clock.was_read)
 
     def _intern(self, host: Host) -> int:
+        """Return the id of the host's current state. Equal states share an id."""
         simulator = self._simulator
         name = host.name
-        if name in simulator.stalled:
+        if name in simulator.stalled:  # It can only restart, so its timers will never fire.
             host.timers.clear()
 
+        # A timer is (sequence number, nested node, handler, arguments).
         in_order = sorted(host.timers.items(), key=lambda timer: timer[1][0])
         snapshot: Any = (host.node, [(key, simulator.alarms[name, key][0], timer[3]) for key, timer in in_order])
         memory = pickled(snapshot, name)

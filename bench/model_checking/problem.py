@@ -1,4 +1,8 @@
-"""The input of a search: the nodes, the operations that clients may request, the goals, and the bounds."""
+"""The input of a search: the nodes, the operations that clients may request, the goals, and the bounds.
+
+A *goal* is a property to check: linearizability, or a *monitor* (an invariant of the system). A workload's *probes* are
+request factories, one per operation type. `calls.faults` is its main request generator.
+"""
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
@@ -68,6 +72,7 @@ class Problem:
                 f"explore supports at most {MAX_NODES} nodes, not {len(self.names)}: use fewer servers or clients"
             )
 
+        # Another checker can take part by offering an equivalent model, as that of the ping workload does.
         models = [
             getattr(checker, "model" if checker.name == LINEARIZABLE else "as_model", None)
             for checker in workload.checkers
@@ -81,15 +86,17 @@ class Problem:
         tolerances = {name: self.fault_model.tolerance(group) for name, group in self.deployment.groups.items()}
         self.killable_servers = tuple(name for name in self.servers if tolerances[name].kill)
         has_link_guarantees = self.fault_model.fifo or self.fault_model.reliable
+        # `cut` means that a group tolerates network faults.
         self.allows_duplicates = not has_link_guarantees and all(tolerance.cut for tolerance in tolerances.values())
         """Whether the fault model lets a message arrive twice."""
 
+        # Two equal copies, so that this sampling does not use up the values of the search's requests.
         self._calls, sample_calls = (workload.calls(test, stream(test.seed, "workload", "calls")) for _ in range(2))
         sampled_types = {request.f for request in self._sample(sample_calls)}
         self._unprobed = sampled_types - {probe().f for probe in sample_calls.probes}
         """The operation types that the workload's probes do not cover, which must be sampled from its generator."""
         self._choices: list[tuple[Request, ...]] = []
-        self.choices(0)
+        self.choices(0)  # Raises now for an unknown operation type.
 
     @property
     def property_names(self) -> tuple[str, ...]:
@@ -116,6 +123,7 @@ class Problem:
 
     def may_kill(self, excerpts: Mapping[str, object], name: str) -> bool:
         """Whether the system promises to survive a restart of this server now."""
+        # `spare` is the system's own test of whether a server may lose its memory, given the states of all.
         return name in self.killable_servers and (
             self.fault_model.spare is None or self.fault_model.spare(excerpts, name)
         )

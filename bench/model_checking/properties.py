@@ -22,7 +22,7 @@ class InvariantAutomaton:
     def __init__(self, monitor: Monitor, nodes: NodeStates) -> None:
         self._monitor = monitor
         self._nodes = nodes
-        self._states = [b""]
+        self._states = [b""]  # The pickled monitor states, by number. Entry 0 is a placeholder.
         self._by_pickle: dict[bytes, int] = {}
         self._by_fingerprint = {fingerprint(monitor.initial, ordered=False): 0}
 
@@ -38,7 +38,7 @@ class InvariantAutomaton:
             return BROKEN
 
         data = pickled(after, f"the monitor {self._monitor.name}")
-        if data not in self._by_pickle:
+        if data not in self._by_pickle:  # Equal states can have different pickles, so the fingerprint decides.
             number = self._by_fingerprint.setdefault(fingerprint(after, ordered=False), len(self._states))
             if number == len(self._states):
                 self._states.append(data)

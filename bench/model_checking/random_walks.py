@@ -2,6 +2,9 @@
 
 Each walk draws its own mix of faults (Groce et al., "Swarm testing", 2012). A timer never fires before its deadline, so
 a walk is a possible run also for systems that rely on their clocks.
+
+Each sent message joins one of two pools: `_arriving`, which ordinary steps deliver, or `_delayed`, which is rarely
+drawn from. A partition only sends its links' messages to the second pool, and a lost message is one never drawn.
 """
 
 from collections import Counter
@@ -67,6 +70,7 @@ class RandomWalk:
                 or self._invoke()
                 or self._receive(self._delayed)
             )
+            # A node whose disk sync was left unfinished (`stalled`) must restart next.
             if not step or (self._simulator.stalled and step.move.verb != "restarts"):
                 return
             execution.take(step)
@@ -86,7 +90,7 @@ class RandomWalk:
         others = [name for name in problem.names if name in problem.servers or random.random() < 0.3]
         self._cut = {(a, b) for a in side for b in others if b not in side} if random.random() < 0.8 else set()
         if random.random() < 0.8:
-            self._cut |= {(b, a) for a, b in self._cut}
+            self._cut |= {(b, a) for a, b in self._cut}  # Most partitions cut both directions.
 
     def _sort_new_messages(self) -> None:
         sent = self._simulator.sent
@@ -98,7 +102,7 @@ class RandomWalk:
     def _receive(self, envelopes: list[Envelope]) -> Step | None:
         chance = self._random.random
         while envelopes:
-            recency_bias = 2 if envelopes is self._delayed else 1
+            recency_bias = 2 if envelopes is self._delayed else 1  # Squaring favors the newest messages.
             index = -1 - int(len(envelopes) * chance() ** recency_bias)
             link = envelopes[index].link
             if link.ordered:
@@ -125,6 +129,7 @@ class RandomWalk:
             hosts = [self._random.choice(hosts)]
 
         alarms = self._simulator.alarms
+        # An alarm is (delay, deadline). `timer[0]` breaks ties by the order in which the timers were set.
         deadline, _, node, name = min(
             [
                 (alarms[host.name, name][1], timer[0], host.name, name)
@@ -155,5 +160,6 @@ class RandomWalk:
         name = self._random.choice(sorted(self._simulator.stalled) or self._problem.killable_servers)
         if not self._execution.may_kill(name) or not self._spend("kills"):
             return None
+        # The number of unsynced writes that survive.
         keeps = self._random.choice((0, self._random.randint(0, self._execution.hosts[name].disk.unsynced)))
         return Step(Move(name, "restarts", keeps=keeps, clock=self._clock))

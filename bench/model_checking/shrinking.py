@@ -13,6 +13,7 @@ def shrink_trace(failed: Execution, should_continue: Callable[[], bool]) -> Exec
 
     def attempt(steps: Iterable[tuple[int, Step]]) -> None:
         nonlocal best
+        # Steps keep their old numbers, by which deliveries refer to sends. `punctual`: no timer fires early.
         execution = Execution(failed.problem).replay(steps, punctual=failed.punctual)
         if execution.failure == failed.failure:
             best = execution
@@ -33,7 +34,7 @@ def shrink_trace(failed: Execution, should_continue: Callable[[], bool]) -> Exec
 
         size = len(best.steps)
         while size > 1:
-            size = size // 2 if size > 4 else size - 1
+            size = size // 2 if size > 4 else size - 1  # For 20 steps: ranges of 10, 5, 2 and 1.
             stride = size if size > 3 else 1
             for end in range(len(best.steps), 0, -stride):
                 remove_range(range(end - size, end))

@@ -42,10 +42,10 @@ class Transition(NamedTuple):
     """The effect of an event on one node. `inputs` is a flat sequence of (automaton index, input id) pairs."""
 
     state: int
-    timed: bool
-    stalls: bool
-    succeeds: bool
-    sends: tuple[int, ...]
+    timed: bool  # The handler read the clock.
+    stalls: bool  # Its disk sync does not finish, so the node must restart next.
+    succeeds: bool  # It completed an operation with `ok`.
+    sends: tuple[int, ...]  # message ids
     inputs: tuple[int, ...]
     step: Step
 
@@ -119,6 +119,7 @@ class Space:
     def killable(self, *servers: int) -> int:
         """Return a bit mask of the servers that may restart in these states."""
         problem = self.problem
+        # Only a fault model with a `spare` function looks at the servers' states (their excerpts).
         excerpts = (
             dict(zip(problem.servers, map(self._excerpt, servers), strict=True)) if problem.fault_model.spare else {}
         )
@@ -151,7 +152,7 @@ class Space:
             move = Move(name, "receives", type(envelope.message).__name__, envelope.link.src, clock=clock)
             yield move, envelope, None
         elif kind == RESTART:
-            for keeps in range(node.disk.unsynced + 1):
+            for keeps in range(node.disk.unsynced + 1):  # the number of unsynced writes that survive
                 yield Move(name, "restarts", keeps=keeps, clock=clock), None, None
         elif kind == INVOKE:
             if node.open is not None:
@@ -169,17 +170,18 @@ class Space:
         move, state, sent, response, timed = handled
         envelope = subject if isinstance(subject, Envelope) else None
         step = Step(move, request, envelope)
-        if state is None:
+        if state is None:  # The handler raised.
             return Transition(BROKEN, timed, False, False, (), (), step)
         inputs: Sequence[int] = ()
         if move.node in self.problem.servers:
-            name = move.subject or "start"
+            name = move.subject or "start"  # Monitors observe a message, a timer's name, or "start" for a restart.
             inputs = (
                 self._monitor_inputs(argument, envelope.message, state)
                 if envelope
                 else self._monitor_inputs(name, name, state)
             )
         elif self.problem.model is not None:
+            # A client's invocation and response go to the linearizability automaton, which is the last one.
             events = filter(None, (request and subject, response))
             inputs = [
                 item for event in events for item in (len(self._automata) - 1, self._input_id(repr(event), event))

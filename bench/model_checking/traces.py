@@ -22,6 +22,8 @@ from .problem import LINEARIZABLE, Problem
 def as_test(execution: Execution) -> Test:
     """A test that follows the trace. If the nodes survive the trace, they must then serve one more operation."""
     problem, steps = execution.problem, execution.steps
+    # The simulator replays deliveries and timers from `trace`. The runner performs invocations and restarts, so these
+    # become requests and kills at the times of their steps, which are at least 1 ms apart. Client `c2` is thread 2.
     *due, end = times([step.move for step in steps])
     timed = list(zip(due, steps, strict=True))
     requests = [replace(step.request, thread=int(step.move.node[1:]), at=at) for at, step in timed if step.request]
@@ -74,6 +76,7 @@ def format_result(problem: Problem, explored: ExplorationResult) -> Iterator[Lin
     for bounds, searched in explored.searches:
         figures = f"{searched.states:,} states, {pluralize(searched.succeeded, 'operation')} completed"
         if searched.status == STOPPED:
+            # With unlimited duplicates the search may be reduced, and its depth then guarantees nothing.
             complete = "" if bounds.duplicates is None else f", complete up to {searched.depth} steps"
             yield Line(f"  unfinished  {bounds}: {figures}{complete}")
         elif not any(other != bounds and other.includes(bounds) for other in done):

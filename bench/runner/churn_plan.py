@@ -24,17 +24,18 @@ from .requests.scenario import plain_writes
 
 
 class ChurnPlan(PlanKind):
-    guards_keys = False
+    guards_keys = False  # The controller schedules its own reads before keys are overwritten.
 
     def validate(self, prepared: PreparedRun) -> None:
         scenes = prepared.plan.walk
         if not prepared.kind.is_deterministic:
             raise UsageError("quorum churn requires simulated mode: use --mode simulated")
         if prepared.system.fault_model.traced:
+            # `traced` means simulated external programs, as opposed to Python nodes.
             unsupported = [name for scene in scenes for name in node_only_fields(scene)]
             if unsupported:
                 raise UsageError(f"Scene: external programs do not support `{unsupported[0]}`: remove it")
-        group = scenes[0].group
+        group = scenes[0].group  # The first step names the server group for the whole run; "" means all servers.
         members = sum(group in ("", server_group) for server_group in prepared.deployment.groups.values())
         if not members:
             raise UsageError(f"Scene: the group {group!r} does not exist: use one of the system's server groups")
@@ -47,7 +48,7 @@ class ChurnPlan(PlanKind):
         groups = deploy(system, test).groups
         if system.fault_model.traced:
             controller_class = ChurnController
-            contacts = contacts_of(test, system)
+            contacts = contacts_of(test, system)  # the server of each client thread
         else:  # Any server may respond, even if there are more servers than clients.
             controller_class = NodeChurnController
             contacts = list(islice(cycle(groups), max(test.clients, len(groups))))

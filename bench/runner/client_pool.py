@@ -2,6 +2,9 @@
 
 A thread runs one operation at a time. As in Jepsen, it gets a new client and process number after an unknown outcome.
 Times are in nanoseconds.
+
+An operation's deadline comes from its phase, or from the request's own `timeout`. Two fault types change it:
+`clients.timeout` shortens it, and takes precedence over `patient-clients`, which extends it (`ExtendedTimeouts`).
 """
 
 from collections.abc import Callable, Sequence
@@ -79,6 +82,7 @@ class ClientPool:
         """By operation, the timeout of each request that sets its own and has had no response."""
         # Explicit requests come from a shrunk run, which needs all of them.
         stops_at_violation = test.heal_on_violation and not test.requests
+        # The runner ends the fault phase once this checker sees a violation.
         self.live_checker = LiveChecker(workload.checkers, False) if stops_at_violation else None
         self._timeout_limits: dict[int, int] = {}
         """The timeout of each active `clients.timeout` fault, by unit id."""
@@ -134,7 +138,7 @@ class ClientPool:
         self.request_timeouts.pop(op.operation, None)
         error = None if response.error is None else encodable(response.error)
         outcome = response.outcome
-        if outcome == "info" and self._is_read and self._is_read(op):
+        if outcome == "info" and self._is_read and self._is_read(op):  # "info" is an unknown outcome.
             outcome = "fail"  # It does not matter whether an abandoned read was executed.
         try:
             output = to_value(response.output)  # The form in which it will be read back from the journal.

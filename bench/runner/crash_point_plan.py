@@ -39,4 +39,5 @@ class CrashPointPlan(PlanKind):
 
     def relative_length(self, plan: Plan, original: Plan, effects: Sequence[Effect]) -> float:
         assert plan.aim is not None
+        # The plan's limit on crash-point faults, relative to their number in the original run.
         return plan.aim.most / max(1, sum(effect.place is not None for effect in effects))

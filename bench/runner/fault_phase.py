@@ -1,4 +1,9 @@
-"""The start and end of each scheduled fault, on the schedule clock (controllers/plan_clock.py)."""
+"""The start and end of each scheduled fault, on the schedule clock (controllers/plan_clock.py).
+
+A fault's `at` is a time or a trigger event. With a trigger, the fault is *armed*, and the runtime starts it when the
+event occurs. An *outage* is a fault that lasts until a failover, and pauses the schedule. The controller starts outages
+and the faults that they trigger (`in_outage`), and recovery.py starts the `after_heal` faults.
+"""
 
 import heapq
 from collections.abc import Sequence
@@ -42,17 +47,18 @@ def build_fault_phase(
     if test.schedule and not test.rules.triggers_select_roles:
         plan = with_former_triggers(plan)
     outline = plan.outline
-    pace = int(workload.pace(test) * outline.stretch)
+    pace = int(workload.pace(test) * outline.stretch)  # the mean time between requests, longer for a slow system
     real_time = not kind_of(system, test).is_deterministic
     outages = OutageController(test, plan.faults, outline, real_time=real_time)
     suspender = _thread_suspender(test, system, plan)
     kind = plan_kind(plan)
     guard = _key_guard(test, system, workload, calls) if kind.guards_keys else None
+    # `FreeKeys` drops requests, which a user's workload may not tolerate.
     if guard is not None and not is_users(test.workload):
         calls = replace(calls, faults=FreeKeys(guard, calls.faults))
     steering = kind.steering(test, system, workload, calls, plan)
     observers: list[Action] = []
-    if system.fault_model.traced:
+    if system.fault_model.traced:  # simulated external programs
         observers.append(TrackCrashPoints(steering.selector if steering else None, suspender))
 
     # Case 1: a search strategy chooses the faults and the requests during the run.
@@ -80,9 +86,11 @@ def build_fault_phase(
     if outline.backs_off:
         requests = Backoff(requests)
 
+    # A pacer holds faults back until clients are served, unless the user's schedule or a set `interval` times them.
     needs_pacer = real_time and not test.schedule and not system.fault_model.interval
     pacer = FaultPacer(int(workload.lasts(test) * outline.stretch), pace) if needs_pacer else None
     phase = FaultPhase(plan, outages, PlanClock(outages, pacer), observers, guard)
+    # An explicit number of operations (`is_counted`) or an outage can extend the phase, so its end is not fixed.
     if test.is_counted or any(fault.outage for fault in plan.faults):
         return phase, OutageRequests(outages, requests)
     return phase, TimeLimit(outline.time, requests)
@@ -92,6 +100,7 @@ def _paced(requests: Generator, test: Test, workload: Workload, calls: Calls, pa
     """Limit the number and rate of the requests. If the test has fixed requests, use those instead."""
     if test.requests:
         return Timetable(request for request in test.requests if request.at is not None)
+    # An application's test suite is one long operation, which starts without the usual random delay.
     is_suite = workload.measure_suite is not None and not calls.warms_up and test.rules.runs_as_docker
     random = stream(test.seed, "workload", "pace")
     return Stagger(pace, random, Limit(test.operations, requests), at_once=is_suite)
@@ -195,7 +204,7 @@ class FaultPhase:
         self.timeouts: dict[int, int] = {}
         self.units: dict[int, Unit] = {}
         self._unreached = {fault.unit for fault in plan.faults if fault.after_heal or fault.in_outage or fault.outage}
-        self._added_units = plan.added
+        self._added_units = plan.added  # The faults from `Plan.with_fault`, which outages do not postpone.
         timed = sorted(
             _Start(fault.begins, fault.unit, fault)
             for fault in plan.faults
@@ -260,11 +269,12 @@ class FaultPhase:
         self._armed.pop(fault.unit, None)
         if fault.after_heal:
             return []  # It ends with its phase.
-        if self._guard is not None and fault.family != "stall":
+        if self._guard is not None and fault.family != "stall":  # a thread suspension
             self._guard.began(unit)
+        # `patient-clients` has its own rules (patient_clients.py).
         if fault.timeout and fault.family != "patient-clients":
             self.timeouts[fault.unit] = fault.timeout
-        if self.controller.began(unit, now):
+        if self.controller.began(unit, now):  # The controller will end it.
             return []
         if self._is_healed or self.clock.waits_for_service:
             return [Undo(fault.unit)]
@@ -310,7 +320,7 @@ class FaultPhase:
         if isinstance(fault.at, int):
             return [Inject(fault)]
         self._armed[fault.unit] = fault
-        if fault.by:
+        if fault.by:  # the time at which it expires, whether or not its trigger has fired
             by = fault.by if fault.unit in self._added_units else self.clock.to_runtime(fault.by)
             heapq.heappush(self._stops, _Stop(by, fault.unit))
         return [Arm(fault)]

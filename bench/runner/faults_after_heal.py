@@ -2,6 +2,9 @@
 
 With all servers up, clients are served even if one replica is permanently stuck or failover never works. Likewise, a
 damaged disk shows only when its server restarts.
+
+A *probe* is a request that must succeed within `bound` nanoseconds. A fault that lasts `until_served` stays active
+until any one client has passed the probes. Any other fault lasts a fixed time, and then each client must pass them.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -34,7 +37,7 @@ class Absence:
         """The wait before the fault, the fault, and the probes after it."""
         fault, probes = self.fault, self.probes
         phase = partial(Phase, "away", deadline=probes.deadline, follows=self.trigger.follows)
-        yield phase(After(self.trigger.wait, Each(())))
+        yield phase(After(self.trigger.wait, Each(())))  # `Each(())` has no requests, so this only waits.
         if isinstance(probes, AnyClientProbes):
             yield phase(TimeLimit(fault.lasts, probes), away=fault, renews_sessions=lambda: probes.uses_all_clients)
         else:
@@ -78,6 +81,7 @@ def plan_probes(
         probes_per_absence = [_assign_to_threads([request], threads) for request in untimed[initial_count:]]
     else:
         probes = _assign_to_threads(reads, threads) if reads else dict.fromkeys(threads, calls.probes)
+        # `partial(replace, read)` is a factory for copies of the read.
         single_client_probes = [partial(replace, read) for read in reads] or calls.probes
         probes_per_absence = [
             {turn % test.clients: single_client_probes} if fault.until_served else probes
@@ -104,6 +108,7 @@ def attempt_timeout(test: Test, bound: int) -> int:
 
 def is_stranded(test: Test, system: System, thread: int, gone: Collection[str]) -> bool:
     """Return whether the thread's client was assigned to a server in `gone`. It may know no other server."""
+    # Clients of external programs are assigned round-robin: thread 0 to s1 (or n1), and so on.
     number = thread % test.servers + 1
     has_site = system.processes is not None or system.database is not None
     return has_site and (f"s{number}" in gone or f"n{number}" in gone)

@@ -1,4 +1,8 @@
-"""Records the events of a run other than operations: faults, crashes, lost hosts and broken invariants."""
+"""Records the events of a run other than operations: faults, crashes, lost hosts and broken invariants.
+
+`encodable` escapes text that is not valid UTF-8. Histories store messages in `released_wording`, which stays the same
+across releases.
+"""
 
 from splitbrain.compat.crash_wording import released_wording
 from splitbrain.histories.event import NemesisEvent

@@ -118,12 +118,13 @@ class Probes:
             self.stranded.add(thread)
             self._remaining[thread].clear()
         else:
+            # A *rejection* is a definite failure with an error, stored as a suffix for the message.
             refused = update.completion.outcome == "fail" and update.completion.error
             self._last_rejection[thread] = f": {refused}" if refused else ""
             if update.completion.error:
                 self._errors[thread][update.completion.error] += 1
             now = update.completion.time
-            end = self._probe_deadline(thread, 0)
+            end = self._probe_deadline(thread, 0)  # The probe has been tried, so the 0 is unused.
             elapsed = now - self._first_tried_at[thread] if self._backs_off else 0
             self._retry_at[thread] = min(now + retry_pause(elapsed, end - now), end)
 
@@ -220,6 +221,7 @@ class AnyClientProbes:
 
     def update(self, update: Update) -> None:
         completion = update.completion
+        # Ignore a late response to a probe that another client has already passed.
         if completion is None or self._probe_by_thread[update.thread] != self._passed_count:
             return
         self._guard.update(update)

@@ -93,10 +93,10 @@ def drive(
     seed, so it must not decide between these cases.
     """
     if not runner.has_begun:
-        runner.expect_recovery(runtime.restart)
+        runner.expect_recovery(runtime.restart)  # the time that a server needs to restart
         runner.begin(runtime.now if prepared.kind.is_deterministic else 0)
     try:
-        if runner.script is not None:
+        if runner.script is not None:  # A lab case drives the whole run itself.
             runner.script(runner, runtime, prepared.test)
         while not runner.done and not (live_checker and live_checker.stopped):
             if until is not None and runtime.now >= until:
@@ -128,6 +128,7 @@ def drive(
             raise
         return Ending(f"the run could not continue: {OUT_OF_FILES}")
     except (ContractError, SystemExit) as error:
+        # A fault can hit the servers' first startup, before the history begins.
         was_hit = any(unit.fault.in_first_start for unit in runner.summary.units)
         if runtime.now == runner.summary.started_at and not was_hit:
             raise
@@ -138,4 +139,5 @@ def drive(
 
 
 def _stops_at_symptoms(prepared: PreparedRun) -> bool:
+    """Whether a crash or a liveness failure also stops the run early, as for simulated external programs."""
     return prepared.kind.is_expensive and prepared.test.rules.stops_at_symptoms

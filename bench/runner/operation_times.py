@@ -23,11 +23,12 @@ def narrowed(events: Sequence[Event], spans: Mapping[int, tuple[int, int]]) -> S
     next_start = max(event.time for event in events)
     for event in reversed(events):
         if isinstance(event, Completion):
-            start, end = spans.get(event.operation, (0, event.time + 1))
+            start, end = spans.get(event.operation, (0, event.time + 1))  # Without a span, the times stay unchanged.
             if end <= event.time:  # Otherwise the response came after the timeout.
                 starts[event.operation] = start
             timed.append(replace(event, time=min(end, event.time)))
         elif isinstance(event, Invocation):
+            # Move the invocation to its measured start, but not past the next invocation. Hence the reverse order.
             next_start = max(event.time, min(next_start, starts.get(event.operation, 0)))
             timed.append(replace(event, time=next_start))
     timed.reverse()

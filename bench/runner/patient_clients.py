@@ -32,13 +32,13 @@ class ExtendedTimeouts:
         """Return the extended deadline of an operation that has timed out, or None if its client gives up."""
         if not self.units:
             return None
-        if not all(self.units.values()):
+        if not all(self.units.values()):  # Some fault has the timeout 0.
             self.overdue.add(op.operation)
             self.counts.update(self.units.keys())
             return NEVER
         # The other clients give up, or all would wait for the same server, and none would find its successor.
         longer = op.time + max(self.units.values())
-        if thread % 2 or longer <= now:
+        if thread % 2 or longer <= now:  # Only even threads wait longer.
             return None
         self.counts.update(self.units.keys())
         return longer

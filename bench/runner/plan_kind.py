@@ -1,4 +1,8 @@
-"""The interface through which the runner executes each search strategy's plan, and the table of implementations."""
+"""The interface through which the runner executes each search strategy's plan, and the table of implementations.
+
+The stored strategy names are "aimed" (crash-point injection), "walk" (quorum churn), "stall" (thread suspension) and
+"drawn" (random faults).
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, NamedTuple

@@ -1,4 +1,9 @@
-"""Prepares a run: the system and workload that a test names, the nodes, and the plan."""
+"""Prepares a run: the system and workload that a test names, the nodes, and the plan.
+
+`test.faults` names fault types (*families*), a schedule file, or `swarm`: a random subset of the tolerated types.
+`test.schedule` has handwritten faults instead. Either becomes a `Plan`, which adds the run's timing and traffic.
+`test.plan` is a complete plan, and is used as it is. A `RuntimeKind` describes the mode.
+"""
 
 import os
 from collections.abc import Collection
@@ -45,14 +50,14 @@ def prepare(
     plan = test.plan if recorded is None else recorded
     if plan is None:
         test = with_loaded_schedule(test, deployment)
-        require_rejections(abilities, test.schedule)
+        require_rejections(abilities, test.schedule)  # Not every mode has partitions that reject connections.
         require_families(abilities, test, families(test, system, deployment, kind), network_advice)
         return PreparedRun(
             test, system, workload, deployment, _generate_plan(test, system, workload, deployment, kind), kind
         )
-    if not isinstance(plan, Plan):
+    if not isinstance(plan, Plan):  # Releases up to 0.5 recorded only the faults.
         plan = plan_with(plan, _planner_parameters(test, system, workload, deployment, kind))
-    if plan.added:
+    if plan.added:  # The user added these faults with `Plan.with_fault`.
         validate_schedule(plan.faults, _node_names(test, deployment), "plan", only=plan.added)
     prepared = PreparedRun(test, system, workload, deployment, plan, kind)
     plan_kind(plan).validate(prepared)
@@ -92,7 +97,7 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
 
     Raises UsageError for faults outside the system's fault model, and for requested faults that the mode lacks.
     """
-    if kind.fault_planner is not None:
+    if kind.fault_planner is not None:  # A running cluster has its own fault types and planner.
         return kind.fault_planner.families(system, test)
     model = system.fault_model.among(deployment.groups)
     in_schedule = {fault.family for fault in test.schedule}
@@ -101,6 +106,7 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
     if "stall" in in_schedule:
         parse("stall", model, beyond_tolerance=test.beyond_tolerance)  # Raises if the fault model excludes it.
 
+    # The mode must support the types that the user named: in `swarm,power`, only `power`.
     if in_schedule or test.faults != SWARM:
         implied: Collection[str] = ()
         if not in_schedule and is_swarm(test.faults):
@@ -126,6 +132,7 @@ def provenance_of(test: Test) -> Provenance:
 def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
     system = catalogue.system(test.system, test.world, test.workload, test.options)
     workload = catalogue.workload(test.workload, system)
+    # A user's workload is named `module:attribute`, and may run on any system.
     if ":" not in test.workload and test.workload not in catalogue.supported_workloads(system):
         raise UsageError(
             f"{system.name} does not support the workload {test.workload}: "
@@ -170,6 +177,7 @@ def _generate_plan(test: Test, system: System, workload: Workload, deployment: D
 
 
 def _suite_length(test: Test, workload: Workload) -> int | None:
+    """The nanoseconds that an application's test suite takes without faults, or None for other workloads."""
     alone = workload.measure_suite(test) if workload.measure_suite else None
     if alone is None:
         return None

@@ -1,4 +1,10 @@
-"""Plans the requests after the end of fault injection (the *heal*), and checks liveness from their responses."""
+"""Plans the requests after the end of fault injection (the *heal*), and checks liveness from their responses.
+
+First, each client must complete the *probes*, one request per operation type. Then come the *absences*: further faults
+that take servers away, with probes during (`until_served`) or after each. The workload's final requests come last. A
+client is *stranded* if its assigned server is gone. `test.requests` replaces all these requests in a shrunk test, and
+the flags in `test.rules` are false only in replays of earlier releases.
+"""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
@@ -53,6 +59,7 @@ class Recovery:
         """How long after the heal a client may have to wait (nanoseconds)."""
         self.succeeded_functions: set[str] = set()
         """The kinds of operations that were ok at least once in the run."""
+        # Whether each operation runs one of an application's test programs.
         self._runs_programs = test.workload == TESTS and test.rules.runs_as_docker
         self._program_durations: dict[str, list[int]] = {}
         """How long the test programs of an application have taken."""
@@ -62,8 +69,10 @@ class Recovery:
         self._extended_timeouts = extended_timeouts
         self._threads = range(test.clients)
         self._is_stranded = partial(is_stranded, test, system)
+        # Clients of external programs (`foreign`) hold connections, so a new client may succeed where one hangs.
         has_sessions = system.processes is not None or system.fault_model.foreign
         self._attempt_timeout = attempt_timeout(test, self.bound) if has_sessions else None
+        # `sockets` and `traced` mean simulated asyncio services and simulated external programs.
         self._backs_off = test.rules.probes_back_off and (system.fault_model.sockets or system.fault_model.traced)
         self._slow = _only_final(calls) if test.requests else set()
         self._key_reads = key_reads if test.rules.reads_every_key and not test.requests else ()
@@ -92,6 +101,7 @@ class Recovery:
         """Extend the bound so that each client can run the slowest test program, which is not a slow recovery."""
         if self._runs_programs and self.bound:
             slowest = max(map(median_low, self._program_durations.values()), default=0)
+            # The next multiple of the bound: 3 attempts by 2 clients at 4 s each turn 10 s into 30 s.
             self.bound *= 1 + PROGRAM_ATTEMPTS * len(self._threads) * slowest // self.bound
             self._probes[0].set_limits(self.bound, min(self._test.timeout, self.bound // PROGRAM_ATTEMPTS))
 
@@ -134,6 +144,7 @@ class Recovery:
             return _not_checked("the workload has no requests that test the recovery")
         if not is_over:
             return _not_checked("the run ended before liveness was checked")
+        # `first_failure` ignored these missed probes, because every client was stranded.
         if missed := next((absence for absence in self._absences if absence.probes.missed), None):
             gone = " and ".join(self._units[missed.fault.unit].nodes)
             return _not_checked(f"not checked: all clients depend on {gone}, which was unavailable; use more --clients")
@@ -207,6 +218,7 @@ class Recovery:
         )
 
     def _failed_servers(self) -> list[str]:
+        """The servers that are permanently down. Unlike a kill, a `crash` fault is never followed by a restart."""
         return [node for unit in self._units.values() if unit.fault.family == "crash" for node in unit.nodes]
 
 

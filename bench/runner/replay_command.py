@@ -1,4 +1,8 @@
-"""Formats a test's parameters for display, and the command that reproduces it."""
+"""Formats a test's parameters for display, and the command that reproduces it.
+
+Some tests have fields without an option: `trace` (the steps that `explore` found), `plan` (a complete fault schedule)
+and `schedule` (handwritten faults). `probe` is the user's command in `splitbrain probe`, which replaces the faults.
+"""
 
 import os
 import sys
@@ -45,8 +49,9 @@ def command(test: Test) -> str:
     ):
         of_plan = "from splitbrain import Aim, Outline, Plan, Scene; " if test.plan else ""
         return f"from splitbrain import *; {of_plan}run({test!r})"
+    # If the project's configured defaults would change the test, `--isolated` ignores them.
     isolated = (ISOLATED,) if test.probe is None and changes_tests() else ()
-    if implied := runtime_kind_for(test).implied_options:
+    if implied := runtime_kind_for(test).implied_options:  # Only a running cluster has any.
         return shell.join([*_cluster_command(test, implied), *isolated])
     spelled = {name: _importable(name) for name in (test.system, test.workload)}
     folders = os.pathsep.join(dict.fromkeys(folder for _, folder in spelled.values() if folder))
@@ -100,6 +105,7 @@ def _options(test: Test, without: tuple[str, ...] = ()) -> list[str]:
         option = OPTIONS[name]
         value = getattr(test, name)
         is_chosen = value not in (None, defaults.get(name, option.usual))
+        # Fields without `help` are not command-line options, except for the seed.
         if is_chosen and (option.help or name == "seed") and name not in without:
             words += _option_words(option.flags[0] if option.flags else f"--{name.replace('_', '-')}", value, option)
     return words
@@ -111,14 +117,15 @@ def _defaults(test: Test) -> dict[str, object]:
     usual = {"world": None, "workload": TESTS} if is_compose_file else defaults_of(test.system)
     workload = None if test.workload == usual["workload"] else test.workload
     mode = None if test.world == usual["world"] else test.world
+    # An option deleted from these is printed even at its default value, because passing it has an effect.
     defaults = dict(defaults_of(test.system, workload, mode, test.options))
     if test.world == "simulated":
         defaults["network"] = "loopback"  # what a database's `auto` stands for there
     if test.rules.has_outages and not test.open_ended:
         del defaults["time"]  # Without --time the run could get longer.
-    if test.is_timed:
+    if test.is_timed:  # An explicit --time lifts the limit on operations.
         defaults["operations"] = UNCAPPED_OPERATIONS
-    elif test.pins_operations:
+    elif test.pins_operations:  # An explicit --operations lifts the time limit.
         del defaults["operations"]
     if test.date != SEEDED:
         del defaults["date"]  # The default date changes every day.
@@ -216,6 +223,7 @@ def _describe_workload(test: Test) -> str:
 
 
 def _describe_load(test: Test) -> str:
+    # Show the rate if time runs out before the operations do. A test that `is_counted` runs all its operations.
     if test.rate is not None and test.operations > test.rate * test.time / SECOND and not test.is_counted:
         rate = f"{pluralize(test.rate, 'operation')} per second"
         return rate if test.probe else f"{rate} for {duration(test.time)}"

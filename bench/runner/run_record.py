@@ -1,4 +1,9 @@
-"""Builds a run's record, with its verdict, the reason for it, and its warnings."""
+"""Builds a run's record, with its verdict, the reason for it, and its warnings.
+
+A *finding* is a broken invariant, assertion or final check. A *caveat* limits a pass, such as a fault type that was
+never injected. A *doubt* is a code for why a verdict is uncertain. A run can be inconclusive because it tested too
+little (`inconclusive_reason`), or for a reason that its mode reports (`runtime_reason`); both are (verdict, message).
+"""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -63,7 +68,7 @@ def record_of(
     # The warnings
     ignored = tuple(_ignored_failures(metrics, checked))
     warnings = _relevant_warnings((*ignored, *warnings), metrics, has_failed=has_failed)
-    outage = unserved_majority(metrics)
+    outage = unserved_majority(metrics)  # a connected majority that served no client during a partition
     if outage is not None and reason_code != "majority-unavailable":
         warnings = (*warnings, outage.sentence)
     if runtime_reason is not None and not is_decided_by_runtime:
@@ -192,7 +197,7 @@ def _reason_code(graded: tuple[Grade, str], inconclusive: InconclusiveReason | N
 def _doubts(run: FinishedRun, interrupted: str) -> tuple[Doubt, ...]:
     if run.is_overloaded:
         return ("overloaded",)
-    return ("unchecked",) if interrupted and not run.interrupted else ()
+    return ("unchecked",) if interrupted and not run.interrupted else ()  # Only the check was interrupted.
 
 
 def _ignored_failures(metrics: RunMetrics, checked: Verdicts) -> Iterator[str]:
@@ -220,6 +225,7 @@ def _counted_findings(metrics: RunMetrics, checked: Verdicts) -> tuple[Finding, 
 
 
 def _is_ignored(finding: Finding, metrics: RunMetrics) -> bool:
+    """The system's invariants (monitors) count only with `--fail-on all`."""
     return metrics.test.goal != "all" and any(monitor.name == finding.monitor for monitor in metrics.system.monitors)
 
 
@@ -261,6 +267,7 @@ def _ignored_crashes(crashes: Sequence[Crash]) -> Iterator[str]:
     for node, count in times.items():
         first = next(crash for crash in crashes if crash.node == node and crash.excuse)
         count_note = f" (the first of {count} times)" if count > 1 else ""
+        # `excuse` is the type of the fault. `idle` only skips time.
         why = "and no other fault" if first.excuse == "idle" else "which is outside the fault model"
         yield f"{IGNORED_PREFIX}after {first.excuse}, {why}, {first.sentence}{count_note}; see its log"
 

@@ -12,6 +12,9 @@ crashes. The main loop connects the runner to a runtime:
             runtime.perform(action)
         for event in runtime.advance(runner.wake):
             runner.handle(event, runtime.now)
+
+A database's run begins with a warm-up phase. A *thread* is a client slot with one operation at a time. An *outage* is a
+fault that lasts until a failover. An *overdue* operation has outlived its timeout under a `patient-clients` fault.
 """
 
 from splitbrain.errors import ContractError, UsageError
@@ -70,16 +73,16 @@ class Runner:
     def __init__(self, test: Test, system: System, workload: Workload, plan: Plan, journal: Journal) -> None:
         self._threads = tuple(range(test.clients))
         self._workload_name = test.workload
-        self.script = workload.script
+        self.script = workload.script  # A lab case. It calls `invoke` and `end` instead of `next`.
         calls = workload.calls_of(test)
         outline = plan.outline
-        if outline.ends_with_checks:
+        if outline.ends_with_checks:  # An application's checks follow the faults directly, without further requests.
             calls = Calls(calls.faults, probes=())
-        key_reads = reads_of(workload, calls)
+        key_reads = reads_of(workload, calls)  # one read per key, if the workload has such reads
         reads = key_reads if outline.scenarios or any(fault.outage for fault in plan.faults) else ()
         # A workload with such reads keeps values under keys, so its clients hold nothing that a new one would lack.
         self._renews_at_failover = bool(reads and outline.outages)
-        reads = reads if outline.reads_first else ()
+        reads = reads if outline.reads_first else ()  # If any remain, they replace the first probes.
         self._extended_timeouts = ExtendedTimeouts()
         self._faults, requests = build_fault_phase(test, system, workload, calls, plan)
         self._recovery = Recovery(
@@ -97,7 +100,7 @@ class Runner:
         """The remaining phases. The first is the current one."""
         self._warmed_at = 0
         self._first_final: int | None = None
-        self._exchanges: list[Exchange] = []
+        self._exchanges: list[Exchange] = []  # the raw requests and responses of a `store()`
         self._warm_up = warm_up(test, system, workload, calls, self._recovery.promised, self._exchanges)
         if self._warm_up is not None:
             self._phases.insert(0, Phase("warm-up", self._warm_up, self._warm_up.deadline))
@@ -198,6 +201,7 @@ class Runner:
         self._advance_clock(now)
         if self._pool.next_deadline <= now:
             self._pool.expire(now, is_healed=self._healed_at is not None)
+        # With `heal_on_violation`, the first violation ends the fault phase.
         if self._pool.live_checker is not None and self._pool.live_checker.stopped and self.phase == "faults":
             self._pool.live_checker = None
             self._stop_requests()
@@ -228,7 +232,7 @@ class Runner:
         self._advance_clock(now)
         match event:
             case Completed():
-                if event.operation in self._pool.open:
+                if event.operation in self._pool.open:  # Otherwise it has timed out already.
                     self._exchanges += event.exchanges
                     self._pool.respond(event, now)
             case Injected(unit, since):
@@ -252,7 +256,7 @@ class Runner:
                 self._incidents.fault_stopped(unit, family, since or now)
             case FaultsOver() if self.phase == "faults":
                 self._stop_requests()
-            case Healed() if self._healed_at is not None:
+            case Healed() if self._healed_at is not None:  # a later heal, which ends an `away` phase
                 self._is_healing = False
             case Healed():
                 self._is_healing = False
@@ -313,6 +317,7 @@ class Runner:
         """Skip the phases that no longer apply, and inject the next phase's fault if it has one."""
         if self._incidents.lost_hosts or self._recovery.first_failure() is not None:
             self._phases[:] = [phase for phase in self._phases if phase.name != "away"]
+        # Skip a phase that `follows` a fault which never started.
         while self._phases and self._phases[0].follows not in (None, *self._faults.units):
             del self._phases[0]
 
@@ -333,7 +338,7 @@ class Runner:
             if self._warm_up.problem and not was_disturbed:
                 raise UsageError(self._warm_up.problem)
             self._warmed_at = self._now if self._warm_up.is_extra else 0
-            self._faults.begin(self._now)
+            self._faults.begin(self._now)  # The schedule's time 0 is the end of the warm-up.
         if ended.name == "faults":
             self._is_healing = True
             self._faults.end()

@@ -4,6 +4,10 @@ Servers may be ready long before the cluster accepts writes, so faults wait for 
 without faults also indicates an adapter error, which must not be reported as a bug in the system.
 
 Warm-up operations are part of the history, like all others.
+
+A *probe* is a factory for requests of one operation type. A *declared store* is a system made with `store()`, whose
+user declares which responses mean `ok`, a `value` or a `missing` key. An `Exchange` is one of its raw responses, with
+the meaning that it was given.
 """
 
 import re
@@ -112,7 +116,7 @@ def warm_up(
         declared_limit = round(seconds_of("starts_within", system.database.starts_within) * SECOND)
     one_try = 0 if test.workload == TESTS else test.timeout  # A test program's timeout only guards against a hang.
     time_limit = max(declared_limit or FIRST_SUCCESS_TIMEOUT_NS, promised or 0, one_try)
-    if is_users(test.workload):
+    if is_users(test.workload):  # a user-defined workload; `calls.faults` is its main request generator
         return FirstSuccessWarmUp(calls.faults, test.timeout, time_limit, system.fault_model.application)
     if not calls.probes:
         return None
@@ -190,7 +194,7 @@ class ProbeWarmUp(WarmUp):
     ) -> None:
         self._workload = workload
         self._probes = probes
-        self._serves_all = promised is not None
+        self._serves_all = promised is not None  # With a liveness bound, every client must be served, not just one.
         self._timeout = test.timeout
         self._time_limit = time_limit
         self._per_kind_limit = per_kind
@@ -269,6 +273,7 @@ class ProbeWarmUp(WarmUp):
             yield from self._probe_other_kinds(self._successful_write)
 
     def _new_write(self) -> Request:
+        """A request from the first probe that writes, or from the last probe if none does."""
         for probe in self._probes:
             if (request := probe()).f in (*WRITES, "txn"):
                 break
@@ -363,7 +368,7 @@ class StoreWarmUp(ProbeWarmUp):
             return
         if not (works and (yield from self._reads_missing_key(read))):
             yield from self._list_errors(read)
-        if not self.problem and self._test.rules.confirms_responses:
+        if not self.problem and self._test.rules.confirms_responses:  # false in replays of earlier releases
             yield from self._confirm_missing_key(read)
             yield from self._read_back(read)
 
@@ -418,6 +423,7 @@ class StoreWarmUp(ProbeWarmUp):
         return "\n  ".join(lines)
 
     def _list_errors(self, read: Request) -> Script:
+        """Send each type of request from several clients, and set `problem` to the distinct errors, if any."""
         errors: dict[str, str] = {}
         threads = {update.thread for update in self._failures.values()} | {0}
         if self._successful_write:
@@ -437,6 +443,7 @@ class StoreWarmUp(ProbeWarmUp):
             self.problem = "\n  ".join(lines)
 
     def _reads_missing_key(self, read: Request) -> Coroutine[Request, Completion, bool]:
+        """Read an unwritten key, with retries. Return whether the response was recognized as a missing key."""
         assert self._successful_write is not None
         request = replace(read, key=self._unwritten_key(), thread=self._successful_write.thread)
         first = latest = yield request

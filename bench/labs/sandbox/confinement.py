@@ -36,9 +36,9 @@ _ALLOWED_SYSCALLS: Final = {
 }
 """The number of each system call on x86_64 and on aarch64."""
 
-_LOAD, _IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
-_ALLOW, _REFUSE = 0x7FFF0000, 0x00050000 | errno.EPERM
-_SET_PDEATHSIG, _SET_SECCOMP, _SET_NO_NEW_PRIVS, _FILTER = 1, 22, 38, 2
+_LOAD, _IF_EQUAL, _RETURN = 0x20, 0x15, 0x06  # BPF opcodes
+_ALLOW, _REFUSE = 0x7FFF0000, 0x00050000 | errno.EPERM  # SECCOMP_RET_ALLOW, SECCOMP_RET_ERRNO
+_SET_PDEATHSIG, _SET_SECCOMP, _SET_NO_NEW_PRIVS, _FILTER = 1, 22, 38, 2  # prctl options, SECCOMP_MODE_FILTER
 
 AVAILABLE: Final = sys.platform == "linux" and platform.machine() in _AUDIT_ARCHITECTURES and sys.maxsize > 2**32
 """Whether processes can be confined on this machine."""
@@ -71,7 +71,7 @@ def prepare() -> Callable[[], None]:
         return lambda: None
     program = _seccomp_filter()
     code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *instruction) for instruction in program))
-    header = ctypes.create_string_buffer(struct.calcsize("HP"))
+    header = ctypes.create_string_buffer(struct.calcsize("HP"))  # struct sock_fprog: length and address
     prctl = ctypes.CDLL(None, use_errno=True).prctl
 
     def confine() -> None:
@@ -82,7 +82,7 @@ def prepare() -> Callable[[], None]:
                 os.setuid(_NOBODY)
         header.raw = struct.pack("HP", len(program), ctypes.addressof(code))
         for option, *values in (
-            (_SET_PDEATHSIG, signal.SIGKILL, 0),
+            (_SET_PDEATHSIG, signal.SIGKILL, 0),  # Die with the launcher. Changing the user would clear this.
             (_SET_NO_NEW_PRIVS, 1, 0),
             (_SET_SECCOMP, _FILTER, ctypes.addressof(header)),
         ):

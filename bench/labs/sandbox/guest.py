@@ -1,4 +1,9 @@
-"""Runs a student node's handlers inside the sandbox, and reports their effects. Nothing here is trusted."""
+"""Runs a student node's handlers inside the sandbox, and reports their effects. Nothing here is trusted.
+
+proxies.py sends requests such as `("deliver", now, (src, path, message))`, and each gets one `wire.Effects` in reply.
+As in the simulator, a `Host` holds the node and collects its outputs. Its *parts* are the node (path "") and the nodes
+nested in it. A *probe* is the result of the student's `probe()` method, through which lab cases inspect a node.
+"""
 
 import io
 import signal
@@ -50,7 +55,7 @@ class Guest:
 
     def serve(self, channel: socket.socket) -> None:
         """Handle the simulator's requests until it closes the channel."""
-        with Guard():
+        with Guard():  # Nondeterministic calls, such as reading the wall clock, raise ContractError.
             while True:
                 method, self.now, arguments = msgspec.msgpack.decode(wire.receive(channel.recv))
                 self._has_ticked = False
@@ -63,10 +68,11 @@ class Guest:
     def start(
         self, kind: str, arguments: Any, names: list[str], client: bool, epoch: int, seed: int, disk: Any
     ) -> None:
+        """Create the node from the class named `kind`. `names` lists all nodes, and `disk` its stored values."""
         make = partial(node_class(kind, client=client), *self._packer.unpack(arguments))
         host = self._host = Host(self._name, make, seed, self, client)
         host.links = {name: Link(self._name, name) for name in names}
-        host.epoch = epoch - 1
+        host.epoch = epoch - 1  # The epoch counts the node's starts, and `boot` increments it.
         host.disk = _ReportingDisk(self._actions, self._packer)
         host.disk.visible = self._packer.unpack(disk)
         for part in host.boot():
@@ -100,6 +106,7 @@ class Guest:
         return self._encoded_probe
 
     def memory(self) -> bytes:
+        """Encode the node's attributes, up to 20 levels deep."""
         return msgspec.msgpack.encode(self._packer.pack_state(snapshot_of(self._host.node, set(), 20)))
 
     def _effects(self, value: bytes | None) -> wire.Effects:
@@ -127,6 +134,7 @@ class Guest:
     def _take_log_lines(self) -> list[wire.Action]:
         """The text that the handler has logged or printed."""
         logged = self._host.lines if hasattr(self, "_host") else []
+        # Drop the timestamp with which each logged line begins.
         lines = [line.partition(" ")[2] for line in logged] + self._printed.getvalue().splitlines()
         logged.clear()
         self._printed.truncate(self._printed.seek(0))
@@ -163,6 +171,7 @@ class _ReportingDisk(Disk):
         self.visible.pop(key, None)
 
     def mark(self, keys: Collection[str] | None = None) -> int:
+        """Called when the node syncs. The simulator performs the sync, so the result is a placeholder."""
         self._actions.append(wire.Sync())
         return 0
 
@@ -178,6 +187,7 @@ def _describe_error(error: BaseException) -> str:
     else:
         text = str(error) if isinstance(error, ContractError) else f"{type(error).__name__}: {error}".rstrip(": ")
     frames = [entry for cause in (error, error.__cause__) if cause for entry in traceback.walk_tb(cause.__traceback__)]
+    # Only student files are compiled under a relative name, such as `solution.py`.
     student_frames = [
         (frame.f_code, line) for frame, line in frames if not frame.f_code.co_filename.startswith(("/", "<"))
     ]

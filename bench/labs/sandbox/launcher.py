@@ -1,4 +1,8 @@
-"""The program that forks the processes of nodes. It compiles the student's files, but runs none of them."""
+"""The program that forks the processes of nodes. It compiles the student's files, but runs none of them.
+
+launching.py is the other end of the control socket. It is sent `None` as an acknowledgement: once this program has
+started, once it has compiled the files, and whenever it has killed all nodes.
+"""
 
 import gc
 import os
@@ -41,7 +45,7 @@ def main() -> None:
     confine = confinement.prepare()
     _hide_package()
     sys.meta_path[:] = [importer]
-    gc.freeze()
+    gc.freeze()  # Garbage collections in the forked nodes then skip everything loaded so far.
     wire.send(control, None)
     _serve(control, confine)
 
@@ -59,7 +63,7 @@ def _serve(control: socket.socket, confine: Callable[[], None]) -> NoReturn:
         for pid in map(children.pop, to_kill):
             os.kill(pid, signal.SIGKILL)
             os.waitpid(pid, 0)
-        if not name:
+        if not name:  # The control socket was closed.
             os._exit(0)
         if not descriptors:
             wire.send(control, None)
@@ -88,7 +92,7 @@ def _run_node(name: str, channel: socket.socket, confine: Callable[[], None]) ->
         except OSError as error:
             wire.send(channel, str(error))
         else:
-            wire.send(channel, "")
+            wire.send(channel, "")  # No error: the process is confined.
             guest.serve(channel)
     finally:
         os._exit(0)

@@ -30,6 +30,7 @@ class Launcher:
 
     def __init__(self, sources: Mapping[str, bytes]) -> None:
         self._sources = sources
+        # `-S` and `-P` hide site-packages and the working directory, so PYTHONPATH must locate these two packages.
         packages = (sys.modules[__name__.partition(".")[0]], msgspec)
         folders = os.pathsep.join(str(Path(str(package.__file__)).absolute().parents[1]) for package in packages)
         loader = {name: os.environ[name] for name in ("LD_LIBRARY_PATH", "PYTHONHOME") if name in os.environ}
@@ -70,7 +71,7 @@ class Launcher:
     def release(self) -> None:
         """End all nodes, and wait for the next run."""
         try:
-            self._control.sendall(b"all")
+            self._control.sendall(b"all")  # Any name without a socket means "kill all nodes".
             wire.receive(self._control.recv)
         except (OSError, EOFError):
             self._kill()

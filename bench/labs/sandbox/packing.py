@@ -19,7 +19,7 @@ MAX_CACHE_BYTES: Final = 1 << 20
 MAX_DECODING_BYTES: Final = 64 << 20
 """The limit on a message's size times its nesting depth. Each level holds a copy during decoding."""
 
-_MESSAGE, _SET = 1, 2
+_MESSAGE, _SET = 1, 2  # msgpack extension codes
 _SCALARS: Final = frozenset((int, float, bool, type(None), str, bytes))
 _decode: Final = Decoder().decode
 
@@ -33,7 +33,7 @@ def signature_of(kind: type[Message]) -> str:
 def class_of(signature: str) -> type[Message]:
     """The loaded class with this signature."""
     kinds = [Message]
-    for kind in kinds:
+    for kind in kinds:  # The list grows during the loop, to include indirect subclasses.
         kinds += kind.__subclasses__()
     return {signature_of(kind): kind for kind in kinds}[signature]
 
@@ -44,7 +44,7 @@ class Packer:
     def __init__(self, signature: Callable[[type[Message]], str], class_of: Callable[[str], type[Message]]) -> None:
         self._signature = signature
         self._class_of = cache(class_of)
-        self._by_identity: dict[int, tuple[Ext, Message]] = {}
+        self._by_identity: dict[int, tuple[Ext, Message]] = {}  # Holds the message, so its id is not reused.
         self._by_content: dict[bytes, Message] = {}
         self._cache_bytes = 0
 

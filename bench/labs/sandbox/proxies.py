@@ -1,4 +1,9 @@
-"""The simulator's side of the sandbox: nodes that pass each event to a confined process, and check its reply."""
+"""The simulator's side of the sandbox: nodes that pass each event to a confined process, and check its reply.
+
+To the simulator, a `Proxy` is an ordinary node. It forwards an event to the `Guest` method of that name (guest.py), and
+performs the returned sends, timers and writes on its own context. Student classes are never imported here: each message
+class gets a stand-in, built from its *signature*, such as `solution Vote term granted`.
+"""
 
 import socket
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -33,7 +38,7 @@ _EFFECTS: Final = msgspec.msgpack.Decoder(wire.Effects)
 class Sandbox:
     """The processes of one run of these sources, as a `Platform`. They start with the first node."""
 
-    starting = False
+    starting = False  # `Platform` (systems/system.py) requires this, and the methods below that do nothing.
 
     def __init__(self, sources: Mapping[str, bytes]) -> None:
         self.traffic = 0
@@ -78,7 +83,7 @@ class Sandbox:
         while self._channels:
             self._channels.popitem()[1].close()
         self.packer = Packer(_signature_of, partial(self.class_of, ""))
-        while self._classes:
+        while self._classes:  # The handler table outlives this run.
             del message_handlers(Proxy)[self._classes.popitem()[1]]
         return Remarks()
 
@@ -105,7 +110,7 @@ class Sandbox:
             has_safe_names = all(word.isidentifier() and not word.startswith("__") for word in (name, *fields))
             if not has_safe_names or len(self._classes) >= MAX_MESSAGE_CLASSES or len(signature) > 1000:
                 raise ValueError(signature)
-            origin = {"__origin_of__": (path, signature)}
+            origin = {"__origin_of__": (path, signature)}  # Lets the receiving guest find the node and the class.
             message_class: Any = msgspec.defstruct(
                 name, [(word, int) for word in fields], bases=(Message,), module=module, namespace=origin
             )
@@ -192,6 +197,7 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
         effects, size = self._connection.call(method, now, arguments)
         self._role = effects.role[:40]
         self._latest_probe_bytes = effects.value
+        # An attached probe result is not the node's traffic. Each action is charged a fixed overhead in bytes.
         self._sandbox.traffic += size - len(effects.value) + 50 * len(effects.actions)
         if self._sandbox.traffic > MAX_TRAFFIC_BYTES:
             raise self._connection.failure(
@@ -204,7 +210,7 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
             raise self._connection.failure(str(error) if isinstance(error, ContractError) else _GARBLED) from None
         if effects.error:
             raise self._connection.failure(effects.error)
-        for name in self._timers.difference(effects.timers):
+        for name in self._timers.difference(effects.timers):  # These have fired or were canceled.
             ctx.cancel_timer(name)
             self._timers.remove(name)
 
@@ -213,7 +219,7 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
         for action in actions:
             if type(action) is wire.Send:
                 message = unpacked(action.message)
-                if action.path:
+                if action.path:  # A proxy has no nested nodes, so the message's class carries the path.
                     nested = self._sandbox.class_of(action.path, _signature_of(type(message)))
                     message = nested(*msgspec.structs.astuple(message))
                 self._outputs += 1

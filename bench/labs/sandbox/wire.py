@@ -76,7 +76,7 @@ def send(channel: socket.socket, data: object) -> None:
 def receive(read: Callable[[int], bytes], max_bytes: int = 1 << 32) -> bytes:
     """Read a frame. The peer sends only one per turn. Raises EOFError or OverflowError."""
     first = read(1 << 16)
-    if len(first) == 4 + int.from_bytes(first[:4]):
+    if len(first) == 4 + int.from_bytes(first[:4]):  # Fast path: one read returned the whole frame.
         return first[4:]
     data = bytearray(first)
     while len(data) < 4 + (size := int.from_bytes(data[:4])):

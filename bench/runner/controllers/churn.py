@@ -8,6 +8,11 @@ A *scene* is one step. In a *whole* scene, clients wait for service, read earlie
 an absent server returns. Each majority thus depends on a server with stale or incomplete state.
 
 Scenes wait no longer than necessary, and know neither the protocol nor the contents of packets.
+
+`scene.writes` is 0 in a scene that is cut short. A scene ends after `scene.packets` packets, and `ends_at` selects
+which ones count: all ("packets"), those that make a server commit ("response"), or also those that elect it
+("broadcast"). *Stranded* writes go to the server that has just left. A read is *pending* at each server where its key
+has not been read since the last write. A request timeout of None means the test's timeout.
 """
 
 from collections.abc import Callable, Generator, Mapping, Sequence
@@ -35,7 +40,7 @@ Attempt = Generator[Until, None, bool]
 
 
 class ChurnController(SteppedController):
-    """The runtime reports packets to `count`. `changes` records how each scene ended."""
+    """The runtime reports packets to `packet_count`. `changes` records how each scene ended."""
 
     def __init__(
         self, test: Test, plan: Plan, model: FaultModel, groups: Mapping[str, str], requests: ChurnRequests
@@ -54,7 +59,7 @@ class ChurnController(SteppedController):
         self._timeout = test.timeout
         self._absent: dict[str, int] = {}
         """The fault id of each absent server, in the order in which they left."""
-        self._last_restart: int | None = None
+        self._last_restart: int | None = None  # a fault id
         self._leader = ""
         """The server that leads, or that has begun the election."""
         self._changed_at = 0
@@ -67,6 +72,7 @@ class ChurnController(SteppedController):
         return tuple(self.changes)
 
     def began(self, unit: Unit, now: int) -> bool:
+        """After a kill, read the latest keys at the killed servers again, because they may have lost them."""
         if unit.fault.family in KILLS:
             pending_reads = self._requests.pending_reads
             pending_reads.add(unit.nodes, pending_reads.written[-search_tuning.KEYS_AFTER_RESTART :], now)
@@ -214,7 +220,7 @@ class ChurnController(SteppedController):
     def _count_in_writes(self, packets: int) -> Steps:
         """A whole scene ends in the middle of two further operations."""
         yield from self._find_leader()
-        if serving := sorted(self._serving, key=lambda name: name == self._leader):
+        if serving := sorted(self._serving, key=lambda name: name == self._leader):  # The leader sorts last.
             self._requests.write(serving[-1], None)
             self._requests.send_workload_request(serving[0], self._short_timeout)
         yield from self._await_packets(packets, self._short_timeout)
@@ -278,6 +284,7 @@ class ChurnController(SteppedController):
     def _may_stop_another(self, fault_type: DepartureFault, returning: str) -> bool:
         """Whether the fault model allows it. A paused server is back at once, a killed one is not."""
         servers = self.packet_count.servers
+        # A server with `start_attempts` is still starting, and a `blocked` one is paused.
         stopped = [
             name
             for name, server in servers.items()
@@ -331,7 +338,7 @@ class ChurnController(SteppedController):
     @property
     def _short_timeout(self) -> int:
         """A timeout within which a working server very likely responds."""
-        if not self._longest_wait:
+        if not self._longest_wait:  # No write has been timed yet.
             return self._timeout
         return min(
             self._timeout,

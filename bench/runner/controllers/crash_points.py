@@ -5,6 +5,9 @@
 
 Moves need no knowledge of the server. Each starts once all servers are ready and all clients were served. If that does
 not happen, the fault phase ends, so that no further fault repairs the system or hides the cause.
+
+`aim.moves` is one round of moves, and `aim.most` the maximum number of faults at crash points. `test.rules` differs
+from the current behavior only in replays of earlier releases.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -45,10 +48,11 @@ class CrashPointController(SteppedController):
             test, Backoff(requests), first_unit, max(RECOVERY_TIMEOUT_NS, model.liveness or 0, 2 * self._failover)
         )
         self.selector = CrashPointSelector(aim, model, self._unit_ids, test.seed)
+        # Stop no server before an initial blackout: a restart makes all files durable, which would hide missing syncs.
         self.selector.is_held = test.rules.waits_for_blackout and aim.moves[:1] == ("blackout",)
         self._aim = aim
         self._requests = requests
-        self._has_failovers = model.failover != 0
+        self._has_failovers = model.failover != 0  # None means an unknown failover time, and 0 no failover.
         self._deposes_by_writes = test.rules.deposes_by_writes
         self._disturbed_at = 0
         """When a fault last began or ended."""
@@ -60,6 +64,7 @@ class CrashPointController(SteppedController):
 
     def actions(self, now: int) -> list[Action]:
         waited = now - max(self._requests.served_since, self._disturbed_at)
+        # While clients are not served, the selector stops no other server than its last one.
         self.selector.is_stalled = waited > STUCK_AFTER_NS and bool(self.selector.faults)
         return super().actions(now)
 
@@ -95,7 +100,7 @@ class CrashPointController(SteppedController):
             before = len(selector.faults)
             yield from (move for move in self._aim.moves if not (selector.faults and selector.is_done))
             if len(selector.faults) - before < MIN_FAULTS_PER_ROUND:
-                selector.level += 1
+                selector.level += 1  # Also admit crash points that were tried more often, or are less promising.
         if selector.faults and "restart" in self._aim.moves:
             yield "restart"
 
@@ -103,6 +108,7 @@ class CrashPointController(SteppedController):
         """Wait at least a second after the last fault, and then until the system has recovered or time runs out."""
         last = self._disturbed_at
         yield Until(last + SECOND)
+        # Let the restarted server get back to the step in which it was stopped.
         yield Until(last + REJOIN_NS, lambda: not self.selector.interrupted_step)
         yield Until(last + self._max_wait, lambda: self._disturbed_at != last or self._has_recovered())
         if self._disturbed_at != last:
@@ -118,6 +124,7 @@ class CrashPointController(SteppedController):
         """Isolate the leader with unreplicated writes, which it must discard when it returns."""
         if len(self._server_names) < 2 or not self._has_failovers:
             return
+        # If no server reports a leading role, the one that acknowledges writes is taken for the leader.
         by_writes = self._deposes_by_writes and not self._leader()
         old_leader = self._last_writer() if by_writes else self._leader() or self._server_names[0]
         started_at = self._now
@@ -151,7 +158,7 @@ class CrashPointController(SteppedController):
 
     def _oversleep(self) -> Steps:
         """In a control run, skip all the time while a server is down, so that all its data is old when it starts."""
-        stop = self._aim.at_changes or "power"
+        stop = self._aim.at_changes or "power"  # the fault type used at crash points before file changes
         self._inject(
             family=stop,
             on=self._leader() or self._server_names[0],

@@ -1,4 +1,8 @@
-"""The interface of a controller, which starts and ends faults depending on the state of the run."""
+"""The interface of a controller, which starts and ends faults depending on the state of the run.
+
+An *outage* is a fault that lasts until a failover (outage.py). A `Unit` is a started fault with its resolved targets,
+whereas `unit: int` is a fault's id. The implementations are in outage.py, scenario.py and stepped.py.
+"""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

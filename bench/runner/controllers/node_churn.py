@@ -2,6 +2,10 @@
 
 Their clients choose a server themselves and retry, so a request cannot target a server. However, the simulator sees
 what each handler sends. A scene can therefore end just as a server is elected or commits, before its peers know.
+
+A *scene* is one step, at whose end a server leaves the majority and an absent one returns. `scene.writes` is 0 if the
+step does not wait for service. Its flags (nemesis/scene.py) each enable one method here, such as `races` for `_race`.
+An *armed* fault waits for a trigger event. A request timeout of None means the test's timeout.
 """
 
 from collections.abc import Mapping, Sequence
@@ -62,7 +66,7 @@ class NodeChurnController(ChurnController):
                 return False
         if not scene.keeps_key:
             requests.skip_key()
-        for _ in range(scene.writes - 1):
+        for _ in range(scene.writes - 1):  # `_start_requests` sends the last write.
             if not (yield from self._complete(requests.write(self._contact, None))):
                 return False
         return True
@@ -118,7 +122,7 @@ class NodeChurnController(ChurnController):
             self._change_majority(scene)
         self._reveal_present()
         if scene.hides:
-            yield from self._hide([*self._absent][-1])
+            yield from self._hide([*self._absent][-1])  # the server that has just left
 
     def _split(self, scene: Scene) -> None:
         """Cut off the leader together with a follower. It still gets responses, but must not commit."""
@@ -168,6 +172,7 @@ class NodeChurnController(ChurnController):
 
     def _apply_rule(self, scene: Scene) -> list[int]:
         """Start the scene's standing rule. Returns the faults that end with the scene."""
+        # The scene has an index into the reply classes seen so far. The result is "" if there are none yet.
         message_class = self.packet_count.reply_class(scene.reply_class)
         self._redeliver(message_class if scene.rule == "redeliver" else "")
         if scene.rule == "admin":

@@ -9,6 +9,11 @@ trigger events `outage`, `failover` and `return` (nemesis/planning/combinations.
 
 In real time, a fault takes a while to start, and in a running cluster it counts only once a symptom appears. Clients
 keep working during this onset, because their operations may be the only sign of the fault.
+
+A fault's `linger` is how long it continues after the failover; with 0, it ignores failovers. A test is `open_ended` if
+the user set no time, and `is_counted` if the user set a number of operations instead. The plan's `Outline` has the
+length of the fault phase (`time`), the time within which the system's timers expire (`scale`), and the fraction of the
+operations reserved for other faults (`for_schedule`).
 """
 
 from collections.abc import Sequence
@@ -112,7 +117,7 @@ class OutageController:
         """The time of the last request."""
         self._end = outline.time
         self._is_counted = test.is_counted
-        self._extended_end = 0
+        self._extended_end = 0  # In a counted test, the last success plus the test's time.
         self._wake_at: int | None = None
         """The time of the current outage's next action, or None while the runtime is performing one."""
         self._is_shortened = False
@@ -147,6 +152,7 @@ class OutageController:
     def on_outage_due(self, fault: Fault, now: int) -> None:
         """Start an outage's calm stage. In real time, servers get time to recover from the previous outage."""
         self._reserve()
+        # The calm may use a quarter of this outage's operations.
         calm = Stage("calm", now, self._end, self._operations_left - self._operations_left // 4)
         self.current = Outage(fault, self._test.clients, calm, self._short_outage_for(fault))
         self._wake_at = now + min(fault.linger if self._real_time else 0, (self._end - now) // 8)
@@ -164,7 +170,7 @@ class OutageController:
             self.on_outage_due(fault, now)  # It had a trigger.
         if self.current is None or self.current.fault.unit != fault.unit:
             return False
-        lasts = fault.lasts if unit.nodes or unit.grudge else 0
+        lasts = fault.lasts if unit.nodes or unit.grudge else 0  # A fault that hit no node or link ends at once.
         if self._has_missed_failover:
             lasts = min(lasts, fault.linger)
         max_duration = lasts if self._test.open_ended else max(fault.linger, (self._end - now) // 2)
@@ -374,6 +380,7 @@ class Outage:
         self.fault = unit.fault
         self.start = now
         self.by_roles = unit.deposes
+        # An outage that hit the leader `deposes` it. A short one then saves more operations for after the failover.
         saves = self._short_outage is not None and unit.deposes
         self.stage = Stage("away", now, now + lasts, 3 * left // 5 if saves else left // 4)
 
@@ -391,6 +398,7 @@ class Outage:
             end = now + max(linger, (now - self.start) // 2)
             self.stage = Stage("away", None, min(end, self.stage.end), left // 3)
         else:
+            # `since` lies just in the past, so operations are dense right after the failover.
             self.stage = Stage("away", now - linger // 100, now + linger, left // 5)
 
     def update(self, update: Update, left: int) -> None:
@@ -412,7 +420,7 @@ class Outage:
         if self.stage.name == "away" and self.has_failed_over and f not in READS:
             self._writes += 1
             if self._short_outage is not None and self._writes == self._short_outage.writes:
-                self.stage = Stage("away", None, now, left)
+                self.stage = Stage("away", None, now, left)  # End the outage now.
         since, first = self._unserved.get(thread, (now, f))
         if f in READS and first not in READS:
             return  # A server may serve reads without a leader.

@@ -1,4 +1,8 @@
-"""Starts the faults that wait for an outage's trigger events: `outage`, `failover` and `return`."""
+"""Starts the faults that wait for an outage's trigger events: `outage`, `failover` and `return`.
+
+These are the outage's start, the takeover by a new leader, and the outage's end. For example, a fault with
+`at=Trigger(moment="failover", follows=3, wait="1s")` starts one second after the failover in outage 3.
+"""
 
 import heapq
 from collections.abc import Sequence

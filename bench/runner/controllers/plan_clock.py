@@ -1,6 +1,8 @@
 """The fault schedule's clock. It pauses while faults must wait, which delays all later faults equally.
 
 Faults wait during an outage (outage.py), and in real time until clients are served again (`FaultPacer`).
+
+For example, after a pause from 2 s to 5 s, a fault scheduled at 4 s starts at 7 s on the runtime's clock.
 """
 
 from typing import Final
@@ -25,7 +27,7 @@ class PlanClock:
         self.waited = 0
         self._outages = outages
         self._pacer = pacer
-        self._delay = 0
+        self._delay = 0  # runtime time minus schedule time
         self._now = 0
 
     def begin(self, now: int) -> None:

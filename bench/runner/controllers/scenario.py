@@ -6,6 +6,9 @@
 
 The next outage begins only when clients were served again. Otherwise it might repair a system that is stuck.
 The requests of clients never depend on a fault that has not begun, so that a further fault changes nothing before it.
+
+An *outage* takes servers away until a failover, and then for its `linger`; with 0, for its whole duration. In a
+*round*, one client reads and writes a key, and then others (*witnesses*) read it.
 """
 
 from collections import deque
@@ -43,12 +46,12 @@ class ScenarioController:
 
     def __init__(self, plan: Plan, rounds: Rounds, *, max_wait: int, writers: int, seed: int) -> None:
         self._rounds = rounds
-        self._scale = plan.outline.scale
+        self._scale = plan.outline.scale  # the time within which the system's timers expire
         self._max_wait = max_wait
         self._seed = seed
         self._writers = writers
         self._triggers = OutageTriggers(plan.faults)
-        self._traffic = dict(plan.traffic)
+        self._traffic = dict(plan.traffic)  # the type of requests during each outage, by fault id
         self._outages: deque[Fault] = deque()
         self._next_outage: Fault | None = None
         self._current: Unit | None = None
@@ -128,7 +131,7 @@ class ScenarioController:
             outage = self._outages.popleft() if self._outages else None
             if outage is None:
                 return
-            while outage is not None:
+            while outage is not None:  # An outage triggered by the previous one's return follows without a calm.
                 yield from self._run_outage(outage)
                 stream_name = str(outage.unit)
                 outage, self._next_outage = self._next_outage, None
@@ -147,7 +150,7 @@ class ScenarioController:
         self._outbox.append(Inject(planned))
         yield Until(NEVER, lambda: self._current)
         assert self._current is not None
-        if self._current.nodes or self._current.grudge:
+        if self._current.nodes or self._current.grudge:  # It hit a node or a link.
             yield from self._drive_clients(self._current.fault, self._traffic_during(planned, self._current.fault))
         if not self._is_over():
             self._outbox.append(Undo(planned.unit))

@@ -1,4 +1,9 @@
-"""The base class of controllers that choose their own faults, written as generators that yield `Until` waits."""
+"""The base class of controllers that choose their own faults, written as generators that yield `Until` waits.
+
+For example, to keep n1 down for a second in `_run_steps`, call `_inject(family="kill", on="n1", lasts=UNTIL_UNDONE)`,
+`yield from self._sleep(SECOND)`, and append an `Undo` to `_outbox`. `next` and `update` belong to the request
+`Generator` interface, which is unrelated to Python generators. interface.py documents the other public methods.
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
@@ -32,7 +37,7 @@ class SteppedController(ABC):
         self._generator = generator
         self._unit_ids = count(first_unit)
         self._max_wait = max_wait
-        self._length = NEVER if test.open_ended else test.time
+        self._length = NEVER if test.open_ended else test.time  # `open_ended`: the user set no time.
         self._now = self._end = 0
         self._outbox: list[Action] = []
         self._steps = self._run_steps()
@@ -52,6 +57,7 @@ class SteppedController(ABC):
         self._now = now
         if now >= self._end:
             self.end()
+        # Stop at the first step with actions, so that the runtime performs them before the next step.
         while self._until is not None and not self._outbox and (now >= self._until.time or self._until.condition()):
             self._until = next(self._steps, None)
         actions, self._outbox = self._outbox, []

@@ -45,16 +45,16 @@ class ChurnRequests:
         writes: Sequence[Callable[[], Request]],
         reconfigure: Callable[[], Request] | None,
     ) -> None:
-        self.pending_reads = pending_reads
+        self.pending_reads = pending_reads  # Also has a read per key (`reads`) and each thread's server (`contacts`).
         self.served_at: dict[str, int] = {}
         """For each server whose last operation has succeeded, when that operation began."""
         self._workload = workload
         self._reconfigure = reconfigure
         self._writes = cycle(writes) if writes and pending_reads.reads else None
-        self._key: Value = next(iter(pending_reads.reads), None)
+        self._key: Value = next(iter(pending_reads.reads), None)  # the key of the next write
         self._last_acknowledged_key = self._key
         self._waiting: list[TargetedRequest] = []
-        self._open: dict[int, TargetedRequest] = {}
+        self._open: dict[int, TargetedRequest] = {}  # each thread's latest request, even if it is over
         self._latencies: defaultdict[str, deque[int]] = defaultdict(lambda: deque(maxlen=LATENCY_SAMPLES))
 
     @property
@@ -151,6 +151,7 @@ class ChurnRequests:
         if self._writes is None:
             return None
         make_write = next(self._writes)
+        # Call the factory until it yields the wanted key. With None, the workload's next request is sent instead.
         candidates = islice(iter(make_write, None), 4 * len(self.pending_reads.reads))
         return next((write for write in candidates if write.key == self._key), None)
 

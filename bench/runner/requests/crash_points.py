@@ -18,7 +18,7 @@ class CrashPointRequests:
         self.is_burst = False
         self.successes = 0
         self._reads_first = _ReadsFirst(workload, reads)
-        self._slow = Stagger(pace, random, self._reads_first)
+        self._slow = Stagger(pace, random, self._reads_first)  # `pace` is the mean time between requests.
         self._fast = Stagger(min(pace, BURST_INTERVAL_NS), random, self._reads_first)
         self._served: dict[int, int] = {}
         """For each client that was ever served, when its last successful operation began."""
@@ -47,6 +47,8 @@ class CrashPointRequests:
 
 
 class _ReadsFirst:
+    """After `begin`, holds back the workload until every read has succeeded. A failed read is queued again."""
+
     def __init__(self, workload: Generator, reads: Sequence[Request]) -> None:
         self._workload = workload
         self._reads = reads

@@ -35,6 +35,7 @@ class FinalRequests:
             self._deadline = context.now + self._timeout
         step = DONE if self._is_retrying else self._requests.next(context)
         if isinstance(step, Request):
+            # The runner gives a request without a thread to the first free one.
             self._open[context.free[0] if step.thread is None else step.thread] = step
         if not isinstance(step, Done):
             return step

@@ -42,6 +42,7 @@ class FinalReads:
     def next(self, context: Context) -> Step:
         step = self._requests.next(context) if self._retrying_since is None else DONE
         if isinstance(step, Request):
+            # The runner gives a request without a thread to the first free one.
             self._open[context.free[0] if step.thread is None else step.thread] = _Attempts(step)
         if not isinstance(step, Done):
             return step
@@ -95,6 +96,7 @@ class FinalReads:
         """A read that names its client is retried until any client has read the key. Generators retry their own."""
         if attempts.request.thread is None:
             return True
+        # `Each` is a fixed list of requests, as opposed to a workload's own generator.
         return isinstance(self._requests, Each) and attempts.key not in self._read_keys
 
 

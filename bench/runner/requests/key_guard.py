@@ -29,7 +29,7 @@ class KeyGuard:
     """Decides which keys are held, and which reads are due. `FreeKeys` and `GuardReads` follow it."""
 
     def __init__(self, pending_reads: PendingReads) -> None:
-        self._pending_reads = pending_reads
+        self._pending_reads = pending_reads  # Also has a read per key (`reads`) and each thread's server (`contacts`).
         self._free_key = next(iter(pending_reads.reads))
         self._active: dict[int, Unit] = {}
         self._held: list[Value] = []
@@ -44,7 +44,7 @@ class KeyGuard:
         return key in self._held or key in self._to_read
 
     def began(self, unit: Unit) -> None:
-        if unit.nodes or unit.fault.family == "partition":
+        if unit.nodes or unit.fault.family == "partition":  # Ignore faults that only affect messages or clients.
             self._active[unit.fault.unit] = unit
             self._held += self._written[-1:]
 
@@ -102,6 +102,7 @@ class KeyGuard:
         return any(server in unit.chosen for unit in self._active.values())
 
     def _try_later(self, server: str, now: int) -> None:
+        """Back off exponentially. Finally give up on the server's reads, so that their keys are released."""
         self._retry_at[server] = now + READ_GAP_NS * 2 ** min(self._failures[server], READ_TRIES)
         self._failures[server] += 1
         if self._failures[server] >= READ_TRIES:
@@ -140,6 +141,7 @@ class GuardReads:
         step = self._generator.next(context)
         if isinstance(step, Wait):
             return soonest([step, read])
+        # Even if the generator is done, wait for the guard's open reads and retries.
         has_more = read.until is not None or any(map(self._guard.is_reading, context.threads))
         return read if has_more and not isinstance(step, Request) else step
 

@@ -49,6 +49,7 @@ class PendingReads:
             return
         is_ok = completion is not None and completion.outcome == "ok"
         if not self.is_read(op):
+            # This runs at a write's invocation, and again at its completion with any outcome.
             self.written = [*(key for key in self.written if key != op.key), op.key]
             self.add(self._pending_since, [op.key], (completion or op).time)
             if is_ok:
@@ -63,7 +64,7 @@ class PendingReads:
         value seen before triggers no reads, or two servers that differ would be read forever.
         """
         pending = self._pending_since[server]
-        if read.key in pending and pending[read.key] <= read.time:
+        if read.key in pending and pending[read.key] <= read.time:  # An earlier read may have missed the write.
             del pending[read.key]
         seen = self._seen.setdefault(read.key, [])
         if value not in seen:

@@ -24,7 +24,7 @@ class ReadBeforeWrite:
         """Return the thread's next request: its probe, or the read that must precede it."""
         request = self._postponed.pop(thread, None) or probe()
         read = next((read for read in self._unread if read.key == request.key), None)
-        if read is None or read.f == request.f:
+        if read is None or read.f == request.f:  # The key was read already, or the probe is itself that read.
             return request
         self._postponed[thread] = request
         return read

@@ -15,6 +15,7 @@ def reads_of(workload: Workload, calls: Calls) -> tuple[Request, ...]:
 
     There are none without a model, because another checker may treat each such read as the final one.
     """
+    # A generator's requests cannot be listed, and reads that need time to `settle` are valid only at the end.
     if not isinstance(calls.final, tuple) or calls.settle or not any(map(model_in, workload.checkers)):
         return ()
     return tuple(

@@ -124,7 +124,7 @@ class Rounds:
                 return self._write(context)
             case "rest":
                 return self._witness(context)
-        step = self._required_request(context)
+        step = self._required_request(context)  # The task is "read all" or "round".
         if isinstance(step, Request):
             self._due, self._gap = context.now + self._gap, min(BACKOFF_FACTOR * self._gap, self._max_gap)
         return step
@@ -139,6 +139,7 @@ class Rounds:
                 self._last_key = op.key
             return
         self._workload_threads.discard(update.thread)
+        # A late response to an earlier task's request does not advance this task.
         if completion.outcome == "ok" and op.time >= self._since and self._task in ("read all", "round"):
             self._succeeded(update.thread, op, completion)
 
@@ -175,6 +176,7 @@ class Rounds:
         return op.key in self._reads and op.f == self._reads[op.key].f
 
     def _planned_write(self) -> Request:
+        """The next write. It is chosen in advance, so that a round can read its key first."""
         self._next_write = self._next_write or self._random.choice(self._writes)()
         return self._next_write
 

@@ -15,6 +15,7 @@ class WhileSuspending:
     def next(self, context: Context) -> Step:
         done_at = self._suspender.done_at
         is_done = done_at is not None and context.now > done_at + AFTER_LAST_STALL_NS
+        # A server that has reached no suspension point after this many requests is assumed to be single-threaded.
         has_one_thread = self._completed_count >= MAX_REQUESTS_WITHOUT_POINTS and not self._suspender.has_seen_points
         return DONE if is_done or has_one_thread else self._generator.next(context)
 
