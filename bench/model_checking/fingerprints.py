@@ -1,5 +1,6 @@
 """Copies and fingerprints of the memory of nodes and monitors."""
 
+import copyreg
 import pickle
 from hashlib import blake2b
 from types import BuiltinFunctionType, FunctionType
@@ -56,7 +57,8 @@ def fingerprint(value: object, *, ordered: bool = True) -> bytes:
             return f"{value.__qualname__}:{value.__code__.co_firstlineno}{text((cells, value.__defaults__))}"
 
         # Any other object is described by its pickle protocol, whose last items are optional.
-        reduced: list[Any] = [*value.__reduce_ex__(2), None, None, None]
+        reducer = copyreg.dispatch_table.get(kind)  # Some types, such as compiled patterns, have only this.
+        reduced: list[Any] = [*(reducer(value) if reducer else value.__reduce_ex__(2)), None, None, None]
         arguments, state, elements, pairs = reduced[1:5]
         if type(state) is dict:
             state = ",".join([f"{name}={text(state[name])}" for name in sorted(state)])

@@ -1,5 +1,6 @@
 """The search agrees with its twin, with plain enumeration and with the checker, and its traces fail as runs."""
 
+import re
 import runpy
 from collections.abc import Iterator
 from pathlib import Path
@@ -256,3 +257,10 @@ def test_a_finding_is_a_run_like_any_other(
         runpy.run_path("found.py")["test_duplicate_append"]()
     Path("fixed.py").write_text(Path("found.py").read_text().replace('bug="two-writes",', ""))
     runpy.run_path("fixed.py")["test_duplicate_append"]()
+
+
+def test_a_compiled_pattern_has_a_fingerprint() -> None:
+    patterns = [re.compile("a"), re.compile("b"), re.compile("a", re.IGNORECASE)]
+    assert len(set(map(fingerprint, patterns))) == len(patterns)
+    re.purge()
+    assert fingerprint(re.compile("a")) == fingerprint(patterns[0])
