@@ -47,7 +47,7 @@ def command(test: Test) -> str:
         or test.plan
         or (test.schedule and not is_schedule_file(test.faults))
     ):
-        of_plan = "from splitbrain import Aim, Outline, Plan, Scene; " if test.plan else ""
+        of_plan = "from splitbrain import Aim, Outline, Plan, Scene, Stalls; " if test.plan else ""
         return f"from splitbrain import *; {of_plan}run({test!r})"
     # If the project's configured defaults would change the test, `--isolated` ignores them.
     isolated = (ISOLATED,) if test.probe is None and changes_tests() else ()

@@ -1,0 +1,13 @@
+"""A printed line of Python rebuilds its test."""
+
+from typing import Any
+
+from splitbrain import Outline, Plan, Stalls, Test
+from splitbrain.bench.runner.replay_command import command
+
+
+def test_the_line_for_thread_suspension_imports_its_names() -> None:
+    test = Test("raft", plan=Plan((), Outline(10**9), stalls=Stalls(10**7, 10**8)))
+    names: dict[str, Any] = {}
+    exec(command(test).replace("run(", "rebuilt = ("), names)
+    assert names["rebuilt"].plan == test.plan
