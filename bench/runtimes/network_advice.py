@@ -1,4 +1,8 @@
-"""Advises how to enable the network that a test needs, suggesting only options that work on this machine."""
+"""Advises how to enable the network that a test needs, suggesting only options that work on this machine.
+
+`networks` names the networks that support the test's faults, such as "proxies". If none works, the advice is for the
+first one.
+"""
 
 import sys
 from collections.abc import Collection

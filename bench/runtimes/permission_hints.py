@@ -1,4 +1,8 @@
-"""Says how to allow the tracer, namespaces or proxies on a machine that forbids them."""
+"""Says how to allow the tracer, namespaces or proxies on a machine that forbids them.
+
+An *obstacle* is the reason that a probe reports. One that contains "forbids" is a missing permission, and "ptrace" or
+"namespace" in it says which. `root` lets tests supply their own /proc and container marker files.
+"""
 
 import os
 from contextlib import suppress
@@ -22,6 +26,7 @@ def remedy(obstacle: str, root: Path = Path("/")) -> str:
     if "forbids" not in obstacle:
         return ""
     if "ptrace" in obstacle and _read_sysctl(root, "kernel.yama.ptrace_scope") == "3":
+        # The kernel does not allow lowering level 3 while it runs.
         return "set `kernel.yama.ptrace_scope=1` in /etc/sysctl.d, and restart the machine"
 
     assignments = [
@@ -54,6 +59,7 @@ def proxy_remedy(root: Path = Path("/")) -> str:
 
 
 def _options_of_container(root: Path) -> str:
+    """Return the options that lift this container's restrictions, or "" outside a container."""
     if (root / _KUBERNETES).exists():
         return "securityContext: {privileged: true}"
     if (root / "run/.containerenv").exists():  # Podman

@@ -17,7 +17,7 @@ PACKAGE = __package__.partition(".")[0]
 DEPENDENCIES = (msgspec,)
 """The libraries that affect a run. The others only display it, or affected only earlier versions."""
 MANIFEST = ".splitbrain-bundle.json"
-"""The file at the top of a bundle. It names the commit of the files below it."""
+"""The file at the top of a bundle (a run packed with its code). It names the commit of the files below it."""
 KERNEL_VERSION = 4
 """The version of the simulated kernel. Increment it when a fix changes a service's run for the same seed."""
 
@@ -124,7 +124,7 @@ def host_changes(recorded: Provenance, current: Provenance) -> list[str]:
         now = current.host.get(name, "none")
         if before == now:
             continue
-        if name.endswith("features"):
+        if name.endswith("features"):  # A long list of flags: show only those that differ.
             old, new = set(before.split()), set(now.split())
             before, now = (
                 f"with {shorten(' '.join(sorted(only)), 60) or 'no others'}" for only in (old - new, new - old)

@@ -13,19 +13,20 @@ from ..definition.mode_names import MODES, RUNNING, STORED_MODES
 from ..definition.test import Test
 from .kind import RuntimeKind
 
+# "Traced" kinds run external programs in simulated mode, and "local" runs Python nodes in real mode.
 KINDS: Final[Mapping[str, str]] = {
-    "simulated": "splitbrain.bench.runtimes.simulated.kind:KIND",
+    "simulated": "splitbrain.bench.runtimes.simulated.kind:KIND",  # Python nodes
     "local": "splitbrain.bench.runtimes.local.kind:KIND",
-    "databases": "splitbrain.bench.runtimes.adapters.kind:KIND",
+    "databases": "splitbrain.bench.runtimes.adapters.kind:KIND",  # external servers with an adapter
     "traced databases": "splitbrain.bench.runtimes.adapters.kind:SIMULATED_KIND",
-    "maelstrom": "splitbrain.bench.runtimes.maelstrom.kind:KIND",
+    "maelstrom": "splitbrain.bench.runtimes.maelstrom.kind:KIND",  # programs that speak Maelstrom's protocol
     "traced": "splitbrain.bench.runtimes.maelstrom.kind:SIMULATED_KIND",
-    "running": "splitbrain.bench.runtimes.live_cluster.kind:KIND",
+    "running": "splitbrain.bench.runtimes.live_cluster.kind:KIND",  # a cluster that Splitbrain does not start
 }
 
 
 def kind_of(system: System | None, test: Test) -> RuntimeKind:
-    """Return the runtime kind for a system, whether or not it is adapted. If it is None, the test alone decides.
+    """Return the runtime kind for a system, before or after `adapt_system`. If it is None, the test alone decides.
 
     Raises UsageError for an unknown mode. The kind's `adapt_system` rejects a system that does not support the mode.
     """
@@ -35,10 +36,12 @@ def kind_of(system: System | None, test: Test) -> RuntimeKind:
     servers = system
     if system is not None and not simulated:
         servers = system.processes or system  # A system may have a variant for real processes.
+    # `probe` is the command of `splitbrain probe`, and `cluster` describes servers that are already running.
     if test.world == RUNNING or test.probe is not None or (system and system.cluster):
         name = "running"
     elif catalogue.is_simulated_compose_file(test.system, test.world):  # even if the file is gone
         name = "traced databases"
+    # `database` is the system's adapter, and `adapters` replaces it for specific workloads.
     elif servers and (servers.database is not None or test.workload in servers.adapters):
         name = "traced databases" if simulated else "databases"
     elif servers and servers.program:

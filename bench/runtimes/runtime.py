@@ -1,4 +1,9 @@
-"""The interface of a runtime, and the record of its observations."""
+"""The interface of a runtime, and the record of its observations.
+
+A runtime implements a mode for one type of system. The runner alternates between `perform`, as to invoke an operation
+or inject a fault, and `advance`, which returns events such as completions and crashes. *Traced* programs are external
+ones in simulated mode.
+"""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Protocol
@@ -40,8 +45,9 @@ class RuntimeLog(Struct, frozen=True, kw_only=True):
     transfers: Sequence[Transfer] = ()
     """The bytes sent over connections, for a runtime that cannot decode messages. They are kept like `events`."""
     undelivered: Sequence[Transfer] = ()
+    """The bytes that were sent but never arrived."""
     file_calls: Sequence[FileCall] = ()
-    """The system calls that changed the servers' files. `undelivered` has the bytes that never arrived."""
+    """The system calls that changed the servers' files."""
     calls: Callable[[], bytes] = bytes
     """Serializes the system call log of a traced run (tracer/call_log.py)."""
     files_read: Callable[[], tuple[str, ...]] = tuple
@@ -49,7 +55,7 @@ class RuntimeLog(Struct, frozen=True, kw_only=True):
     server_files: Callable[[], Sequence[str]] = tuple
     """Lists the paths that simulated servers have executed or tried to read, including those in the workspace."""
     origin: int = 0
-    """The simulated time at which the history of such servers starts."""
+    """The simulated time at which the history of traced servers starts."""
 
 
 class RuntimeRecord(Struct, frozen=True, kw_only=True):
@@ -64,7 +70,7 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     inconclusive_reason: tuple[Grade, str] | None = None
     """The verdict and reason if the run cannot pass despite correct responses, as when a command fails."""
     doubts: tuple[Doubt, ...] = ()
-    """The run's doubts, if `inconclusive_reason` decides its verdict."""
+    """Reason codes such as "overloaded", which apply to the run if `inconclusive_reason` decides its verdict."""
     caveats: tuple[Caveat, ...] = ()
     """The faults that the runtime had to omit."""
     remark: str = ""
@@ -85,8 +91,9 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     findings: tuple[Finding, ...] = ()
     events: tuple[LogLine, ...] = ()
     moments: tuple[Trigger, ...] = ()
+    """The disk events of traced servers, as triggers that could start a fault (nemesis/injection/points.py)."""
     file_operations: tuple[str, ...] = ()
-    """The file system calls of traced servers. `moments` has their disk events (nemesis/injection/points.py)."""
+    """The file system calls of traced servers."""
     needs_control_run: bool = False
     """Whether an application failed to serve after a kill during its first start. It may fail without faults too."""
 

@@ -1,4 +1,8 @@
-"""Describes the two runtimes for Maelstrom programs: real and simulated."""
+"""Describes the two runtimes for Maelstrom programs: real and simulated.
+
+A Maelstrom program exchanges JSON messages on standard input and output. Each `NO_` table maps unsupported fault types
+to the explanation that the user sees.
+"""
 
 from contextlib import AbstractContextManager
 from dataclasses import replace
@@ -37,7 +41,7 @@ LEADERLESS: Final = ("echo", "unique_ids", "broadcast", "g_set", "g_counter", "p
 
 
 def _adapt_system(system: System, test: Test) -> System:
-    system = system.processes or system
+    system = system.processes or system  # Use the system's variant made of programs, if it has one.
     if test.world not in ("local", "simulated"):
         raise UsageError(f"{system.name} consists of external programs: use --mode real or simulated")
     if test.network != "loopback":
@@ -49,6 +53,7 @@ def _adapt_system(system: System, test: Test) -> System:
 
 def _adapt_to_simulator(system: System, test: Test) -> System:
     system = _adapt_system(system, test)
+    # `traced` means that writes and syncs are visible, so that kills can target them.
     return replace(system, fault_model=replace(system.fault_model, traced=True))
 
 
@@ -64,7 +69,7 @@ def _simulated_capabilities(test: Test) -> Capabilities:
 
 def _simulated_provenance(system: System, test: Test) -> Provenance:
     """Include a hash of the program's files, because a seed reproduces a run only with the same program."""
-    files = fingerprint(command_of(system.program, dict(test.binaries)))
+    files = fingerprint(command_of(system.program, dict(test.binaries)))  # `binaries` holds the `--bin` commands.
     programs = {name: f"{command} ({files})" for name, command in test.binaries}
     return msgspec.structs.replace(provenance(system.deploy.__module__, programs, kernel=VERSION), host=properties())
 

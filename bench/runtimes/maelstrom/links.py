@@ -40,6 +40,7 @@ class Links:
             self.link(src, dst).disturb(fault, effect)
 
     def restore(self, src: str, dst: str, unit: int) -> None:
+        """End the fault with the ID `unit` on this link, and release the messages (parcels) that it held."""
         link = self.link(src, dst)
         for parcel in link.restore(unit):
             self._release(link, parcel)

@@ -1,4 +1,7 @@
-"""The base class for a Maelstrom node, a program that reads and writes one JSON message per line."""
+"""The base class for a Maelstrom node, a program that reads and writes one JSON message per line.
+
+*Setup* is the exchange after each start: `init`, and in the broadcast workload also `topology`.
+"""
 
 from abc import ABC, abstractmethod
 from pathlib import Path
@@ -41,6 +44,7 @@ class Node(ABC):
         early_messages: The sender and body of each message that arrived before it replied to `init`.
     """
 
+    # The fault injector's `ServerState` requires these three. A program's memory is not visible, so `node` is empty.
     start_attempts = 0
     node = Contract()
     role = ""

@@ -1,4 +1,8 @@
-"""Maelstrom's requests as operations of the bundled systems, and their outputs as replies."""
+"""Maelstrom's requests as operations of the bundled systems, and their outputs as replies.
+
+This is the server's side, with which bench/cli/bundled_node.py runs a bundled system as a Maelstrom program. For
+example, `{"type": "cas", "key": 0, "from": 1, "to": 2}` becomes `RequestedOperation("cas", 0, (1, 2))`.
+"""
 
 import zlib
 from collections.abc import Sequence
@@ -35,7 +39,7 @@ def operations_of(body: Body) -> Sequence[RequestedOperation] | None:
             return [RequestedOperation("generate")]
         case "broadcast":
             return [RequestedOperation("add", None, to_value(body["message"]))]
-        case "add":
+        case "add":  # A counter's request has `delta`, and a set's has `element`.
             return [RequestedOperation("add", None, to_value(body["delta"] if "delta" in body else body["element"]))]
         case "read":
             return [RequestedOperation("read", key)]
@@ -69,6 +73,7 @@ def reply_of(
     fields: Body = {}
     match type_:
         case "echo":
+            # Map the number back to the payload. A wrong number is passed on, so that the checker sees it.
             fields = {"echo": body["echo"] if values[0] == _number_of(body["echo"]) else values[0]}
         case "generate":
             fields = {"id": values[0]}

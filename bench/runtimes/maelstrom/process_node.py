@@ -35,11 +35,13 @@ class ProcessNode(Node):
         self.stdout_fd: int = -1
         self.stdin_fd: int = -1
         self.unwritten = bytearray()
+        """Input that did not fit into the pipe. The runtime calls `flush` when there is room."""
         self.assertions = AssertionFiles(name, directory.parent, deliver)
+        """The files to which the program may write assertions. `deliver` receives their data."""
         self._command = command
         self._started = started
         self._directory = directory
-        self._processes = ServerProcesses(f"{directory}/", log)
+        self._processes = ServerProcesses(f"{directory}/", log)  # The first argument marks this node's processes.
 
     def processes(self) -> Sequence[Process]:
         return self._processes.all()

@@ -32,6 +32,7 @@ class PropagationLatency:
         """A summary of the median and maximum latency, or "" if nothing was added."""
         if not self._acknowledged_at:
             return ""
+        # A value that no later read missed has the latency 0.
         times = sorted(
             max(0, self._last_missed_at.get(value, 0) - known) for value, known in self._acknowledged_at.items()
         )

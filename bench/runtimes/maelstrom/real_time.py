@@ -70,8 +70,9 @@ class RealTimeMaelstromRuntime(MaelstromRuntime):
         self._router.begin_setup(node)
 
     def _step(self, until: int | None) -> bool:
+        """Run the due timers, then wait for I/O once. Return False once the time `until` has passed."""
         while self._timers.run_next():
-            if self._reports:
+            if self._reports:  # There are events for the runner.
                 return True
         left = self._timers.seconds_left(until)
         up = [node for node in self._processes.values() if node.up]
@@ -80,11 +81,12 @@ class RealTimeMaelstromRuntime(MaelstromRuntime):
         readable, writable, _ = select.select([node.stdout_fd for node in up], writing, [], timeout)
         for node in up:
             node.assertions.poll()
-            if node.up and node.stdin_fd in writable:
+            if node.up and node.stdin_fd in writable:  # Routing an earlier node's output may have killed this one.
                 node.flush()
             if node.up and node.stdout_fd in readable:
                 self._read_output(node)
             elif node.up and node.has_failed() and not select.select([node.stdout_fd], [], [], 0)[0]:
+                # It has exited and all its output has been read, but a child keeps the pipe open.
                 self._router.report_crash(node, node.wait_for_exit_code())
         return until is None or self.now < until
 
@@ -96,4 +98,4 @@ class RealTimeMaelstromRuntime(MaelstromRuntime):
             self._router.route_output(node, lines)
 
     def _start_date(self) -> str:
-        return f"{self._began:%Y-%m-%d %H:%M:%S.%f}"[:-3]
+        return f"{self._began:%Y-%m-%d %H:%M:%S.%f}"[:-3]  # in milliseconds

@@ -92,7 +92,7 @@ def parse_reply(workload: str, op: Invocation, reply: Body) -> ParsedReply:
     kind = REQUESTS[workload][op.f]
     request_type = kind.request(op)["type"]
     problem = _schema_violation(f"{request_type}_ok", kind.fields, reply) or kind.violation(op, reply)
-    if problem:
+    if problem:  # The operation may still have taken effect, so its outcome is unknown ("info").
         return ParsedReply(Completed(op.operation, "fail" if op.f in READS else "info", error=problem), problem)
     extra = sorted(reply.keys() - kind.fields.keys() - COMMON_FIELDS.keys())
     warning = (
@@ -121,12 +121,13 @@ def _short_json(value: Any) -> str:
 
 
 def _completion_of_error(workload: str, op: Invocation, reply: Body) -> Completed:
+    """Convert an error reply. In `lin_kv`, a missing key and a CAS mismatch are results that the checker verifies."""
     code = reply.get("code")
     if workload == "lin_kv" and op.f == "read" and code == KEY_DOES_NOT_EXIST:
         return Completed(op.operation, "ok", None)
     if workload == "lin_kv" and op.f == "cas" and code in (KEY_DOES_NOT_EXIST, PRECONDITION_FAILED):
         return Completed(op.operation, "ok", False)
-    number = code if isinstance(code, int) else 0
+    number = code if isinstance(code, int) else 0  # An invalid code counts as a timeout: the outcome is unknown.
     name = DEFINITE_ERRORS.get(number) or INDEFINITE_ERRORS.get(number) or "an error of its own"
     description = f"error {code}: {name}"
     if text := reply.get("text"):
@@ -185,6 +186,7 @@ def history_value(decoded: Any) -> Value:
 def _transaction_mismatch(op: Invocation, reply: Body) -> str:
     """Describe the first mismatch between a transaction and its reply, or return "". Only read values may differ."""
     assert isinstance(op.input, tuple)
+    # The round trip turns tuples into lists, as in the reply.
     requested = [msgspec.json.decode(msgspec.json.encode(step)) for step in op.input]
     for step, returned in zip_longest(requested, reply["txn"]):
         if step is None or returned is None or not _is_same_step(step, returned):

@@ -1,4 +1,8 @@
-"""Carries the messages between the nodes, clients and services of a Maelstrom program."""
+"""Carries the messages between the nodes, clients and services of a Maelstrom program.
+
+A message passes through `route_output`, `send` (faults and latency), a timer, and `_deliver`. At each stage,
+`injector.fire` starts any fault that waits for that event. `injector.armed` lists the waiting faults.
+"""
 
 import zlib
 from collections import deque
@@ -42,6 +46,7 @@ class Router:
 
     injector: FaultInjector
     packet_count: PacketCount | None = None
+    """Set if the runner waits for a number of messages. Its `record_` methods return True when that wait is over."""
     flood: FloodLimit | None = None
     """None in real mode, where the CPU limits the message rate."""
 
@@ -64,14 +69,14 @@ class Router:
         self.sent_between_nodes = 0
         self.unresponsive_nodes = UnresponsiveNodes()
         self.last_peer_message_at = -1
-        """The time of the last message between two nodes (nanoseconds)."""
+        """The time of the last message between two nodes (nanoseconds), or -1."""
         self.trace: list[dict[str, Any]] | None = [] if trace else None
         self._recent_requesters: deque[Node] = deque(maxlen=LEADER_WINDOW_REQUESTS)
         self._nodes = nodes
         self._services = services
         self._responses = responses
         self._setup = setup
-        self._setup_client = f"c{clients}"
+        self._setup_client = f"c{clients}"  # One more client name, which only sends `init` and `topology`.
         self._delays = log_uniform(max(1, slowest // 10), slowest) if slowest else ()
         self._seed = seed
         self._timers = timers
@@ -129,7 +134,7 @@ class Router:
 
         identity, number = key
         key[1] = number + 1
-        parcel = (next(self._parcel_numbers), body, "", self.now)
+        parcel = (next(self._parcel_numbers), body, "", self.now)  # "" is the path of a nested node: there are none.
         delays = link.copies(parcel, type_, identity, number, self._seed) if link.faulty else [0]
         if isinstance(delays, str):  # "drop" or "hold"
             self._add_trace_event(delays, link, body, self.now)
@@ -137,6 +142,7 @@ class Router:
 
         is_instant = self.links.involve_client(src, dst) or not self._delays
         latency = 0 if is_instant else pick(self._delays, identity, number, self._seed)
+        # `delays` has the original's extra delay, then each duplicate's delay after the original.
         for extra in (0, *delays[1:]):
             self._timers.call(latency + delays[0] + extra, self._deliver, link, parcel)
         if self.injector.armed and sender is not None:
@@ -157,7 +163,7 @@ class Router:
     def _deliver(self, link: Link, parcel: tuple[int, Body, str, int]) -> None:
         _, body, _, sent_at = parcel
         dst = link.dst
-        if link.cuts:
+        if link.cuts:  # A partition also stops messages in flight.
             self._add_trace_event(link.drop(parcel), link, body, sent_at)
         elif dst in self._services:
             self._add_trace_event("deliver", link, body, sent_at)
@@ -204,6 +210,7 @@ class Router:
         if self.flood is not None:
             self.flood.count_request()
         self.injector.fire("invoke", op.f, client)
+        # A final read names its node in its input. Other requests rotate through the client's nodes.
         names_node = isinstance(op.input, str) and op.input in self._nodes
         self.send(client.name, str(op.input) if names_node else next(client.servers), body)
 
@@ -245,7 +252,7 @@ class Router:
     def report_crash(self, node: Node, code: int | None) -> None:
         """Report a node that has failed, or whose output has ended. Raises ContractError if it was not set up yet."""
         was_ready = node.ready
-        ignore_reason = self.injector.exited(node.name)
+        ignore_reason = self.injector.exited(node.name)  # The fault type that explains the exit, or "".
         ended = "closed its standard output" if code is None else f"exited unexpectedly {describe_exit_code(code)}"
         error = error_or_tail_of(node.log)
         origin = origin_of_exit(code, node.log)

@@ -42,8 +42,9 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
     """
 
     restart = 0
+    """The time that a node takes to restart. 0 means unknown."""
     _assertions: Collector
-    """A derived class sets it."""
+    """Collects the assertions that the programs write. A subclass sets it."""
 
     def __init__(self, config: RuntimeConfig) -> None:
         self._config = config
@@ -51,6 +52,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         clean()
         self._workspace = Workspace(config.data)
         self._healing = False
+        """Whether the faults have ended, but `advance` has yet to wait for the restarted nodes and report `Healed`."""
         self._unresponsive_warnings: tuple[str, ...] = ()
 
     @abstractmethod
@@ -72,6 +74,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
     def _create_router(self, nodes: Mapping[str, Node], timers: Time) -> None:
         """Make the clients, the services and the router."""
         test = self._config.test
+        # The first value of each option is its default.
         self._options = options = {name: values[0] for name, values in OPTIONS.items()} | dict(test.options)
         self._startup_timeout_ns = nanoseconds(options["startup"])
         self._availability = options["availability"]
@@ -116,7 +119,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
     def __enter__(self) -> Self:
         try:
             self._start()
-            self._router.last_peer_message_at = -1
+            self._router.last_peer_message_at = -1  # Messages during setup do not count.
         except BaseException as error:
             self.close()
             self._note_failed_assertion(error)
@@ -137,6 +140,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         return self._router.now
 
     def _listen(self, count: PacketCount) -> None:
+        """Have the router count messages, for a runner that waits for a number of them."""
         count.servers = self._nodes
         self._router.packet_count = count
 
@@ -197,6 +201,8 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
 
     def _flag_unused_partitions(self) -> None:
         """Mark all partitions as moot if no node has sent a message to another since the first one began."""
+        # Faults that affect no message normally make a run inconclusive. *Moot* ones do not: nodes that never talk to
+        # each other, as in the echo workload, leave nothing to cut.
         cuts = [effect for effect in self._injector.effects.values() if effect.family == "partition"]
         silent = all(self._router.last_peer_message_at < (cut.started or 0) for cut in cuts)
         for cut in cuts:
@@ -206,7 +212,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         """Make the working directory of a node."""
         directory = self._workspace.path / name
         directory.mkdir()
-        for folder in folders_of(self._command):
+        for folder in folders_of(self._command):  # Keep bare arguments valid, such as `app` in `python -m app`.
             (directory / folder.name).symlink_to(folder)
         return directory
 

@@ -60,6 +60,7 @@ class Sequential:
         self._states: deque[dict[str, Any]] = deque([{}], MAX_RETAINED_STATES)
         self._newest = 0
         self._seen: dict[str, int] = {}
+        """The version that each sender saw last. Versions count the states from 0, up to `_newest`."""
 
     def respond(self, src: str, body: Body) -> Body:
         oldest = self._newest - len(self._states) + 1

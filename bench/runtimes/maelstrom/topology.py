@@ -12,6 +12,7 @@ def grid(names: Sequence[str]) -> Neighbours:
     width = math.ceil(math.sqrt(len(names)))
     return _joined(
         names,
+        # `other` is below `one`, or to its right in the same row.
         lambda one, other: other - one == width or (other - one == 1 and other % width != 0),
     )
 

@@ -1,4 +1,8 @@
-"""Nodes that the tracer runs in virtual time."""
+"""Nodes that the tracer runs in virtual time.
+
+A *time slice* runs a node until all its threads wait. The tracer executes it at once, although it takes `duration`
+nanoseconds of virtual time, so a timer routes its output that much later.
+"""
 
 import hashlib
 from collections import deque
@@ -31,6 +35,7 @@ class TracedNode(Node):
     ) -> None:
         super().__init__(name, log)
         self.machine = Machine(simulation, name, self._after_time_slice)
+        # A change to a directory is durable only after a sync of that directory, which is all that POSIX guarantees.
         self.disk = TracedDisk(simulation, self.machine.number, name, SyncScope.DIRECTORY)
         self.assertions = assertions
         self._timers = simulation.timers
@@ -45,16 +50,16 @@ class TracedNode(Node):
         """Discard the previous process's state, and collect its last assertions."""
         self._reset_protocol(up=up)
         self._pending_slices.clear()
-        self.assertions.end(0)
+        self.assertions.end(0)  # 0 dates them to the current virtual time.
 
     def _after_time_slice(self, time_slice: Slice, duration: int) -> None:
         self.assertions.poll(duration)
-        if time_slice.output or time_slice.closed or time_slice.code:
+        if time_slice.output or time_slice.closed or time_slice.code:  # Output, its end, or a nonzero exit code.
             self._pending_slices.append(time_slice)
             self._timers.call(duration, self._end_slice, self.machine.starts)
 
     def _end_slice(self, starts: int) -> None:
-        if self.up and self.machine.starts == starts:
+        if self.up and self.machine.starts == starts:  # Otherwise a kill has discarded the slice.
             self._on_output(self, self._pending_slices.popleft())
 
 

@@ -1,4 +1,7 @@
-"""Programs that speak Maelstrom's protocol under the tracer, in virtual time."""
+"""Programs that speak Maelstrom's protocol under the tracer, in virtual time.
+
+`Simulation` owns the tracer and the virtual clock. The base class provides the router, clients and fault injector.
+"""
 
 from datetime import UTC, datetime
 
@@ -31,7 +34,7 @@ class SimulatedMaelstromRuntime(MaelstromRuntime):
         )
         logs = {name: self._log(name) for name in config.deployment.servers}
         self._assertions = Collector(lambda: simulation.now)
-        rules = config.test.rules
+        rules = config.test.rules  # Compatibility flags, for replays of earlier releases.
         files = {name: traced_files(name, simulation, rules, self._assertions.deliver_from(name)) for name in logs}
         self._traced = traced = TracedNodes(self._command, logs, simulation, files)
         self._create_router(traced.states, simulation.timers)
@@ -47,6 +50,7 @@ class SimulatedMaelstromRuntime(MaelstromRuntime):
             )
         )
         traced.router = self._router
+        # Let disk events and crash points in the programs trigger faults.
         simulation.fire = self._injector.fire_at_disk
         simulation.at_point = self._injector.at_point
         self._router.flood = FloodLimit(int(self._options["flood"]))
@@ -55,19 +59,20 @@ class SimulatedMaelstromRuntime(MaelstromRuntime):
     def close(self) -> None:
         self._simulation.close()
         for node in self._traced.states.values():
-            node.assertions.end(0)
+            node.assertions.end(0)  # Collect the last assertions, dated to the current virtual time.
         self._workspace.close()
 
     def record(self) -> RuntimeRecord:
         """Return the record, with warnings about unsimulated features and a hash of the nodes' timed output."""
         result = super().record()
         digest = self._traced.digest.hexdigest()
+        # `forced` means that a thread was interrupted at a point that depended on real time.
         trace = replace(result.trace, count=self._router.sent, hash=digest, forced=self._simulation.forced)
         trace = replace(trace, calls=self._simulation.call_log, files_read=self._simulation.files_read)
         warnings = [*result.warnings, *self._simulation.warnings]
         if advice := advice_to_build(self._command):
             warnings.append(f"the compiler is part of this run, so a replay may differ: {advice}")
-        points = self._injector.points
+        points = self._injector.points  # The disk events and file operations that it observed.
         result = replace(result, moments=points.observed_triggers, file_operations=points.operations)
         return self._assertions.added_to(replace(result, trace=trace, warnings=tuple(warnings)), self.now)
 
@@ -78,6 +83,7 @@ class SimulatedMaelstromRuntime(MaelstromRuntime):
         try:
             self._wait_until_ready()
         except ContractError as error:
+            # The remarks name behavior that was not simulated, which may be why a node did not start.
             raise ContractError("; ".join((str(error), *self._simulation.remarks))) from None
 
     def _step(self, until: int | None) -> bool:

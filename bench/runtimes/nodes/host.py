@@ -2,6 +2,9 @@
 
 A handler's *outputs* are the messages, timers and completions that it requests. They are buffered until the runtime
 releases them. An *epoch* is the period from one boot of a node to the next.
+
+A node may contain other nodes (`Node.subnodes`). Each is a `Part` with a path such as "raft" or "raft/log", which
+prefixes its timer names and storage keys.
 """
 
 import pickle
@@ -66,6 +69,7 @@ class Held(msgspec.Struct):
     waiting: bool
     outputs: Outputs
     event: object
+    """The message or other event that the handler processed. Fault triggers match its type."""
 
 
 class Part:
@@ -112,10 +116,10 @@ class Host:
         self.wrong: FaultyClock | None = None
         """The same object as `clock` once a clock fault has hit the node."""
         self._reference_clock = reference_clock
-        self.epoch = -1
+        self.epoch = -1  # The first boot makes it 0.
         self.disk = Disk()
-        self.links: dict[str, Link] = {}
-        self.lines: list[str] = []
+        self.links: dict[str, Link] = {}  # Outgoing links by destination. The runtime fills it.
+        self.lines: list[str] = []  # The node's log.
         self.syncs = 0
         """The number of syncs started, which keys the random duration of the next."""
         self.tickets = 0
@@ -124,9 +128,9 @@ class Host:
         """The ID of a client's pending operation."""
         self.let_go: Callable[[], None] = _nothing
         """Releases the current handler's outputs before it returns, if the runtime supports that."""
-        self.context = NodeContext
+        self.context = NodeContext  # The class of its parts' contexts.
         self._seed = seed
-        self.stop()
+        self.stop()  # Defines the remaining attributes.
 
     @cached_property
     def random(self) -> random.Random:
@@ -158,7 +162,7 @@ class Host:
 
     def stop(self) -> None:
         """Discard all volatile state, as a kill does. The disk is left unchanged."""
-        self.blocked = True
+        self.blocked = True  # Whether it is down or paused.
         self.parts: dict[str, Part] = {}
         self.timers: dict[str, tuple[int, Part, Handler, tuple[Value, ...]]] = {}
         """The ticket, part, handler and arguments of each pending timer, by its node-wide name."""
@@ -172,7 +176,7 @@ class Host:
         """Outputs of earlier handlers that have not been released yet."""
         self.backlog: deque[tuple[Callable[..., None], tuple[Any, ...]]] = deque()
         """The events that arrived while the node was paused."""
-        self.role = ""
+        self.role = ""  # The role last reported to the fault injector. `believes` returns the current one.
 
     def boot(self) -> list[Part]:
         """Begin the next epoch with a new node object. Return its parts in start order, nested nodes first."""
@@ -185,7 +189,7 @@ class Host:
         return list(reversed(self.parts.values()))
 
     def restore(self) -> None:
-        """Replace the node's memory by its pickled copy."""
+        """Replace the node's memory by its pickled copy, which reveals state that does not survive pickling."""
         try:
             copy = pickle.loads(pickle.dumps(self.node))
         except ContractError:
@@ -249,7 +253,7 @@ class NodeContext:
         except KeyError:
             raise ContractError(f"unknown node {dst!r}: the nodes are {', '.join(host.links)}") from None
         try:
-            key = link.keys[type(msg)]
+            key = link.keys[type(msg)]  # [identity hash, number sent], which seeds this message's delay and faults.
         except KeyError:
             key = link.key_of(type(msg))
         host.outputs.append((SEND, link, msg, self._path, key))
@@ -312,6 +316,7 @@ class NodeContext:
         self._host.mark = self._host.disk.mark()
 
     def __reduce__(self) -> NoReturn:
+        """Refuse pickling, which reaches a context only if the node has stored it."""
         raise ContractError(f"{self.id} stores its ctx in an attribute: use the ctx passed to each handler")
 
 

@@ -80,6 +80,7 @@ class Link:
         self.affected: list[tuple[int, str, int]] = []
         self.taps: set[int] = set()
         self.faulty = False
+        """Whether it has any cut, rule or tap. If not, senders skip `copies`."""
         self.keys: dict[type[Message], list[int]] = {}
 
     def key_of(self, message: type[Message]) -> list[int]:
@@ -113,6 +114,7 @@ class Link:
         self.faulty = bool(self.cuts or self.rules or self.taps)
         if unit not in self.held:
             return []
+        # An unordered link sorts by sequence number alone.
         parcels = sorted(self.held.pop(unit), key=send_order if self.ordered else itemgetter(0))
         return [
             parcel for parcel in parcels if not self._hold_if_link_held(parcel) and not self._waits_for_earlier(parcel)
@@ -133,7 +135,7 @@ class Link:
         if not self.ordered:
             return False
         for others in self.held.values():
-            if any(other[3] <= parcel[3] for other in others):
+            if any(other[3] <= parcel[3] for other in others):  # Compare the send times.
                 others.append(parcel)
                 return True
         return False
@@ -156,7 +158,7 @@ class Link:
         """Handle a message on a cut link, and return "drop" or "hold". Every fault that cuts the link counts it."""
         for effect in self.cuts.values():
             effect.count += 1
-        if not self.reliable or isinstance(parcel[1], Datagram):
+        if not self.reliable or isinstance(parcel[1], Datagram):  # UDP does not retransmit.
             return "drop"
         # The first cut holds it. If another cut is still active when that one ends, the message comes here again.
         self.held.setdefault(next(iter(self.cuts)), []).append(parcel)
@@ -175,6 +177,8 @@ class Link:
         extra = 0
         copies = []
         for unit, (fault, effect) in self.rules.items():
+            # `root` is the network's seed. Draw 0 decides whether the fault hits, and draw 1 the length of its delay.
+            # An empty `fault.type` matches every class.
             follows = self.ordered and unit in self.held  # Nothing may overtake the messages that this fault holds.
             if not follows and (fault.type not in ("", name) or chance(key, n, root, unit, 0) >= fault.rate):
                 continue
@@ -189,7 +193,7 @@ class Link:
             if fault.family == "messages.delay":
                 extra += int(amount * fault.delay)
             else:
-                copies.append(int(amount * (fault.delay or MAX_DUPLICATE_DELAY_NS)))
+                copies.append(int(amount * (fault.delay or MAX_DUPLICATE_DELAY_NS)))  # messages.duplicate
         return [extra, *copies]
 
 

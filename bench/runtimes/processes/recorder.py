@@ -20,6 +20,7 @@ MAX_LINES: Final = 5000
 MAX_SCANNED_LINES: Final = 20 * MAX_LINES
 """The most lines to scan per log. Without this limit, a log without timestamps would be read to its end."""
 MAX_LINE_CHARS: Final = 1000
+# Matches "2026-01-31T12:00:00.123Z", "2026/01/31 12:00:00", "31 Jan 2026 12:00:00,123" and "12:00:00".
 _TIMESTAMP: Final = re.compile(
     r"(?:(?P<day>\d{4}[-/]\d\d[-/]\d\d|\d\d [A-Z][a-z]{2} \d{4})(?:T| +))?"
     r"(?<![\d:])(?P<hour>\d?\d)(?P<rest>:\d\d:\d\d(?:[.,]\d+)?)(?P<zone>Z|[-+]\d\d:?\d\d)?"
@@ -98,7 +99,7 @@ class Recorder:
             asked={operation: server for operation, server in self._server_by_operation.items() if server},
             roles=tuple(span for server in logs for span in self._spans(server, end)),
             logs=tuple(sorted(lines, key=lambda line: line.time)),
-            unconfirmed=tuple(unconfirmed),
+            unconfirmed=tuple(unconfirmed),  # The reads that completed too soon to have reached a majority.
         )
 
     def _spans(self, server: str, end: int) -> Iterator[RoleSpan]:
@@ -113,11 +114,11 @@ def lines_of(server: str, log: Iterable[str], began: float, end: int) -> Iterato
 
     A line without a time stamp has the time of the line before it.
     """
-    at = -1
+    at = -1  # Lines before the first time stamp are skipped.
     for text in log:
         if stamp := _TIMESTAMP.search(text, 0, 120):
             with suppress(ValueError, OverflowError):  # it only looks like a time
-                at = round((_seconds(stamp, began) - began) * 1e6) * 1000
+                at = round((_seconds(stamp, began) - began) * 1e6) * 1000  # Nanoseconds, rounded to microseconds.
         if 0 <= at <= end and text.strip():
             yield LogLine(server, at, text.rstrip()[:MAX_LINE_CHARS])
 

@@ -92,6 +92,7 @@ class ServerProcesses:
 
     def pause(self) -> None:
         """Stop all of them (SIGSTOP), and wait until they have stopped."""
+        # The states in /proc: T and t are stopped, Z and X have exited.
         while any(state(pid) not in "TtZX" for pid in self._signal(signal.SIGSTOP)):
             time.sleep(POLL_INTERVAL_SECONDS)
 
@@ -101,7 +102,7 @@ class ServerProcesses:
 
     def _in_background(self) -> bool:
         """Return whether a process is alive that does not descend from a running command."""
-        if not any(state(pid) not in "ZX" for pid in self._daemon_pids):
+        if not any(state(pid) not in "ZX" for pid in self._daemon_pids):  # Scan again only if no known daemon is alive.
             running = [process.pid for process in self._started if process.poll() is None]
             descendants = {descendant.pid for pid in running for descendant in process_tree(pid)}
             self._daemon_pids = [pid for pid in self._live_pids() if pid not in descendants]

@@ -33,6 +33,7 @@ class _ResourceFault:
 
     fault: Fault
     effect: Effect
+    """The fault's record. Its `count` is the milliseconds stopped, or the number of processes with a file limit."""
     throttle: CpuThrottle | None = None
     limit: FileLimit | None = None
 
@@ -97,5 +98,6 @@ class Supervisor(Generic[S]):
     def _start_throttling(self, name: str) -> None:
         server = self.states[name]
         for resource_fault in self._resource_faults[name].values():
+            # `blocked` means paused, and `rate` is the fraction of time for which the server is stopped.
             if resource_fault.fault.family == "cpu.slow" and resource_fault.throttle is None and not server.blocked:
                 resource_fault.throttle = CpuThrottle(server.processes, resource_fault.fault.rate)

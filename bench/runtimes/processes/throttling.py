@@ -25,7 +25,7 @@ def process_tree(root: int) -> list[Process]:
     """The process and all that descend from it at present, parents first; [] if it has ended."""
     started = start_time_of(root)
     processes = [] if started is None else [Process(root, started)]
-    for process in processes:
+    for process in processes:  # The list grows during the loop.
         for child in _children(process.pid):
             child_started = start_time_of(child)
             if child_started is not None and all(child != known.pid for known in processes):
@@ -76,6 +76,7 @@ class FileLimit:
         for process in find_processes():
             with suppress(OSError):
                 soft, hard = resource.prlimit(process.pid, resource.RLIMIT_NOFILE)
+                # The limit applies to descriptor numbers, so any higher value would leave a free one.
                 resource.prlimit(process.pid, resource.RLIMIT_NOFILE, (min(_lowest_free(process.pid), soft), hard))
                 self._original_limits[process] = soft
 
@@ -86,7 +87,7 @@ class FileLimit:
 
     def end(self) -> None:
         """Restore the limits, including the inherited limits of new processes."""
-        usual = next(iter(self._original_limits.values()), None)
+        usual = next(iter(self._original_limits.values()), None)  # New processes get the first process's limit.
         for process in self._find_processes():
             soft = self._original_limits.get(process, usual)
             if soft is not None:
@@ -128,7 +129,7 @@ def _stop(process: Process) -> int:
     except OSError:
         return -1
     try:
-        if start_time_of(process.pid) == process.started:
+        if start_time_of(process.pid) == process.started:  # Otherwise the pid has been reused.
             pidfd_send_signal(handle, signal.SIGSTOP)
             return handle
     except OSError:

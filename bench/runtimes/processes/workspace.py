@@ -80,7 +80,7 @@ class Removed(NamedTuple):
 def clean() -> Removed:
     """Kill the processes and remove the workspaces of runs whose main process has exited."""
     workspaces = processes = 0
-    for directory in abandoned():
+    for directory in abandoned():  # The temporary directories that no process has locked.
         recorded = _recorded(directory)
         is_owner_alive = _alive(recorded[0]) if recorded else start_time_of(_creator_pid(directory)) is not None
         if is_owner_alive:
@@ -101,7 +101,7 @@ def start_time_of(pid: int) -> int | None:
         fields = _stat_fields(pid)
     except OSError:
         return None
-    return None if fields[0] in "ZX" else int(fields[19])
+    return None if fields[0] in "ZX" else int(fields[19])  # Z and X have exited; 19 is `starttime`.
 
 
 def cpu_seconds_of(pid: int, *, ended_children: bool = False) -> float:
@@ -131,6 +131,7 @@ def marked_pids(beginning: str, started: Collection[int] = ()) -> Iterator[int]:
 
     Both tests are needed: some programs overwrite their environment (Redis, PostgreSQL), and others leave their parent.
     """
+    # A mark begins with the workspace's path, so `beginning` can select one server or a whole run.
     prefix = f"{MARK_VARIABLE}={beginning}".encode()
     parents: dict[int, int] = {}
     roots = set(started)

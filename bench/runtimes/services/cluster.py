@@ -20,11 +20,11 @@ class Declaration:
     `ports` has a port for each server, if they were written to share one machine, and `port` is then the first of them.
     """
 
-    main: ImportPath
-    session: ImportPath
-    ready: ImportPath | None
+    main: ImportPath  # Runs one server.
+    session: ImportPath  # The client class.
+    ready: ImportPath | None  # Returns whether a server can serve.
     port: int
-    leads: ImportPath | None = None
+    leads: ImportPath | None = None  # Returns whether the server that calls it is the leader.
     ports: tuple[int, ...] = ()
 
     def require_ports(self, servers: int) -> None:
@@ -51,7 +51,9 @@ class Cluster:
     servers: tuple[str, ...]
     directories: Directories = field(default_factory=Directories)
     varies_task_order: bool = True
+    """Whether threads are suspended briefly at random points, so that requests overlap."""
     is_read: Callable[[Invocation], bool] = lambda op: op.f in READS
+    """Whether an operation is read-only, which affects the outcome that is recorded after an error."""
     starting: bool = False
     misaddressed: dict[str, str] = field(default_factory=dict)
     linked: bool = False

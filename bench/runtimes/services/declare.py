@@ -97,7 +97,7 @@ def service(
     for package in package_names:
         if not isinstance(package, str) or not package.isidentifier() or find_spec(package) is None:
             raise UsageError(f"packages: there is no top-level package {package!r}: pass its import name")
-        register_service(package)
+        register_service(package)  # Each node then imports its own copy.
     for path in filter(None, (declared.main, declared.session, leads_path)):
         register_service(path.module)
 
@@ -109,18 +109,18 @@ def service(
             {"server": tolerance},
             liveness=liveness,  # type: ignore[arg-type]
             note=note,
-            fifo=True,
+            fifo=True,  # As with TCP, links keep the order, and a partition holds data instead of dropping it.
             reliable=True,
             sockets=True,
             retries=retries,
             leaders=leads_path is not None,
             failover=failover,  # type: ignore[arg-type]
         ),
-        workloads=workloads,  # type: ignore[arg-type]  # one will do
+        workloads=workloads,  # type: ignore[arg-type]  # `System` also accepts a single name.
         servers=servers,
         defaults=defaults,
     )
-    return replace(simulated, processes=as_processes(simulated, declared))
+    return replace(simulated, processes=as_processes(simulated, declared))  # `processes` is the variant for real mode.
 
 
 def _per_server_ports(port: int | Sequence[int], servers: int) -> tuple[int, ...]:

@@ -27,6 +27,7 @@ class ImportPath:
         try:
             return import_module(self.module)
         except ModuleNotFoundError as error:
+            # Continue only if the module itself or a parent package is missing, and not one of its imports.
             if self.file is None or not f"{self.module}.".startswith(f"{error.name}."):
                 raise
         # It was loaded by its file, as pytest does with --import-mode=importlib.
@@ -44,7 +45,7 @@ def import_path_of(target: Any, parameter: str) -> ImportPath:
     module, name = getattr(target, "__module__", None), getattr(target, "__qualname__", None)
     if not callable(target) or not module or not name or isinstance(target, partial):
         raise UsageError(f"{parameter} is a {type(target).__name__}: pass a module-level function or class")
-    if "<" in name:
+    if "<" in name:  # <locals> or <lambda>
         raise UsageError(f"{parameter} is {name}, which cannot be imported: define it at module level")
     file = getattr(sys.modules.get(module), "__file__", None)
     if module == "__main__":
@@ -52,5 +53,5 @@ def import_path_of(target: Any, parameter: str) -> ImportPath:
             raise UsageError(
                 f"{parameter} has no source file: define it in a module, because each node imports its own copy"
             )
-        module = Path(file).stem
+        module = Path(file).stem  # Nodes share `__main__`, so they import the script by its file name.
     return ImportPath(module, name, file)

@@ -1,6 +1,9 @@
 """Adapts asyncio's own event loop to a node. The loop waits on simulated sockets (network/) and time (scheduler.py).
 
 The tables at the end list the patched functions; patches/install.py explains them.
+
+Each replacement receives the calling node's `Machine`, then the usual arguments. A machine is `dead` once its node has
+been killed, and the exception `PowerCut` then unwinds its code.
 """
 
 import asyncio
@@ -33,7 +36,7 @@ REAL_EXCEPTION_HANDLER: Final = BaseEventLoop.default_exception_handler
 
 def _new_loop(machine: Machine, loop: Any, selector: Any = None) -> None:
     REAL_INIT(loop, Selector(machine) if selector is None else selector)
-    if type(loop).time is BaseEventLoop.time:
+    if type(loop).time is BaseEventLoop.time:  # Respect a subclass's own clock.
         loop.time = machine.scheduler.time
     machine.loops[loop] = loop._selector
 
@@ -52,12 +55,14 @@ def _close(machine: Machine, loop: Any) -> None:
 
 
 def _set_running(machine: Machine, loop: Any) -> None:
+    """Also record the main thread's loop. Nodes share a real thread, so it is set again whenever this node runs."""
     REAL_SET_RUNNING_LOOP(loop)
     if machine.scheduler.running is machine.scheduler.main:
         machine.interpreter.loop = loop
 
 
 def _set_hooks(machine: Machine, *args: Any, **kwargs: Any) -> None:
+    """Also record the main thread's async generator hooks, for the same reason."""
     REAL_SET_ASYNCGEN_HOOKS(*args, **kwargs)
     if machine.scheduler.running is machine.scheduler.main:
         machine.interpreter.hooks = tuple(sys.get_asyncgen_hooks())
@@ -113,7 +118,7 @@ def terminate_tasks(machine: Machine) -> None:
         for transport in [*loop._transports.values()]:
             with suppress(RuntimeError):  # its loop is closed
                 transport.abort()
-            transport._sock = None
+            transport._sock = None  # Otherwise its finalizer warns of an unclosed transport.
             if isinstance(protocol := transport.get_protocol(), SSLProtocol):
                 protocol.connection_lost(None)
 
@@ -131,7 +136,7 @@ def _ignore(context: Any) -> None:
 def _unwind(coroutine: Any) -> None:
     """Raise PowerCut in a coroutine until it ends. Each `finally` on the way may wait again."""
     try:
-        for _ in range(100):
+        for _ in range(100):  # A coroutine that catches every exception would never end.
             coroutine.throw(PowerCut())
     except KeyboardInterrupt:
         raise
@@ -147,6 +152,7 @@ class _CountingEof:
 
     def __bool__(self) -> bool:
         if not self._buffer and here.machine is not None:
+            # A loop that ignores EOF never yields. The scheduler blocks it after too many reads.
             here.machine.scheduler.count_eof_read()
         return True
 

@@ -1,4 +1,8 @@
-"""Lets a worker abandon an operation, and checks whether a late response could still reach the worker."""
+"""Lets a worker abandon an operation, and checks whether a late response could still reach the worker.
+
+A *worker* is the process that runs one client's database driver. After a timeout, it is reused only if it has no
+leftovers. `line` is the descriptor of its pipe to Splitbrain's main process.
+"""
 
 import gc
 import os
@@ -56,7 +60,7 @@ def _cut_connections(line: int) -> None:
                 if end.family != socket.AF_UNIX:
                     end.shutdown(socket.SHUT_RDWR)
             finally:
-                end.detach()
+                end.detach()  # The driver still owns the descriptor.
 
 
 def _has_child() -> bool:

@@ -1,4 +1,7 @@
-"""Cancels a timed-out operation so that its worker can be reused. A new worker costs as much as many operations."""
+"""Cancels a timed-out operation so that its worker can be reused. A new worker costs as much as many operations.
+
+A *worker* is the process that runs a client's database driver, and `line` is the pipe to it.
+"""
 
 from collections.abc import Callable
 from contextlib import suppress
@@ -24,7 +27,7 @@ class Cancellation:
         with suppress(OSError):  # `_read` finds the end of the worker
             self._line.send(Cancel())
         worker.interrupt()
-        mailbox.unwatch(self._line)
+        mailbox.unwatch(self._line)  # Replace the client's reader. `on_end` must restore it, or end the worker.
         mailbox.watch(self._line, self._read)
         timers.call(CANCEL_TIMEOUT_NS, self._end, False)
 
@@ -33,6 +36,7 @@ class Cancellation:
         self._on_end = None
 
     def _end(self, is_idle: bool) -> None:
+        """Call `on_end` only once: the timer still fires after the worker has responded."""
         ended, self._on_end = self._on_end, None
         if ended is not None:
             ended(is_idle)

@@ -1,4 +1,8 @@
-"""A client of a database, as the bench sees it: it hands one operation at a time to its worker."""
+"""A client of a database, as the bench sees it: it hands one operation at a time to its worker.
+
+The *worker* is the process that runs the database driver, and `line` is the pipe to it. The runner calls `discard` when
+an operation times out.
+"""
 
 import pickle
 from collections.abc import Callable
@@ -30,12 +34,14 @@ class Client:
     """
 
     _pending_operation: int | None
-    """The number of the pending operation, if any."""
+    """The number of the pending operation, if any. It stays set while that operation is being cancelled."""
     _cancellation: Cancellation | None
     _queued: Invocation | None
     """The operation that was invoked during the cancellation."""
     _site: Site | None
+    """The site that the worker already has, which need not be sent again."""
     _server: str
+    """The server that the worker last reported using, or "" if that is unknown."""
     _must_reconnect: bool
 
     def __init__(
@@ -129,6 +135,7 @@ class Client:
         self._mailbox.watch(self._worker.line, self._read)
 
     def _read(self) -> None:
+        """Handle one message. `Sending` and `ProgramExited` are notices that precede the operation's response."""
         try:
             response = self._worker.line.recv()
         except (EOFError, OSError):
@@ -153,6 +160,7 @@ class Client:
             self._pending_operation = None
 
     def _explained(self, error: BaseException) -> BaseException:
+        """Turn a driver error that the adapter did not declare into a ContractError. Return others unchanged."""
         if not isinstance(error, Exception) or isinstance(error, SplitbrainError) or out_of_files(error):
             return error
         advice = "raise Unknown if the operation may have taken effect, or list the exception class in `unknown`"

@@ -1,4 +1,9 @@
-"""Starts and ends the workers in which an adapter talks to servers (worker.py)."""
+"""Starts and ends the workers in which an adapter talks to servers (worker.py).
+
+A *worker* runs a database driver for one client, or for calls such as `ready` (`Caller`). A *launcher* process loads
+the adapter once and forks the workers. An adapter that sets `shares_memory` gets threads instead. A `WorkerLocation`
+names the network that a worker enters, and "the bench" is Splitbrain's main process.
+"""
 
 import os
 import pickle
@@ -119,6 +124,7 @@ class ProcessLauncher:
         self._control = process.control
         self._descriptors = process.descriptors
         try:
+            # Send the pickled adapter. If that fails, try each loader until one succeeds.
             problem = self._load(partial(WorkerCode, *adapter))
             if problem and all(self._load(fallback) != "" for fallback in by_name):
                 raise ContractError(
@@ -155,7 +161,7 @@ class ProcessLauncher:
             return str(error) or "the process has ended"
 
     def _end(self, number: int, line: MessagePipe) -> None:
-        self._request(number)
+        self._request(number)  # A bare number asks the launcher to kill that worker.
         line.close()
 
     def _request(self, request: int | Interrupt) -> None:
@@ -206,6 +212,7 @@ class Caller:
         """`function(database, *sites)`. Raises its errors, declared ones as Refused or Unknown; OSError if it hangs."""
         first = sites[0][0] if isinstance(sites[0], list) else sites[0]
         self._worker = self._worker or self._start()
+        # A function that takes a list of sites compares servers.
         compares = isinstance(sites[0], list)  # It may wait a whole timeout for the servers, and then ask them.
         seconds = (2 if compares else 1) * first.timeout + GRACE_SECONDS
         try:

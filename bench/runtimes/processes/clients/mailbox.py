@@ -50,7 +50,7 @@ class Mailbox(Generic[T]):
                     select.select([self._selector], [], [], timeout)
                     timeout = 0
             for key, _ in self._selector.select(timeout):
-                key.data()
+                key.data()  # The `read` callback of `watch`, which may add events.
         return self.take()
 
     def take(self) -> T | None:

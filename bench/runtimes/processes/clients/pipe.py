@@ -36,6 +36,7 @@ class LineReader:
     def next(self) -> bytes:
         """Wait for the next message. Raises EOFError at the end of the line."""
         while (message := take_message(self.unread)) is None:
+            # Leftover bytes suggest a long message, so read more at once.
             data = read(self._descriptor, 1 << 20 if self.unread else 1 << 12)
             if not data:
                 raise EOFError

@@ -1,4 +1,8 @@
-"""Executes one client's operations on its connection, and converts errors into outcomes."""
+"""Executes one client's operations on its connection, and converts errors into outcomes.
+
+An adapter raises `Refused` if an operation certainly had no effect, `Unreachable` (a `Refused`) if it was never sent,
+and `Unknown` if it may take effect.
+"""
 
 import socket
 import time
@@ -110,6 +114,7 @@ class Session:
 
     @property
     def reconnects(self) -> bool:
+        """Whether the driver reconnects or fails over by itself. Its server is then not known in advance."""
         return bool(getattr(self._connection, "reconnects", False))
 
     def _execute(self, op: Invocation) -> Result:
@@ -117,7 +122,7 @@ class Session:
         now = monotonic_ns() / SECOND
         before = self._last_request_seconds
         self._last_request_seconds = now
-        if now - before > self._database.longest_silence:
+        if now - before > self._database.longest_silence:  # The server may have closed the idle connection.
             self.renew()
 
         started = monotonic_ns()
@@ -147,7 +152,7 @@ class Session:
         """Return the result of an operation that raised an error, and drop the connection if it cannot be reused."""
         if not self.reconnects:
             self.server = self._server()
-            if not isinstance(reason, Refused):
+            if not isinstance(reason, Refused):  # A late response could be mistaken for that of the next operation.
                 self.disconnect()
         if isinstance(reason, ClientExited):
             self.client_exit = str(reason)
@@ -159,7 +164,7 @@ class Session:
     def _invoke(self, connection: Connection, op: Invocation) -> Value:
         assert self.site is not None
         try:
-            if self.site.has_large_values:
+            if self.site.has_large_values:  # The database gets long strings, while the history keeps the numbers.
                 return small_value(connection.invoke(with_large_values(op)))
             return connection.invoke(op)
         finally:
@@ -184,6 +189,7 @@ class Session:
         return reason
 
     def _server(self) -> str:
+        """Return the server that the driver names, or else the only one that it can have used, or else ""."""
         if responder := getattr(self._connection, "answered_by", ""):
             return self._server_named(responder)
         return next(iter(self._dialled)) if len(self._dialled) == 1 and not self.reconnects else ""
@@ -197,7 +203,7 @@ class Session:
             return text
 
         host, _, port = text.rpartition(":")
-        for name, own in self.site.localhost_ports.items():
+        for name, own in self.site.localhost_ports.items():  # Servers that share localhost differ only by port.
             if port in map(str, own):
                 return name
 

@@ -2,6 +2,9 @@
 
 A worker enters the network of its node before any code of the adapter runs. So all its sockets are there, whichever
 thread or language opens them. The launcher starts no thread and never connects, so it is safe to fork.
+
+A *worker* runs the driver for one client. Its `line` is the pipe to "the bench", Splitbrain's main process. A *traced*
+worker runs in virtual time, and may be reused after a timeout (`Cancel`, `Idle`).
 """
 
 import gc
@@ -122,7 +125,7 @@ def launch(requests: int, lines: int) -> None:
     (number, location) of a worker to start.
     """
     control = Line(requests)
-    workers: dict[int, int] = {}
+    workers: dict[int, int] = {}  # pids by worker number
     with suppress(EOFError, ConnectionError), socket.socket(fileno=lines) as descriptors:
         while True:
             data = control.recv_bytes()
@@ -132,8 +135,8 @@ def launch(requests: int, lines: int) -> None:
                     adapter = request()
                     gc.freeze()  # A collection before this would leave gaps in pages that each worker then copies.
                     gc.collect()  # so that workers collect at the same moments, however the modules were found
-                    gc.enable()
-                    control.send("")
+                    gc.enable()  # A traced launcher starts with the collector disabled.
+                    control.send("")  # No error.
             except Exception as error:
                 control.send(f"{type(error).__name__}: {error}")
                 continue
@@ -177,6 +180,7 @@ def serve(
                     data = pickle.dumps(_call(adapter.database, request))
                 elif isinstance(request, Cancel):
                     session.disconnect()
+                    # A thread, child or socket remains. Without a reply, the bench replaces this worker.
                     if has_leftovers(line.fileno()):
                         continue
                     data = pickle.dumps(Idle())
@@ -211,7 +215,7 @@ def enter_network(location: WorkerLocation) -> None:
         enter(location.namespaces)
         if location.address:
             _ask_tracer_to_move(location.address)
-            draw_from_kernel()
+            draw_from_kernel()  # Makes OpenSSL's random numbers deterministic.
         if location.interceptor:
             from ..shims import seccomp  # The simulator does without it.
 
@@ -250,6 +254,7 @@ def packed(site: Site) -> Site:
 
 
 def _unpacked(site: Site) -> Site:
+    """Rebuild the TLS context, which `packed` drops because it cannot be pickled."""
     if site.settings.get("tls", "off") == "off":
         return site
     return replace(site, tls=resolve("splitbrain.systems.running.settings:tls_context")(site.settings))
@@ -275,6 +280,7 @@ def _fork(adapter: WorkerCode, location: WorkerLocation, line: Line, others: Ite
 
 def _allow_interrupts(line: Line, reader: LineReader, session: Session) -> None:
     def is_cancelled() -> bool:
+        # Input during an operation means that the bench has given it up.
         if not (session.is_busy and (line.poll() or reader.unread)):
             return False
         if session.reconnects:  # Its driver would send the operation again.

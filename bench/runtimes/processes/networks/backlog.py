@@ -2,6 +2,9 @@
 
 Acknowledgements pass, because they belong to the other direction. Held data is never acknowledged on the receiver's
 behalf, so the sender keeps it and nothing can be lost. Non-TCP frames pass.
+
+This implements the fault `links.hold`. The `Valve` decides which connections are held, counts the held segments for the
+report, and limits the rate at which they are released.
 """
 
 from collections.abc import Iterator
@@ -37,6 +40,7 @@ class Backlog:
             return frame
         segment = Segment(frame)
         size = len(segment.data)
+        # Handshakes and bare acknowledgements pass.
         if segment.flags & SYN or not (size or segment.flags & (FIN | RST)):
             return frame
 
@@ -44,7 +48,7 @@ class Backlog:
         queued_until = self._ends.get(segment.connection, segment.sequence)
         overlap = (queued_until - segment.sequence) % SEQUENCE_MODULUS
         follows_gap = overlap > SEQUENCE_MODULUS // 2  # The difference was negative.
-        if not size or overlap < size or follows_gap:
+        if not size or overlap < size or follows_gap:  # A bare FIN or RST, or new data.
             self._waiting.append(segment.part(overlap, size) if 0 < overlap < size else segment)
             self._ends[segment.connection] = (segment.sequence + size) % SEQUENCE_MODULUS
             self.valve.count(segment.connection)
@@ -57,6 +61,7 @@ class Backlog:
         waiting, self._waiting = self._waiting, []
         for segment in waiting:
             size = len(segment.data)
+            # The number of bytes that may pass. A bare FIN or RST counts as one.
             passing = 0 if self.valve.holds(segment.connection) else self.valve.admit(size or 1, now)
             if not passing:
                 self._waiting.append(segment)

@@ -27,7 +27,8 @@ class Bridge:
         self._spaces = NodeNamespaces(names)
         self._rules = Rules()
         self._links: dict[int, set[tuple[str, str]]] = {}
-        self._last_counters: dict[int, int] = {}
+        """The links of each active fault, by its ID (`unit`). Fault 3 has the table `u3`."""
+        self._last_counters: dict[int, int] = {}  # Each table's drop counter at the last `take_counts`.
         self._unreported_counts: dict[int, int] = {}
         ip(
             "link add bridge0 type bridge mcast_snooping 0",
@@ -45,7 +46,7 @@ class Bridge:
 
     def cut(self, src: str, dst: str, unit: int) -> None:
         """Drop every packet from one node to the other from now on."""
-        self._add(src, dst, unit, "")
+        self._add(src, dst, unit, "")  # An empty selector matches every packet.
 
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
         """Start applying the fault to packets from `src` to `dst`."""
@@ -58,7 +59,7 @@ class Bridge:
         if links:
             self._rules.run(f"delete element bridge u{unit} links {{ {self._element(src, dst)} }}")
         elif unit in self._links:
-            self._unreported_counts = self.take_counts()
+            self._unreported_counts = self.take_counts()  # Deleting the table deletes its counter.
             self._rules.run(f"delete table bridge u{unit}")
             del self._links[unit], self._last_counters[unit]
 

@@ -5,6 +5,8 @@ and the receiver, and proves that the sender knows the secret of the run. Every 
 ends the connection, and so does the length of a frame that is too long.
 
 A message is lost if its receiver cannot be reached, or if another node now has the receiver's port.
+
+Python nodes use this protocol in real mode. That first frame is called the *hello*.
 """
 
 import asyncio
@@ -32,7 +34,7 @@ _CHALLENGE_BYTES: Final = 32
 _HELLO_LIMIT_BYTES: Final = 1 << 16
 CHALLENGE_TIMEOUT_SECONDS: Final = 2.0
 """Seconds to wait for the challenge on a new connection, before reconnecting."""
-_TCP_RTO_MAX_MS: Final = 44
+_TCP_RTO_MAX_MS: Final = 44  # The number of a Linux socket option, not a duration.
 _LENGTH: Final = struct.Struct(">I")
 
 
@@ -49,7 +51,7 @@ class Incoming(asyncio.Protocol):
         self._deliver = deliver
         self._connections = connections
         self._buffer = bytearray()
-        self._src: str | None = None
+        self._src: str | None = None  # None until the hello has been verified.
         self._transport: asyncio.BaseTransport | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -132,7 +134,7 @@ class Outgoing(asyncio.Protocol):
         frame = _framed(data)
         if self._transport is not None and not self._transport.is_closing():
             self._transport.write(frame)
-        elif self._address[1]:
+        elif self._address[1]:  # The peer has a port, so it is listening.
             self._waiting.append(frame)
             if self._connecting is None:
                 self._connecting = self._loop.create_task(self._connect(self._address))
@@ -177,7 +179,7 @@ class Outgoing(asyncio.Protocol):
                     challenge = await self._challenge(sock)
             except TimeoutError as error:
                 sock.close()
-                if error.errno is not None:
+                if error.errno is not None:  # The kernel's ETIMEDOUT. `asyncio.timeout` sets no errno.
                     raise
             except BaseException:
                 sock.close()

@@ -39,8 +39,9 @@ class NetworkHelper:
                 env={**os.environ, "PYTHONPATH": search_path()},
             )
 
-        own(self.process.pid)
+        own(self.process.pid)  # Registers the process for cleanup.
         try:
+            # The first request creates the network. The reply is ("ready", locations) or ("failed", reason).
             status, self.locations = self.request(os.getpid(), *arguments)
             if status != "ready":
                 raise UsageError(f"--network {name} is unavailable: {self.locations}: use --network loopback")

@@ -2,6 +2,9 @@
 
 The bytes of one read are called a packet. A packet that a wire would lose is delivered later, because TCP would send
 it again.
+
+The proxies and the tracer's network use this class. A `Rule` is an active packet fault with its generator and hit
+count. The `Valve` implements `links.hold`.
 """
 
 from collections import Counter
@@ -53,7 +56,7 @@ class Link:
         self._rejecting: set[int] = set()
         self.valve = Valve()
         self._rules: dict[int, Rule] = {}
-        self._unreported_counts: Counter[int] = Counter()
+        self._unreported_counts: Counter[int] = Counter()  # The counts of faults that have ended.
 
     def cut(self, unit: int) -> None:
         """Hold all data until the partition ends, because TCP would retransmit the lost packets."""
@@ -61,7 +64,7 @@ class Link:
 
     def disturb(self, fault: Fault, random: Random) -> None:
         """Start applying a fault. `random` must be used for this fault only."""
-        if fault.reject:
+        if fault.reject:  # A partition that resets connections instead of dropping packets silently.
             self._rejecting.add(fault.unit)
             self.cut(fault.unit)
         elif fault.family == "links.hold":
@@ -106,6 +109,7 @@ class Link:
         for rule in self._rules.values():
             fault, random = rule.fault, rule.random
             if fault.family == "packets.bandwidth":
+                # `free` is the time at which all earlier packets have passed.
                 due = rule.free = max(rule.free, due) + size * SECOND // fault.bandwidth
             elif fault.family == "packets.delay":
                 due += fault.delay + int(random.uniform(-1, 1) * fault.jitter)
@@ -115,7 +119,7 @@ class Link:
                 rule.count += 1
                 return None
             else:
-                due += _retransmission_delay(fault.rate, random)
+                due += _retransmission_delay(fault.rate, random)  # A lost TCP packet.
             rule.count += 1
         return due
 

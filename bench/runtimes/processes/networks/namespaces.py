@@ -57,7 +57,7 @@ class NodeNamespaces:
     def _make(self, name: str) -> int:
         """Create a node's namespace, with a veth interface and static neighbor entries. Return its descriptor."""
         interface = self.interfaces[name]
-        _call_libc("unshare", _CLONE_NEWNET)
+        _call_libc("unshare", _CLONE_NEWNET)  # This process stays in the new namespace until `setns` below.
         space = os.open("/proc/self/ns/net", os.O_RDONLY)
         own = mac_address(self.addresses[name])
         home = f"/proc/{os.getpid()}/fd/{self._home}"
@@ -94,7 +94,7 @@ class NodeNamespaces:
 
 def enter(namespaces: Sequence[str]) -> None:
     """Move this process, which must have one thread, into the namespaces with these files. Raises OSError."""
-    for file in [os.open(path, os.O_RDONLY) for path in namespaces]:
+    for file in [os.open(path, os.O_RDONLY) for path in namespaces]:  # All files are opened before the first move.
         _call_libc("setns", file, 0)
         os.close(file)
 
@@ -108,7 +108,7 @@ def ip(*commands: str) -> None:
 
 def mac_address(address: IPv4Address) -> str:
     """The hardware address (MAC) for the node with this IP address."""
-    return ":".join(f"{byte:02x}" for byte in (2, 0, *address.packed))
+    return ":".join(f"{byte:02x}" for byte in (2, 0, *address.packed))  # 02 marks a locally administered address.
 
 
 def _call_libc(function: str, *arguments: int) -> None:
@@ -122,6 +122,6 @@ def _disable_offloads(interface: str) -> None:
     """Disable the interface's offloads, because there is no hardware to complete the frames."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
         for command in _OFFLOADS:
-            value: array.array[Any] = array.array("I", [command, 0])
-            request = struct.pack("16sP16x", interface.encode(), value.buffer_info()[0])
+            value: array.array[Any] = array.array("I", [command, 0])  # struct ethtool_value; 0 is off
+            request = struct.pack("16sP16x", interface.encode(), value.buffer_info()[0])  # struct ifreq
             fcntl.ioctl(any_socket, _SIOCETHTOOL, request)

@@ -1,4 +1,8 @@
-"""The networks that connect local processes: the loopback interface, proxies, or namespaces."""
+"""The networks that connect local processes: the loopback interface, proxies, or namespaces.
+
+With proxies, Python nodes are told the proxy's port (`route`). *External* servers are other programs: their `connect`
+calls are intercepted and redirected (`relay`).
+"""
 
 import shutil
 import socket
@@ -32,7 +36,7 @@ class NetworkKind:
 
     name: str
     tools: Sequence[str]
-    packages: str
+    packages: str  # The Debian packages that provide `tools`.
     probe: str
     module: str
 
@@ -226,9 +230,9 @@ class Proxies(_HelperNetwork):
         return LOOPBACK
 
     def route(self, src: str, dst: str, endpoint: SocketAddress) -> SocketAddress:
-        if src == dst or not endpoint[1]:
+        if src == dst or not endpoint[1]:  # Port 0 means that `dst` is not listening.
             return endpoint
-        if self._targets.get(dst) != endpoint:
+        if self._targets.get(dst) != endpoint:  # A restarted node may listen at a new port.
             self._targets[dst] = endpoint
             self._helper.request("target", dst, endpoint)
         return LOOPBACK, self._ports[src, dst]

@@ -39,6 +39,8 @@ def table(unit: int, selected: str) -> str:
 
     Packets are dropped before the bridge forwards them, so that each is counted once.
     """
+    # `unit` is the fault's ID. `selected` is an nft expression, or "" for all packets. A bandwidth limit keeps its
+    # state for each link in `meters`.
     return f"""table bridge u{unit} {{
         counter hits {{}}
         set links {{ type ipv4_addr . ipv4_addr; }}

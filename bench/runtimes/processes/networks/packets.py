@@ -59,8 +59,8 @@ class PacketLink:
         """The cuts that also reset the connection of each dropped packet."""
         self.faulty = False
         self._rules: dict[int, Rule] = {}
-        self._latest = 0
-        self._unreported_counts: dict[int, int] = {}
+        self._latest = 0  # The latest delivery time so far, which later frames must not precede.
+        self._unreported_counts: dict[int, int] = {}  # The counts of faults that have ended.
 
     def cut(self, unit: int) -> None:
         """Start dropping all packets, including delayed ones."""
@@ -134,22 +134,23 @@ class PacketLink:
                 elif fault.family == "packets.duplicate":
                     copies += 1
                 else:
-                    reorder_delay = max(reorder_delay, int(random.uniform(0.5, 1) * fault.delay))
+                    reorder_delay = max(reorder_delay, int(random.uniform(0.5, 1) * fault.delay))  # packets.reorder
 
         due = max(due, self._latest)
         if not reorder_delay:
             self._latest = due
+        # This is cleared here and not in `restore`, so that new frames cannot overtake those that are still delayed.
         self.faulty = bool(self._rules or self.cuts or due > now)
         return ((due + reorder_delay, frame),) * copies
 
 
 def as_reset(frame: bytes) -> bytes:
     """Turn a frame into one that ends its TCP connection (RST). The receiver obeys only if it expects this one next."""
-    if len(frame) < IP_PAYLOAD_OFFSET + 20:
+    if len(frame) < IP_PAYLOAD_OFFSET + 20:  # Too short for a TCP header.
         return frame
     changed = bytearray(frame)
     before, checksum = (int.from_bytes(frame[at : at + 2], "big") for at in (_TCP_FLAGS_OFFSET, _TCP_CHECKSUM_OFFSET))
-    after = (before & 0xF000) | _RST_ACK
+    after = (before & 0xF000) | _RST_ACK  # Keep the header length, and replace the flags.
     total = (checksum ^ 0xFFFF) + (before ^ 0xFFFF) + after  # RFC 1624
     while total > 0xFFFF:
         total = (total & 0xFFFF) + (total >> 16)

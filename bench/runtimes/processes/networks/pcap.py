@@ -21,10 +21,12 @@ class Capture:
 
     def __init__(self, path: Path) -> None:
         self._file = path.open("wb", buffering=0)
+        # The format's version is 2.4, and two reserved fields follow it.
         self._file.write(_HEADER.pack(_NANOSECOND_MAGIC, 2, 4, 0, 0, _SNAPSHOT_BYTES, _ETHERNET))
 
     def write(self, frame: bytes, time: int) -> None:
         """Add a frame; `time` is nanoseconds since 1970."""
+        # Seconds, nanoseconds, captured length and original length.
         self._file.write(_PACKET.pack(*divmod(time, SECOND), len(frame), len(frame)) + frame)
 
     def close(self) -> None:

@@ -3,6 +3,10 @@
     python -m splitbrain.bench.runtimes.processes.networks.proxies FILE_DESCRIPTOR
 
 Each direction has its own port, which leads to the other node. link.py decides what faults do to its packets.
+
+A *packet* is the data of one read. Each direction of a connection has two tasks: `forward` reads packets and queues
+them with their due time, and `deliver` writes them. A link's *valve* implements the fault `links.hold`: it holds some
+connections, and may afterwards limit the rate (*pace* the link).
 """
 
 import asyncio
@@ -37,11 +41,11 @@ class ProxiedLink(Link):
     def __init__(self) -> None:
         super().__init__()
         self.target: SocketAddress | None = None
-        self._open = asyncio.Event()
+        self._open = asyncio.Event()  # Set while no partition cuts the link.
         self._open.set()
         self._waiting: list[asyncio.StreamWriter] = []
         """The connection of each packet that waits at the valve, in the order of arrival."""
-        self._changed = asyncio.Event()
+        self._changed = asyncio.Event()  # Wakes held packets when a fault starts or ends.
 
     def cut(self, unit: int) -> None:
         super().cut(unit)
@@ -49,7 +53,7 @@ class ProxiedLink(Link):
 
     def disturb(self, fault: Fault, random: Random) -> None:
         super().disturb(fault, random)
-        for connection in self._waiting:
+        for connection in self._waiting:  # A new hold also affects the packets that already wait.
             self.valve.count(connection, fault.unit)
         self._wake()
 
@@ -98,7 +102,7 @@ class ProxyMesh:
         self._seed = seed
         self._links = {(src, dst): ProxiedLink() for src in names for dst in names if src != dst}
         self._sockets = {ends: bound_socket() for ends in self._links}
-        self._relays: list[asyncio.Task[None]] = []
+        self._relays: list[asyncio.Task[None]] = []  # asyncio keeps only weak references to tasks.
 
     def locations(self) -> dict[tuple[str, str], int]:
         """The port of each direction."""
@@ -193,7 +197,7 @@ async def forward(source: Streams, sink: Streams, link: ProxiedLink) -> None:
     with suppress(OSError):
         while chunk := await source_reader.read(MAX_PACKET_BYTES):
             due = link.due(len(chunk), time.monotonic_ns())
-            if due is None or link.rejects():
+            if due is None or link.rejects():  # A `packets.reset` fault, or a partition that rejects connections.
                 reset(source_writer)
                 reset(sink_writer)
                 break

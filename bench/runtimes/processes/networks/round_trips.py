@@ -2,6 +2,8 @@
 
 Such a read was not confirmed by a quorum, even if its value happened to be current. All bounds favour the server: links
 are instant unless a fault slows them, and messages may travel through other servers.
+
+For example, if all links of s1 delay packets by 100 ms, a read that s1 serves in 5 ms is too early.
 """
 
 from collections.abc import Mapping, Sequence
@@ -30,6 +32,7 @@ class RoundTrips:
 
     def begin(self, src: str, dst: str, unit: int, now: int, fault: Fault | None = None) -> None:
         """A fault is in force on the link from now on; None stands for a cut."""
+        # These block the whole link. A hold's rate is the share of connections that it holds, and 0 also means all.
         if fault is None or fault.reject or (fault.family == "links.hold" and fault.rate in (0, 1)):
             delay = inf
         elif fault.family == "packets.delay":
@@ -48,7 +51,7 @@ class RoundTrips:
         """Add a quorum read to `early` if no round trip to a majority fits between its invocation and completion."""
         request_arrivals = self._earliest_arrivals(server, invoked)
         replies = sorted(self._earliest_arrivals(other, time)[server] for other, time in request_arrivals.items())
-        majority_replied_at = replies[len(replies) // 2]
+        majority_replied_at = replies[len(replies) // 2]  # `replies` includes the server's own, which is instant.
         if majority_replied_at > completed:
             self.early.append(operation)
 
@@ -68,6 +71,7 @@ class RoundTrips:
         arrival = sent
         for obstacle in self._faults.get((src, dst), ()):
             if obstacle.start <= sent < obstacle.stop:
+                # The sender could also wait for the fault's end, and send then.
                 arrival = max(arrival, min(sent + obstacle.delay, obstacle.stop))
-                sent = obstacle.stop if obstacle.delay == inf else sent
+                sent = obstacle.stop if obstacle.delay == inf else sent  # A blocked message meets the later faults.
         return arrival

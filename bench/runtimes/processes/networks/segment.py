@@ -28,7 +28,7 @@ class Segment:
     def part(self, start: int, stop: int) -> "Segment":
         """The segment with a slice of its data. An empty slice is a bare acknowledgement."""
         frame = bytearray(self.frame[: self._data_offset] + self.data[start:stop])
-        frame[_TCP_FLAGS] = self.flags if start < stop == len(self.data) else ACK
+        frame[_TCP_FLAGS] = self.flags if start < stop == len(self.data) else ACK  # Only the last part keeps a FIN.
         struct.pack_into("!I", frame, _TCP_SEQUENCE, (self.sequence + start) % SEQUENCE_MODULUS)
         return Segment(_with_checksums(frame))
 
@@ -46,7 +46,7 @@ class Segment:
             stop = start + 2 * size
             frame[start:stop] = frame[middle:stop] + frame[start:middle]
         expected = int.from_bytes(frame[_TCP_ACK_NUMBER : _TCP_ACK_NUMBER + 4]) if self.flags & ACK else 0
-        end = self.sequence + len(self.data) + bool(self.flags & (SYN | FIN))
+        end = self.sequence + len(self.data) + bool(self.flags & (SYN | FIN))  # SYN and FIN take a sequence number.
         struct.pack_into("!IIBB", frame, _TCP_SEQUENCE, expected, end % SEQUENCE_MODULUS, _NO_OPTIONS, RST | ACK)
         return _with_checksums(frame)
 
@@ -60,6 +60,7 @@ def _with_checksums(frame: bytearray) -> bytes:
     struct.pack_into("!H", frame, _IP_LENGTH, len(frame) - _IP)
     frame[_IP_CHECKSUM : _IP_CHECKSUM + 2] = frame[_TCP_CHECKSUM : _TCP_CHECKSUM + 2] = bytes(2)
     frame[_IP_CHECKSUM : _IP_CHECKSUM + 2] = _checksum(bytes(frame[_IP:_TCP]))
+    # With the IP addresses, which directly precede the TCP header, this forms TCP's pseudo-header.
     protocol_and_length = struct.pack("!HH", _IPPROTO_TCP, len(frame) - _TCP)
     frame[_TCP_CHECKSUM : _TCP_CHECKSUM + 2] = _checksum(protocol_and_length + frame[_IP_ADDRESSES:])
     return bytes(frame)
@@ -67,4 +68,5 @@ def _with_checksums(frame: bytearray) -> bytes:
 
 def _checksum(data: bytes) -> bytes:
     """The Internet checksum (RFC 1071)."""
+    # 2**16 is 1 modulo 0xFFFF, so the remainder is the ones' complement sum of the 16-bit words.
     return (-int.from_bytes(data + bytes(len(data) % 2)) % 0xFFFF).to_bytes(2)

@@ -65,6 +65,7 @@ class Switch:
             addresses[src] + addresses[dst]: route for (src, dst), route in self._routes_by_name.items()
         }
         self._held: set[Route] = set()
+        """The routes whose frames go through their backlog: during a `links.hold` fault, and until they catch up."""
         self._delayed: list[tuple[int, int, bytes, Route]] = []
         """A heap of (due time, sequence number, frame, route)."""
         self._sequence = 0
@@ -115,11 +116,11 @@ class Switch:
             route = routes.get(frame[26:34])  # The source and destination IP addresses.
             if route is None:
                 continue
-            if route.link.rejecting and is_tcp(frame):
+            if route.link.rejecting and is_tcp(frame):  # A partition that resets connections.
                 self._reject(Segment(frame), port, route)
             elif route not in self._held:
                 self._apply_faults_and_send(frame, route)
-            elif passing := route.backlog.take(frame):
+            elif passing := route.backlog.take(frame):  # Data is queued, but its acknowledgement passes.
                 self._apply_faults_and_send(passing, route)
 
     def release(self) -> float | None:
@@ -132,7 +133,7 @@ class Switch:
                 self._held.remove(route)
         while self._delayed and self._delayed[0][0] <= now:
             _, _, frame, route = heappop(self._delayed)
-            if not route.link.drops():
+            if not route.link.drops():  # A partition may have begun during the delay.
                 self._send(frame, route.out)
         times = [due for route in self._held if (due := route.backlog.due) is not None]
         if self._delayed:
@@ -141,7 +142,7 @@ class Switch:
 
     def _reject(self, segment: Segment, source: socket.socket, route: Route) -> None:
         """Drop the segment, and reset both ends of its connection."""
-        route.link.cuts[min(route.link.rejecting)] += 1
+        route.link.cuts[min(route.link.rejecting)] += 1  # Count the packet for one of the rejecting faults.
         self._send(segment.reset_for_receiver(), route.out)
         if not segment.flags & RST:
             self._send(segment.reset_for_sender(), source)

@@ -1,4 +1,8 @@
-"""Decides when the bytes of a held link may pass. The switch and the proxies share these rules."""
+"""Decides when the bytes of a held link may pass. The switch and the proxies share these rules.
+
+A *hold* is a `links.hold` fault, which delays the data of some or all connections until it ends. `unit` is its ID. The
+caller queues the data, and asks `holds` and then `admit` before it sends any.
+"""
 
 from collections import Counter
 from collections.abc import Hashable
@@ -22,7 +26,7 @@ class _Hold:
 
     def holds(self, connection: Hashable) -> bool:
         if connection not in self.chosen:
-            self.chosen[connection] = self.random.random() < (self.fault.rate or 1)
+            self.chosen[connection] = self.random.random() < (self.fault.rate or 1)  # A rate of 0 means all.
         return self.chosen[connection]
 
 
@@ -34,7 +38,7 @@ class Valve:
         """When the pace allows the next bytes."""
         self._holds: dict[int, _Hold] = {}
         self._counts: Counter[int] = Counter()
-        self._bandwidth = 0
+        self._bandwidth = 0  # Bytes per second while paced.
         self._paced_until = 0
 
     def hold(self, fault: Fault, random: Random) -> None:

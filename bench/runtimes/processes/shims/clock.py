@@ -1,4 +1,9 @@
-"""Shifts the clocks of a running program."""
+"""Shifts the clocks of a running program.
+
+A preloaded library (clock.c) reads the settings from a shared control file. Each of `_CLOCKS` shows `real + gained +
+(real - anchor) * rate / 1e9`, and the wall clock adds `offset`. `anchor` is the real time of the last change, and
+`gained` is the drift until then.
+"""
 
 import time
 from collections.abc import Mapping
@@ -14,7 +19,7 @@ PER_BILLION: Final = 1_000_000_000
 MIN_RATE, MAX_RATE = 0.01, 100.0
 VARIABLE: Final = "SPLITBRAIN_CLOCK"
 _CLOCKS: Final = (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC, time.CLOCK_MONOTONIC_RAW, time.CLOCK_BOOTTIME)
-_MONOTONIC: Final = 1
+_MONOTONIC: Final = 1  # Its index in `_CLOCKS`.
 _SEQUENCE, _SKEWED_READS, _ATTACHED, _STATES = range(4)
 _OFFSET, _RATE, _GAINED, _ANCHOR, _STATE_WORDS = 0, 1, 2, 6, 10
 """Word indices in the control file and in each of its two states, as in clock.c.
@@ -60,6 +65,7 @@ class ClockShim:
         self._change(self.offset + step, self._page.words[self._state + _RATE])
 
     def _change(self, offset: int, rate: int) -> None:
+        """Publish a new state. Unlike the factor in `set`, this `rate` is the drift in parts per billion."""
         words, old = self._page.words, self._state
         new = _STATES if old != _STATES else _STATES + _STATE_WORDS
         words[_SEQUENCE] += 1  # From here on, readers wait for the new state.

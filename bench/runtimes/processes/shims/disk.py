@@ -1,4 +1,8 @@
-"""Makes the disk operations of a running program fail."""
+"""Makes the disk operations of a running program fail.
+
+A preloaded library (disk.c) reads the settings from a shared control file, and counts its faults there. The setting
+"well" means no fault.
+"""
 
 import os
 import struct
@@ -18,7 +22,7 @@ Writes = Literal["well", "fail", "full", "short"]
 VARIABLE: Final = "SPLITBRAIN_DISK"
 _FAULT_CODES: Final[Mapping[str, int]] = {"well": 0, "fail": 1, "lie": 2, "full": 3, "short": 4}
 _FAULTS, _SYNC_RATE, _WRITE_RATE, _SEED, _DRAWS, _ATTACHED, _COUNTS = range(7)
-_DIRECTORY: Final = _COUNTS + 5
+_DIRECTORY: Final = _COUNTS + 5  # One word for each field of `DiskCounts`.
 """The words of the control file, as in disk.c: after the counts comes the directory."""
 _PATH_LIMIT_BYTES: Final = 4096
 _RATE_SCALE: Final = 1 << 32
@@ -51,7 +55,7 @@ class DiskShim:
     """
 
     def __init__(self, control: Path, below: Path, seed: int = 0) -> None:
-        directory = os.fsencode(os.path.join(below.resolve(), ""))
+        directory = os.fsencode(os.path.join(below.resolve(), ""))  # with a trailing slash
         if len(directory) >= _PATH_LIMIT_BYTES:
             raise UsageError(f"disk shim: the directory path is longer than {_PATH_LIMIT_BYTES} bytes")
         self._library = library("disk", control.parent)
@@ -72,6 +76,7 @@ class DiskShim:
         if not 0 < rate <= 1:
             raise UsageError(f"disk shim: the rate must be above 0 and at most 1, not {rate:g}")
         self._page.words[_SYNC_RATE] = self._page.words[_WRITE_RATE] = round(rate * _RATE_SCALE)
+        # Two 32-bit codes share one word, so they change together.
         (self._page.words[_FAULTS],) = struct.unpack("q", struct.pack("II", _FAULT_CODES[syncs], _FAULT_CODES[writes]))
 
     @property

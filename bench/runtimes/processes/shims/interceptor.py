@@ -24,10 +24,10 @@ from . import seccomp
 
 Endpoint = tuple[str, int]
 
-_NOTIF_RECV, _NOTIF_SEND = 0xC0502100, 0xC0182101
-_CALL: Final = struct.Struct("=QI4xi12x6Q")
-_CONTINUE: Final = 1
-_PIDFD_GETFD: Final = 438
+_NOTIF_RECV, _NOTIF_SEND = 0xC0502100, 0xC0182101  # The ioctls of seccomp_unotify(2).
+_CALL: Final = struct.Struct("=QI4xi12x6Q")  # struct seccomp_notif: ID, thread, system call, six arguments
+_CONTINUE: Final = 1  # The response flag that lets the kernel execute the original call.
+_PIDFD_GETFD: Final = 438  # A system call number.
 _IPV4_MAPPED_PREFIX: Final = bytes(10) + b"\xff\xff"
 """The beginning of an IPv4 address on an IPv6 socket, which Java uses."""
 
@@ -75,7 +75,7 @@ class Interceptor:
         poll.register(self._control_socket, select.POLLIN)
         while True:
             for number, events in poll.poll():
-                if number in listeners and events & select.POLLHUP:
+                if number in listeners and events & select.POLLHUP:  # All processes with this filter have exited.
                     poll.unregister(number)
                     listeners.remove(number)
                     os.close(number)
@@ -87,7 +87,7 @@ class Interceptor:
                     listeners.add(received[0])
                     poll.register(received[0], select.POLLIN)
                 else:
-                    for listener in listeners:
+                    for listener in listeners:  # `close` has shut down the control socket.
                         os.close(listener)
                     return
 
@@ -109,6 +109,8 @@ class Interceptor:
         assert self._route is not None
         with ExitStack() as stack:
             memory = stack.enter_context(Path(f"/proc/{thread}/mem").open("rb", buffering=0))
+            # A sockaddr_in or sockaddr_in6: the family, the port, and the address at offset 4 or 8. The mask bounds the
+            # read.
             address = bytearray(os.pread(memory.fileno(), length & 0xFF, pointer))
             family = int.from_bytes(address[:2], sys.byteorder)
             if family != socket.AF_INET and (family != socket.AF_INET6 or address[8:20] != _IPV4_MAPPED_PREFIX):

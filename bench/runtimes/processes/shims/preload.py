@@ -83,6 +83,7 @@ def _architecture(file: BinaryIO) -> tuple[int, int, int] | None:
     """Size of words, byte order and processor of an ELF file, None for any other file."""
     file.seek(0)
     head = file.read(64)
+    # Byte 4 is the word size, byte 5 the byte order, and the processor (e_machine) is at offset 18.
     if len(head) < 64 or head[:4] != b"\x7fELF" or head[5] not in _BYTE_ORDERS:
         return None
     return head[4], head[5], struct.unpack_from(f"{_BYTE_ORDERS[head[5]]}H", head, 18)[0]
@@ -120,6 +121,7 @@ def _table(file: BinaryIO, offset_field: int, size_field: int) -> list[bytes]:
     file.seek(size_field)
     size, count = struct.unpack("=HH", file.read(4))
     file.seek(offset)
+    # Skip truncated entries: the callers unpack 40 bytes.
     return [entry for entry in (file.read(size) for _ in range(count)) if len(entry) >= 40]
 
 

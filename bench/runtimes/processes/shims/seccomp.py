@@ -23,7 +23,7 @@ class Architecture(NamedTuple):
     argument has certain bits: the call, the position of the argument, and the bits.
     """
 
-    audit: int
+    audit: int  # The architecture's AUDIT_ARCH value.
     seccomp: int
     connect: int
     syncs: tuple[int, ...]
@@ -38,6 +38,7 @@ ARCHITECTURES = {
     "aarch64": Architecture(0xC00000B7, 277, 203, (82, 83, 81, 267, 227), ((56, 2, _O_DSYNC), (287, 5, _RWF_SYNCS))),
 }
 _LOAD, _IF_EQUAL, _IF_BITS = 0x20, 0x15, 0x45
+# Return instructions (opcode 0x06): execute the call, ask Splitbrain, or fail with ENOSYS.
 _ALLOW, _NOTIFY, _ENOSYS = ((0x06, 0, 0, action) for action in (0x7FFF0000, 0x7FC00000, 0x50026))
 _IO_URING_SETUP = 425
 _NO_NEW_PRIVS, _SET_MODE_FILTER, _NEW_LISTENER = 38, 1, 8
@@ -49,6 +50,7 @@ def program(machine: Architecture, kinds: Collection[str]) -> bytes:
     An instruction is (opcode, instructions to skip if true, to skip if false, operand). Loads read `seccomp_data`,
     which has the call's number at offset 0, the architecture at 4, and the arguments from 16.
     """
+    # Allow all calls of another architecture, whose numbers differ. Otherwise, load the call's number.
     steps = [(_LOAD, 0, 0, 4), (_IF_EQUAL, 1, 0, machine.audit), _ALLOW, (_LOAD, 0, 0, 0)]
     steps += [(_IF_EQUAL, 0, 1, _IO_URING_SETUP), _ENOSYS]
     if "connects" in kinds:

@@ -34,7 +34,7 @@ class Addresses:
         """Return a node's IP address."""
         if node in self.servers:
             return _address(FIRST_SERVER_ADDRESS, self.servers.index(node))
-        return _address(FIRST_CLIENT_ADDRESS, int(node[1:]))
+        return _address(FIRST_CLIENT_ADDRESS, int(node[1:]))  # Clients are named c0, c1, …
 
     def find(self, host: str, me: str) -> str | None:
         """Resolve a host name or address to a node, as seen from the node `me`. Return None if there is none."""

@@ -18,7 +18,7 @@ class AssertionFile:
 
     def __init__(self, deliver: Deliver) -> None:
         self._deliver = deliver
-        self._file: GrowingFile | None = None
+        self._file: GrowingFile | None = None  # Follows the file like `tail -f`, and passes new data to `deliver`.
         self._real_path = ""
         self._writers = WeakSet[IO[Any]]()
 
@@ -43,7 +43,7 @@ class AssertionFile:
     def poll(self) -> None:
         """Deliver the data that the last handler wrote."""
         if self._file is not None:
-            self._file.poll(0)
+            self._file.poll(0)  # 0 dates the data to the current virtual time.
 
     def close(self) -> None:
         """Close the file when the process dies. As in a real process, buffered data is lost."""

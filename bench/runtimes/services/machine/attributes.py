@@ -42,5 +42,5 @@ def _update_hash_slot(kind: type, method: Any) -> None:
     """`hash()` calls a C class's `tp_hash` directly. Make that call the new `__hash__`, or restore it."""
     slot = ctypes.c_void_p.from_address(id(kind) + TP_HASH_OFFSET)
     original = _original_hash_slots.setdefault(kind, slot.value)
-    is_restored = method is None or isinstance(method, WrapperDescriptorType)
+    is_restored = method is None or isinstance(method, WrapperDescriptorType)  # A slot wrapper is C's original method.
     slot.value = original if is_restored else ctypes.c_void_p.from_address(id(_Hashed) + TP_HASH_OFFSET).value

@@ -1,4 +1,7 @@
-"""The directories of the nodes of one run, on the disk of this machine."""
+"""The directories of the nodes of one run, on the disk of this machine.
+
+At each boot, `Files` rebuilds a node's directory from the changes that have survived in its simulated `Storage`.
+"""
 
 import shutil
 from collections.abc import Callable
@@ -47,8 +50,9 @@ class Directories:
         old = self._top.path / f"before {self._boots}"
         if root.exists():
             root.rename(old)
+        # File timestamps carry over from the previous boot.
         files = self._files[node] = Files(root, storage, date, previous.dates, self._is_in_use)
-        for path in previous.untracked(old):
+        for path in previous.untracked(old):  # Files that Python never opened are not in the storage, so keep them.
             target = root / path.relative_to(old)
             target.parent.mkdir(parents=True, exist_ok=True)
             path.rename(target)

@@ -5,6 +5,9 @@ Programs write to real files. After each handler and before each sync, the chang
 Python nor SQLite has opened stay unchanged.
 
 A *file number* is a simulated inode number, which is stable across boots. `fd` is a real file descriptor.
+
+The patched file functions call methods such as `opened` and `renamed` after the real operation has succeeded. An
+`Entry(directory, name, number)` binds a name to a file number, or removes the name if the number is `GONE`.
 """
 
 import os
@@ -57,8 +60,8 @@ class Files:
         self.open: dict[int, OpenFile] = {}
         """The files that are open for writing, by their numbers."""
         self._log = FileLog(storage)
-        self._tree = self._log.tree
-        self._contents = dict(self._log.contents)
+        self._tree = self._log.tree  # The directory entries according to the log.
+        self._contents = dict(self._log.contents)  # The last logged content of each file.
         self._restore()
 
     def owns(self, path: str) -> bool:
@@ -78,7 +81,7 @@ class Files:
     def opened(self, path: str, fd: int, writer: Any) -> None:
         """Record that a file was opened for writing. `writer` is the object that owns the descriptor, if any."""
         number = self.number_of(fd)
-        has_name = bool(path) and not S_ISDIR(stat(path).st_mode)
+        has_name = bool(path) and not S_ISDIR(stat(path).st_mode)  # `os.dup` passes no path.
         if number is None:
             number = self._allocate(fstat(fd).st_ino)
             if has_name:  # with O_TMPFILE it has none, and the path is that of a directory
@@ -156,7 +159,7 @@ class Files:
         if number is not None and number == self._tree.find(*after):
             return  # Renaming between two links to the same file does nothing.
         if number is None:
-            self._log_entries(Entry(*after, GONE))
+            self._log_entries(Entry(*after, GONE))  # An untracked file has replaced any tracked one.
             return
         kind = self._tree.kind_of(number)
         target = self._tree.targets.get(number, "")
@@ -187,7 +190,7 @@ class Files:
             self.log_writes()
         modified, changed = self.dates.get(number) or (self._date(), self._date())
         dates = {"st_atime": modified, "st_mtime": modified, "st_ctime": changed}
-        reduced: Any = real.__reduce__()
+        reduced: Any = real.__reduce__()  # A `stat_result` is immutable, so rebuild it from its pickled form.
         values, extra = reduced[1]
         extra |= {name: date / SECOND for name, date in dates.items()}
         extra |= {f"{name}_ns": date for name, date in dates.items()}
@@ -232,7 +235,7 @@ class Files:
         """Log changes to directory entries, after any pending writes."""
         self.log_writes()
         before = [self._tree.find(entry.directory, entry.name) for entry in entries]
-        if all(number == entry.number for number, entry in zip(before, entries, strict=True)):
+        if all(number == entry.number for number, entry in zip(before, entries, strict=True)):  # Nothing changes.
             return
         self._record_line(self._log.name(*entries), entries[0].directory)
         for entry in entries:
@@ -263,9 +266,9 @@ class Files:
 
     def _directory_and_name(self, path: str, follow: bool = False) -> tuple[int, str]:
         """Split a path below the root into its directory's file number and its base name."""
-        if self._tree.targets:
+        if self._tree.targets:  # There are symbolic links to resolve.
             parent, name = os.path.split(path)
-            with outside():
+            with outside():  # Use the unpatched functions.
                 path = os.path.realpath(path) if follow else os.path.join(os.path.realpath(parent), name)
         *parents, name = path[len(self._root_prefix) :].split(os.sep)
         directory = ROOT

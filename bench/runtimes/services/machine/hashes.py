@@ -56,11 +56,13 @@ def sequential_hash(instance: Any) -> int:
     if known is not None:
         return known[1]
     kind = type(instance)
-    machine = here.machine
+    machine = here.machine  # The running node, or None in Splitbrain's own code.
     if (hidden := _shadowed_hash(kind)) is not _address_hash:
         return int(hidden(instance))
     if machine is None:
+        # Remember the address hash, so that a node does not assign another one later.
         return _store_hash(instance, _address_hash(instance)) if kind.__weakrefoffset__ else _address_hash(instance)
+    # Its deletion cannot be observed without a weak reference. Keep it alive, so that its address is not reused.
     if not kind.__weakrefoffset__:
         return machine.pinned_hashes.setdefault(id(instance), (instance, len(machine.pinned_hashes)))[1]
     name = kind.__qualname__
@@ -85,6 +87,7 @@ def number_library(name: str, *, grown: bool = False) -> None:
         return
     _packages.add(package)
 
+    # To preserve the hashes of existing instances, the collector must find them, and they must allow weak references.
     kinds = {
         id(kind): kind
         for module in _new_modules()
@@ -117,7 +120,7 @@ def install() -> None:
 def remove() -> None:
     """Undo `install`."""
     for kind in (*STDLIB_CLASSES, FunctionType, partial):
-        set_attribute(kind, "__hash__", None)
+        set_attribute(kind, "__hash__", None)  # None deletes the attribute.
     set_attribute(MethodType, "__hash__", _method_hash)
 
 
@@ -148,6 +151,7 @@ def _callable_hash(callable: Any) -> int:
         return int(_method_hash(callable))
     owner = callable.__self__
     name = getattr(callable.__func__, "__name__", "")
+    # Each attribute access creates a new bound method, and equal ones need equal hashes.
     return crc32(name.encode()) + (sequential_hash(owner) if type(owner).__hash__ is sequential_hash else 0)
 
 
@@ -172,7 +176,7 @@ def _classes_in(holder: Any, module: str, prefix: str) -> Iterator[Any]:
     for name, kind in [*vars(holder).items()]:
         if issubclass(type(kind), type) and vars(kind).get("__module__") == module:
             yield kind
-            if kind.__qualname__ == f"{prefix}{name}":
+            if kind.__qualname__ == f"{prefix}{name}":  # Not an alias, which could form a cycle.
                 yield from _classes_in(kind, module, f"{kind.__qualname__}.")
 
 

@@ -1,6 +1,9 @@
 """The global interpreter state that is private to each simulated process: modules, environment and event loop.
 
 It is swapped only when a different node runs, or when the simulator returns to the runner.
+
+All nodes run in one real Python process. Each has *private* copies of the program's modules, and shares the libraries.
+The global `modules` is `sys.modules`.
 """
 
 import asyncio
@@ -30,7 +33,7 @@ class Interpreter:
         self._environment: dict[Any, Any] = (
             bench_interpreter._environment.copy() if environment is None else environment
         )
-        self._policy: Any = None
+        self._policy: Any = None  # asyncio's event loop policy
         self.loop: Any = None
         self.hooks: tuple[Any, ...] = (None, None)
         """The running loop and the async generator hooks of the main thread. For nodes, loop.py records them."""
@@ -58,7 +61,7 @@ class Interpreter:
 
         if len(modules) != old._loaded:
             old.find_modules()
-        if old._names != self._names:
+        if old._names != self._names:  # With equal names, the update below replaces them all.
             for name in old._names:
                 modules.pop(name, None)
         modules.update(self._modules)
@@ -67,7 +70,7 @@ class Interpreter:
         if old is bench_interpreter:
             old.loop = _get_running_loop()
             old.hooks = get_asyncgen_hooks()
-        ENVIRONMENT._data = self._environment
+        ENVIRONMENT._data = self._environment  # The dict behind `os.environ`.
         old._policy, ASYNCIO_GLOBALS["_event_loop_policy"] = ASYNCIO_GLOBALS["_event_loop_policy"], self._policy
         _set_running_loop(self.loop)
         set_asyncgen_hooks(*self.hooks)

@@ -1,4 +1,9 @@
-"""The state of one boot of a simulated node, and the record of which node is running."""
+"""The state of one boot of a simulated node, and the record of which node is running.
+
+A `Machine` holds the state that the operating system and Python keep for a real process. Patched functions such as
+`os.getpid` read it instead. The node's code runs in *handlers*, one for each packet, timer or operation. The simulator
+buffers a handler's *outputs*, such as packets, until they are released.
+"""
 
 import logging
 import os
@@ -59,7 +64,7 @@ class Signals:
 
     def __init__(self) -> None:
         self.handlers: dict[int, Any] = {}
-        self.wakeup = -1
+        self.wakeup = -1  # The descriptor of `signal.set_wakeup_fd`, or -1.
         self.interrupted = False
 
 
@@ -88,7 +93,7 @@ class Machine:
 
     def __init__(self, kernel: Kernel, addresses: Addresses) -> None:
         self.name = kernel.id
-        self.epoch = kernel.epoch
+        self.epoch = kernel.epoch  # The number of earlier boots.
         self.addresses = addresses
         self.address = addresses.of(kernel.id)
         self.kernel = kernel
@@ -119,7 +124,9 @@ class Machine:
         self.pinned_hashes: dict[int, tuple[object, int]] = {}
         """By address, the hashed objects that allow no weak reference, each with its number."""
         self.is_line_traced = False
+        """Whether the program's lines are being traced, to explain the run."""
         self.is_importing_library = False
+        """Whether it is executing a shared library's module-level code."""
 
         self.network: Any = None
         """Its network (network/network.py)."""
@@ -190,7 +197,7 @@ class Machine:
 
         Raises PowerCut if the node is killed meanwhile.
         """
-        keys = self._disk().unsynced(number)
+        keys = self._disk().unsynced(number)  # `number` is a simulated inode number, or None for an untracked file.
         self._release_outputs().sync_only(keys)
 
     def sync_all(self) -> None:

@@ -23,7 +23,7 @@ _PLAIN: Final = (int, float, str, bytes, type(None), Enum)
 def data_of(modules: Mapping[str, ModuleType], main: Any) -> dict[str, object]:
     """Return a copy of the program's data, by variable name. `main` is its main coroutine, if any."""
     own_modules = frozenset(modules)
-    seen = set[int]()
+    seen = set[int]()  # The objects not to copy again: the program's instances, and members of cycles.
     variables: dict[str, object] = {}
     for namespace in (*map(vars, modules.values()), *_coroutine_locals(main, own_modules)):
         for name, value in namespace.items():
@@ -69,6 +69,7 @@ def _copy_parts(value: Any, own: frozenset[str], seen: set[int], ancestors: tupl
         items = [*value.items()]
     elif isinstance(value, list | tuple | deque):
         parts = tuple(part for item in value if (part := _copy(item, own, seen, ancestors)) is not _OMITTED)
+        # Omit a container whose items were all omitted, because it would wrongly appear empty.
         return parts if parts or not value else _OMITTED
     elif isinstance(value, set | frozenset):
         plain = frozenset(item for item in value if isinstance(item, _PLAIN))

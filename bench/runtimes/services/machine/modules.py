@@ -46,7 +46,7 @@ def is_library(name: str, path: str) -> bool:
     if package in _services or package == SDK_PACKAGE:
         return False
     return (
-        not path
+        not path  # a built-in module
         or package in (SPLITBRAIN_PACKAGE, "__main__", "__mp_main__", "conftest")
         or path.startswith(LIBRARY_FOLDERS)
         or "site-packages" in path

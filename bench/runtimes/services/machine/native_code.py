@@ -1,4 +1,7 @@
-"""Finds the libraries of a service that escape the simulation: by random numbers in native code, or by assertions."""
+"""Finds the libraries of a service that escape the simulation: by random numbers in native code, or by assertions.
+
+A *shared* package is an installed library, of which all nodes use one copy. The assertion SDK is that of Antithesis.
+"""
 
 import sys
 from collections.abc import Iterable, Iterator

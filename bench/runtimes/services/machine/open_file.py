@@ -16,11 +16,11 @@ class OpenFile:
     """
 
     def __init__(self, number: int, path: str, content: bytes) -> None:
-        self.number = number
+        self.number = number  # The simulated inode number.
         self.content = content
         self._fd = open(path, O_RDONLY | O_CLOEXEC)
         self._inode = fstat(self._fd).st_ino
-        self._logged_stamp: tuple[int, int] | None = None
+        self._logged_stamp: tuple[int, int] | None = None  # (size, mtime) after the last check
         self._writers: dict[int, Callable[[], Any] | None] = {}
         """The file's descriptors, each with a weak reference to the object that owns it, if any."""
         self._synchronous: set[int] = set()
@@ -84,6 +84,7 @@ class OpenFile:
     def is_open(self) -> bool:
         """Whether any descriptor or holder can still write to the file."""
         if self._holders:
+            # A dead reference returns None, which counts as closed.
             self._holders = [holder for holder in self._holders if not getattr(holder(), "closed", True)]
         return bool(self._holders) or any(map(self._is_valid, self._writers))
 

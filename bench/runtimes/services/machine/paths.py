@@ -14,7 +14,7 @@ def require_writable(machine: Machine, path: Any, folder: int | None = None) -> 
 
     Temporary files, /dev/null and bytecode caches are untracked. Any other path raises ContractError.
     """
-    if machine.dead:
+    if machine.dead:  # Code of a killed node may still run, as in a `finally` block.
         raise OSError(EIO, "Input/output error")
     absolute = absolute_path(path, folder)
     if machine.files is not None and machine.files.owns(absolute):
@@ -48,5 +48,6 @@ def _is_bytecode_cache(path: str) -> bool:
 def redirect_proc(machine: Machine, path: Any) -> Any:
     """Redirect /proc/<simulated PID> to /proc/self, for libraries such as psutil."""
     if isinstance(path, str) and path.startswith("/proc/"):
+        # The temporary slash lets /proc/1000 match, but not /proc/10001.
         return f"{path}/".replace(f"/proc/{machine.pid}/", "/proc/self/")[:-1]
     return path

@@ -1,4 +1,8 @@
-"""Finds the line of a program that made each change to its files. It is used only when a run is explained."""
+"""Finds the line of a program that made each change to its files. It is used only when a run is explained.
+
+Writes are logged late, at a sync or at the end of a handler. So a trace function calls `at_line` before each line to
+see which files have changed, and `assign_line` uses the result once the change is logged.
+"""
 
 from collections.abc import Iterable
 

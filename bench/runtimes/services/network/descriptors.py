@@ -1,4 +1,8 @@
-"""The functions of `os` and `fcntl` for the file descriptors of simulated sockets and pipes."""
+"""The functions of `os` and `fcntl` for the file descriptors of simulated sockets and pipes.
+
+Simulated descriptors are greater than `DESCRIPTOR_BASE`, and each refers to an `Endpoint`. Inside a node, the entries
+of `FUNCTIONS` replace the real functions. Each receives the node's machine, then the usual arguments.
+"""
 
 import fcntl
 import io
@@ -21,7 +25,7 @@ class RawFile(io.RawIOBase):
     """Replaces `io.FileIO`, which accepts only real file descriptors."""
 
     def __init__(self, network: Network, number: int, mode: str, closefd: bool) -> None:
-        self._closes = False
+        self._closes = False  # The finalizer calls `close` even if `endpoint_of` raises.
         self._network = network
         self._end = network.endpoint_of(number)
         self.name = number
@@ -110,7 +114,7 @@ def _or_real(module: ModuleType, handlers: dict[str, Callable[..., Any]]) -> dic
 
     def either(real: Callable[..., Any], handler: Callable[..., Any]) -> Callable[..., Any]:
         def function(machine: Machine, fd: Any, *args: Any, **kwargs: Any) -> Any:
-            if fd == -1 or descriptor_of(fd) < DESCRIPTOR_BASE:
+            if fd == -1 or descriptor_of(fd) < DESCRIPTOR_BASE:  # For -1, the real function raises the error.
                 return real(fd, *args, **kwargs)
             return handler(machine.network.endpoint_of(descriptor_of(fd)), *args)
 

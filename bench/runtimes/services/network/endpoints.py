@@ -125,12 +125,13 @@ class Endpoint:
                     if not scheduler.wait(timeout, lambda: self.ready & event):
                         raise TimeoutError("timed out") from None
                 elif not self.blocking or flags & MSG_DONTWAIT:
-                    scheduler.poll()
+                    scheduler.poll()  # Charges a little time, so that a busy loop cannot stop the clock.
                     raise
                 elif not scheduler.wait(self._time_limit(event), lambda: self.ready & event):
                     raise
 
     def _time_limit(self, event: int) -> float | None:
+        """Return SO_RCVTIMEO or SO_SNDTIMEO in seconds, or None if it is 0, which means no limit."""
         limit = self.options.get((SOL_SOCKET, SO_RCVTIMEO if event == READ else SO_SNDTIMEO), bytes(16))
         seconds, microseconds = struct.unpack("qq", limit)
         return seconds + microseconds / 1e6 or None
@@ -206,7 +207,7 @@ class Stream(Endpoint):
         """The connection's name, or "" for a connection within one node."""
         self.peer = ""
         """The node at its other end."""
-        self.transmit: Callable[[Segment], None] | None = None
+        self.transmit: Callable[[Segment], None] | None = None  # None until it connects, and after a refusal.
         self.ready = BOTH  # Linux reports an unconnected socket as hung up.
         self.connecting = False
         self.unconfirmed = False
@@ -217,10 +218,12 @@ class Stream(Endpoint):
         """Data that has been written but not sent yet."""
         self._received: deque[bytes | memoryview] = deque()
         self._in_flight = 0
+        """The bytes written for which the peer has not sent a window update yet."""
         self._consumed = 0
         """The bytes read since the last window update."""
         self._writable = False
         self._read_closed = self._write_closed = self._disconnected = False
+        """A FIN or `shutdown` closes one direction. A reset or `close` disconnects the stream."""
 
     @property
     def is_connected(self) -> bool:
@@ -268,7 +271,7 @@ class Stream(Endpoint):
             if not self._read_closed:
                 self.check()
             if self._read_closed or self._disconnected:
-                self.network.machine.scheduler.count_eof_read()
+                self.network.machine.scheduler.count_eof_read()  # Detects a loop that ignores EOF.
                 return b""
             if self.transmit is None:
                 raise os_error(ENOTCONN)
@@ -287,6 +290,7 @@ class Stream(Endpoint):
         return data
 
     def _gather(self, data: bytes | memoryview, size: int) -> bytes:
+        """Extend or cut `data`, the first chunk, to at most `size` bytes. The excess goes back into the queue."""
         parts = [data]
         remaining = size - len(data)
         while self._received and remaining > 0:
@@ -327,7 +331,7 @@ class Stream(Endpoint):
             self._in_flight += size
             if size == room:
                 self.set_ready(self.ready & READ)
-            if not self.peer:
+            if not self.peer:  # Data within one node arrives at once.
                 self.flush()
         return size
 
@@ -412,7 +416,7 @@ class Stream(Endpoint):
         elif type(segment) is Fin and not self.connecting:
             self._read_closed = True
             self.set_ready(BOTH if self._write_closed else self.ready | READ)
-        elif not self._disconnected:
+        elif not self._disconnected:  # A reset, or a FIN before the connection was established.
             self._on_reset()
 
     def connected(self) -> None:

@@ -1,4 +1,8 @@
-"""Replacements for Python's network functions."""
+"""Replacements for Python's network functions.
+
+Inside a node, the entries of `FUNCTIONS` and `METHODS` replace the real ones. Each receives the node's machine, then
+the usual arguments. `rejecting` makes a replacement that ends the run with advice.
+"""
 
 import os
 import select
@@ -21,7 +25,7 @@ from .tls import wrap_bio
 
 def _pair(machine: Machine, family: int | None = None, type: int = socket.SOCK_STREAM, proto: int = 0) -> Any:
     """As `socket.socketpair`."""
-    if type & 0xF != socket.SOCK_STREAM:
+    if type & 0xF != socket.SOCK_STREAM:  # The mask removes SOCK_NONBLOCK and SOCK_CLOEXEC.
         raise unsupported_error("a datagram socket pair", "use a stream socket pair, or bind two sockets")
     return tuple(Socket(-1, type, proto, machine.network.new_descriptor(end)) for end in machine.network.new_pair())
 
@@ -29,7 +33,7 @@ def _pair(machine: Machine, family: int | None = None, type: int = socket.SOCK_S
 def _new_connection(machine: Machine, connection: Any, handle: int, *args: Any, **kwargs: Any) -> None:
     """The constructor of a `multiprocessing` connection. Its finalizer may run when this node does not."""
     NEW_CONNECTION(connection, handle, *args, **kwargs)
-    if handle > DESCRIPTOR_BASE:
+    if handle > DESCRIPTOR_BASE:  # A simulated descriptor.
         connection._close = partial(machine.network.close, handle)
 
 
@@ -48,7 +52,7 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     select: {"select": wait_for_files, "poll": Poll},
     socket: {
         "getaddrinfo": look_up,
-        "gethostbyname": lambda machine, host: look_up(machine, host, 0)[0][4][0],
+        "gethostbyname": lambda machine, host: look_up(machine, host, 0)[0][4][0],  # The host of the first result.
         "gethostbyname_ex": _host,
         "gethostbyaddr": _host,
         "getnameinfo": lambda machine, address, flags: (address[0], str(address[1])),

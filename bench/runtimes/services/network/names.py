@@ -26,6 +26,7 @@ def look_up(
 ) -> list[tuple[Any, ...]]:
     """Replace `getaddrinfo`. Node names resolve to IPv4. The real function gets only numeric hosts, so uses no DNS."""
     name = host.decode() if isinstance(host, bytes) else host
+    # Without a host, prefer IPv4. If the port is None too, the real function raises the error.
     if not name and family != AF_INET6 and (name is not None or port is not None):
         name = "0.0.0.0" if flags & AI_PASSIVE else "127.0.0.1"
     elif name and not flags & AI_NUMERICHOST:
@@ -34,6 +35,7 @@ def look_up(
         except ValueError:
             loopback = "::1" if family == AF_INET6 else "127.0.0.1"
             name = loopback if name == "localhost" else machine.addresses.of(node_at(machine, name))
-            flags |= AI_V4MAPPED
+            flags |= AI_V4MAPPED  # An IPv6 lookup then returns an address such as ::ffff:10.0.0.1.
+    # `outside` selects the real function. AI_ADDRCONFIG would make its result depend on this machine's interfaces.
     with outside():
         return getaddrinfo(name or None, port, family, type, proto, flags & ~AI_ADDRCONFIG | AI_NUMERICHOST)

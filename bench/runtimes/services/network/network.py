@@ -1,6 +1,9 @@
 """The network stack of one boot of a node: ports, connections and file descriptors.
 
 Data between two sockets of one node arrives at once. Data for other nodes travels in messages (segments.py).
+
+If the servers were written to share one machine, `addresses.ports` has a port for each. 127.0.0.1 with such a port then
+leads to that server (its `owner`) from any node. Otherwise `ports` is empty, and loopback traffic stays in its node.
 """
 
 import os
@@ -148,7 +151,7 @@ class Network:
     def _free_port(self, kind: int) -> int:
         while True:
             self._port_counter += 1
-            port = FIRST_EPHEMERAL_PORT + self._port_counter % FIRST_EPHEMERAL_PORT
+            port = FIRST_EPHEMERAL_PORT + self._port_counter % FIRST_EPHEMERAL_PORT  # 32768 to 65535
             if not self._bound.get((kind, port)):
                 return port
 
@@ -175,7 +178,7 @@ class Network:
         if host in LOCAL_HOSTS:
             return LOOPBACK, port
         try:
-            number = parse_ip(host.partition("%")[0])
+            number = parse_ip(host.partition("%")[0])  # without an IPv6 zone, such as %eth0
         except ValueError:
             return self.machine.addresses.of(node_at(self.machine, host)), port
         return str(getattr(number, "ipv4_mapped", None) or number), port
@@ -192,9 +195,10 @@ class Network:
 
     def connect(self, stream: Stream, address: Any) -> None:
         """Start a non-blocking connect. The stream becomes writable once it is established or refused."""
-        stream.check()
+        stream.check()  # Raises a pending error, such as a refusal.
         if stream.connecting:
             raise os_error(EALREADY)
+        # As on Linux, the first call after EINPROGRESS succeeds, and only later ones raise EISCONN.
         if stream.is_connected and stream.unconfirmed:
             stream.unconfirmed = False
             return
@@ -228,6 +232,7 @@ class Network:
         stream.unconfirmed = True
 
         if peer:
+            # Both ends know the connection by this name. The epoch (boot count) keeps it unique across restarts.
             stream.name = f"{self.machine.name}.{self.machine.epoch}.{self._port_counter}"
             self._port_counter += 1
             stream.peer = peer
@@ -248,7 +253,7 @@ class Network:
     def connect_datagram(self, endpoint: DatagramEndpoint, address: Any) -> None:
         """Connect a datagram socket, which sets its default destination and only accepted source."""
         if endpoint.family == AF_UNIX:
-            _unix_key(_unix_name(address))
+            _unix_key(_unix_name(address))  # Raises if the socket file does not exist.
             endpoint.remote = address
             return
         host, port = self.resolve(address)
@@ -352,6 +357,7 @@ class Network:
     def receive_datagram(self, source: str, datagram: Datagram) -> None:
         """Process an incoming datagram or a port-unreachable error."""
         addresses = self.machine.addresses
+        # `source` is the sending node, and `datagram.source` is its port.
         sender = LOOPBACK if addresses.owner(datagram.source) == source else addresses.of(source), datagram.source
         receiver = self._receiver(SOCK_DGRAM, self.machine.address, datagram.port, sender)
         if type(datagram) is Unreachable:

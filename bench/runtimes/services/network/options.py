@@ -36,6 +36,7 @@ def get_option(end: Endpoint, level: int, name: int, length: int) -> int | bytes
     value = _packed(
         READ_ONLY_OPTIONS[key](end) if key in READ_ONLY_OPTIONS else end.options.get(key, DEFAULTS.get(key, 0))
     )
+    # As in Python's `getsockopt`, the result is an int unless a length is passed.
     return value.ljust(length, b"\0")[:length] if length else struct.unpack_from("i", value.ljust(4, b"\0"))[0]
 
 

@@ -1,4 +1,8 @@
-"""`select`, `poll` and `epoll` for simulated sockets and pipes. Python's `selectors` run on them."""
+"""`select`, `poll` and `epoll` for simulated sockets and pipes. Python's `selectors` run on them.
+
+Simulated descriptors are greater than `DESCRIPTOR_BASE`. Each wait first calls `scheduler.turn`, which counts one
+iteration of the program's loop and may suspend the thread briefly, as a busy machine would.
+"""
 
 import select
 from errno import EBADF, ENOENT
@@ -47,6 +51,7 @@ class Poll:
         self._masks: dict[int, int] = {}
 
     def register(self, fd: Any, eventmask: int = POLLIN | POLLOUT) -> None:
+        # Reject a real file. A closed descriptor is accepted, and reported as POLLNVAL.
         if descriptor_of(fd) < DESCRIPTOR_BASE:
             watchable(self._machine, descriptor_of(fd))
         self._masks[descriptor_of(fd)] = eventmask
@@ -79,6 +84,7 @@ class Epoll(Poll):
     closed = False
 
     def __new__(cls, *args: Any, **kwargs: Any) -> Any:
+        # Outside a node, create a real one.
         return REAL_EPOLL(*args, **kwargs) if here.machine is None else super().__new__(cls)
 
     def __init__(self, sizehint: int = -1, flags: int = 0) -> None:

@@ -20,7 +20,7 @@ class Selector(selectors._BaseSelectorImpl):
         self._scheduler = machine.scheduler
         self._watched: dict[int, Endpoint] = {}
         self._ready: Ready = {}
-        self._any_ready = self._ready.__len__
+        self._any_ready = self._ready.__len__  # The wait condition. `wake` recognizes it by identity.
 
     def register(self, fileobj: Any, events: int, data: Any = None) -> SelectorKey:
         key = super().register(fileobj, events, data)
@@ -30,7 +30,7 @@ class Selector(selectors._BaseSelectorImpl):
             super().unregister(fileobj)
             raise
         endpoint.watches.append((self._ready, key.fd, events, key))
-        endpoint.set_ready(endpoint.ready)
+        endpoint.set_ready(endpoint.ready)  # Adds it to `_ready` if it is ready already.
         return key
 
     def unregister(self, fileobj: Any) -> SelectorKey:
@@ -48,14 +48,14 @@ class Selector(selectors._BaseSelectorImpl):
         scheduler, ready = self._scheduler, self._ready
         if timeout != 0 and not ready:
             scheduler.idle(None if timeout is None else scheduler.deadline(timeout), self._any_ready)
-        scheduler.turn()
+        scheduler.turn()  # Counts a loop iteration, and may suspend the thread briefly, as a busy machine would.
         return [*ready.values()] if ready else []
 
     def wake(self) -> None:
         """End the wait of the main thread's event loop, although no file is ready."""
         main = self._scheduler.main
         if main.condition is self._any_ready:
-            main.due = 0
+            main.due = 0  # Its deadline has now passed.
 
     def close(self) -> None:
         for number in [*self._watched]:

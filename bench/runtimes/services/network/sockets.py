@@ -1,4 +1,8 @@
-"""The `socket.socket` of a simulated node. It calls its endpoint, and waits if the socket is a blocking one."""
+"""The `socket.socket` of a simulated node. It calls its endpoint, and waits if the socket is a blocking one.
+
+The *endpoint* is the kernel's side of the socket, with its buffers and connection state. `here.machine` is the node
+whose code is running.
+"""
 
 import socket
 import struct
@@ -34,6 +38,7 @@ class Socket(socket.socket):
         self._network: Network = here.machine.network
         if fileno is None:
             family = socket.AddressFamily(socket.AF_INET if family < 0 else family)
+            # -1 means the default. The mask removes SOCK_NONBLOCK and SOCK_CLOEXEC.
             kind = socket.SocketKind(SOCK_STREAM if type < 0 else type & 0xF)
             if kind not in (SOCK_STREAM, SOCK_DGRAM) or family not in FAMILIES:
                 raise unsupported_error(f"a socket of {family.name} and {kind.name}", "use TCP, UDP or unix sockets")
@@ -48,7 +53,7 @@ class Socket(socket.socket):
         if timeout is not None:
             self.settimeout(timeout)
 
-    __hash__ = hashes.sequential_hash
+    __hash__ = hashes.sequential_hash  # Gives sets of sockets a deterministic order.
 
     # Properties
 
@@ -124,7 +129,7 @@ class Socket(socket.socket):
         try:
             self.connect(address)
         except OSError as error:
-            return error.errno or EAGAIN
+            return error.errno or EAGAIN  # A timeout has no errno.
         return 0
 
     def shutdown(self, how: int) -> None:
@@ -146,14 +151,14 @@ class Socket(socket.socket):
         return number
 
     def __del__(self) -> None:
-        if getattr(self, "_Socket__fd", -1) >= 0:
+        if getattr(self, "_Socket__fd", -1) >= 0:  # It is unset if the constructor raised.
             self._real_close()
 
     # Data
 
     def recv(self, size: int, flags: int = 0) -> bytes:
         end = self.__endpoint
-        if end.ready & READ and size > 0 and not flags and self.__timeout == 0.0:
+        if end.ready & READ and size > 0 and not flags and self.__timeout == 0.0:  # The fast path for event loops.
             return end.recv(size)  # type: ignore[no-any-return]
         data: bytes = end.read(size, self.__timeout, flags)
         if flags & socket.MSG_WAITALL and not flags & socket.MSG_PEEK and end.blocking and end.kind == SOCK_STREAM:
@@ -193,6 +198,7 @@ class Socket(socket.socket):
         host = self.__endpoint.address[0]
         if host == ANY_ADDRESS:
             host = LOOPBACK if source[0].startswith("127.") else self._network.machine.address
+        # The layouts are those of in6_pktinfo and in_pktinfo, with the interface index 1.
         if self.__endpoint.has_option(socket.IPV6_RECVPKTINFO, IPPROTO_IPV6):
             address = socket.inet_pton(socket.AF_INET6, family_address(socket.AF_INET6, (host, 0))[0])
             return [(IPPROTO_IPV6, IPV6_PKTINFO, struct.pack("16sI", address, 1))]
@@ -214,6 +220,7 @@ class Socket(socket.socket):
     def sendto(self, data: Any, *where: Any) -> int:
         if self.type != SOCK_DGRAM:
             return self.send(data)
+        # `where` is (address,) or (flags, address).
         return self.__endpoint.sendto(data, where[-1])  # type: ignore[no-any-return]
 
     def sendmsg(self, buffers: Any, ancdata: Any = (), flags: int = 0, address: Any = None) -> int:
