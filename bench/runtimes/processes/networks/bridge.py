@@ -89,7 +89,10 @@ def packet_selector(fault: Fault) -> str:
         # The kernel lets a second's worth pass at once, and `burst` comes on top of it.
         limit = f"limit rate over {fault.bandwidth} bytes/second burst {_MAX_FRAME_BYTES} bytes"
         return f"update @meters {{ ip saddr . ip daddr {limit} }}"
-    return f"numgen random mod {_RATE_RESOLUTION} < {max(1, round(fault.rate * _RATE_RESOLUTION))}"
+    threshold = max(1, round(fault.rate * _RATE_RESOLUTION))
+    if threshold == _RATE_RESOLUTION:
+        return ""  # All packets. nft rejects a comparison with a value that `numgen` cannot produce.
+    return f"numgen random mod {_RATE_RESOLUTION} < {threshold}"
 
 
 def main() -> None:

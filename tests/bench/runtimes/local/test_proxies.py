@@ -62,12 +62,18 @@ def test_a_reset_ends_the_connection() -> None:
     [
         (fault("packets.loss", rate=0.05), "numgen random mod 10000 < 500"),
         (fault("packets.loss", rate=0.000001), "numgen random mod 10000 < 1"),
-        (fault("packets.loss", rate=1.0), "numgen random mod 10000 < 10000"),
+        (fault("packets.loss", rate=0.9999), "numgen random mod 10000 < 9999"),
         (fault("packets.bandwidth", bandwidth=5000), "limit rate over 5000 bytes/second burst 1514 bytes"),
     ],
 )
 def test_rules_select_what_is_dropped(given: Fault, words: str) -> None:
     assert words in packet_selector(given)
+
+
+@pytest.mark.parametrize("rate", [1.0, 0.99999])
+def test_total_loss_selects_every_packet(rate: float) -> None:
+    """nft rejects `mod 10000 < 10000` as out of range."""
+    assert packet_selector(fault("packets.loss", rate=rate)) == ""
 
 
 def test_counters_are_read_from_what_nft_lists() -> None:
