@@ -28,6 +28,7 @@ NETWORK_EFFECTS: Final = frozenset({"network", "net", "latency", "delay", "slow"
 def closest_fault(name: str, known: Collection[str]) -> str:
     """Return the fault that the user probably meant, or ""."""
     words = re.findall("[a-z]+", name.lower())
+    # A near-exact match (similarity 0.85) beats the keywords. A looser one is the last resort.
     if misspelled := get_close_matches(".".join(words), known, 1, 0.85):
         return misspelled[0]
     for fault, keywords in KEYWORDS.items():

@@ -25,7 +25,7 @@ class FaultPacer:
         """Whether new faults must wait. Initially, they wait until clients are served."""
         self._expected = expected
         self._silence = max(MAX_SILENCE_NS, MAX_SILENT_INTERVALS * interval)
-        self._recovery = expected // 6
+        self._recovery = expected // 6  # The estimated time from the end of the faults to the next success.
         self._served_time = 0
         self._last_success_at = 0
         self._faults_ended_at: int | None = None
@@ -42,12 +42,14 @@ class FaultPacer:
             self._recovery = max(self._recovery, now - self._faults_ended_at)
         self._last_success_at = now
         self._faults_ended_at = None
-        if self.waiting and 2 * self._served_time >= now:
+        if self.waiting and 2 * self._served_time >= now:  # The served time has caught up with the unserved time.
             self.waiting = False
 
     @property
     def deadline(self) -> int:
         """The time at which the faults must end, unless an operation succeeds first."""
+        # At `2 * served + margin`, the unserved time exceeds the served time by the margin. Clients are served a third
+        # of the time if that excess, including the recovery, is a third of the phase.
         margin = max(self._expected // 20, self._expected // 3 - self._recovery)
         return max(self._last_success_at + self._silence, 2 * self._served_time + margin)
 

@@ -2,6 +2,8 @@
 
 The shapes follow Jepsen (`jepsen.nemesis`: halves, isolated node, bridge, majorities ring), but clients are nodes too.
 Unless a shape cuts its links, a client reaches every server, so that an isolated primary still gets requests.
+
+`split(a, b)` cuts all links between its arguments. `directed_cut(receivers, senders)` cuts only one direction.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -65,8 +67,9 @@ def majorities_ring(nodes: Nodes, random: Random) -> Grudge:
     servers = _shuffled(nodes.servers, random)
     if len(servers) <= 3:
         return bridge(nodes, random)
+    # The neighbors on each side that make a majority: 1 for five servers, and 2 for seven.
     reach = (len(servers) // 2 + 1) // 2
-    far = range(reach + 1, len(servers) - reach)
+    far = range(reach + 1, len(servers) - reach)  # The distances around the ring that are cut.
     return tuple(sorted((src, servers[index - step]) for index, src in enumerate(servers) for step in far))
 
 

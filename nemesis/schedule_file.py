@@ -18,8 +18,9 @@ from .selection import NONE, PATTERNS, SWARM
 
 def is_schedule_file(faults: str) -> bool:
     """Return whether a `--faults` value names a schedule file rather than fault types."""
-    first = faults.partition(",")[0].partition(".")[0]
+    first = faults.partition(",")[0].partition(".")[0]  # "messages" for "messages.loss,kill".
     families = {name.partition(".")[0] for name in (*FAMILIES, *PATTERNS, SWARM, NONE)}
+    # A file that happens to be called `kill` does not hide the fault type.
     return faults.lower().endswith(".json") or (first not in families and Path(faults).is_file())
 
 
@@ -55,6 +56,7 @@ def load_schedule(path: Path, nodes: Collection[str] | None = None) -> tuple[Fau
 
 def _in_nanoseconds(path: Path, position: int, entry: dict[str, Any]) -> dict[str, Any]:
     """Convert an entry's times to nanoseconds. As in `Fault`, a numbered entry with integer times is unchanged."""
+    # `length_of` rejects very small integers as times that lack a unit, but a saved run may contain such times.
     is_recorded = "unit" in entry and not any(isinstance(entry.get(name), str | float) for name in TIME_FIELDS)
 
     def converted(name: str, raw: Any) -> Any:

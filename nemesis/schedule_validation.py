@@ -62,11 +62,12 @@ def validate_schedule(
             continue
         require_family(where, position, fault.family)
         try:
-            msgspec.convert(msgspec.to_builtins(fault), Fault)
+            msgspec.convert(msgspec.to_builtins(fault), Fault)  # A Struct's constructor does not check field types.
         except msgspec.ValidationError as error:
             raise UsageError(f"{where}: fault {position}: {error}") from None
         if problem := next(_fault_errors(fault, nodes, units), None):
             raise UsageError(f"{where}: fault {position}: {problem}")
+        # `in_outage`: it waits for the start, failover or end of an outage.
         if fault.in_outage and isinstance(fault.at, Trigger) and fault.at.follows in non_outages:
             advice = "set its `outage` field, or use the moments `start` and `stop`"
             raise UsageError(f"{where}: fault {position}: unit {fault.at.follows} is not an outage: {advice}")
@@ -168,7 +169,7 @@ def _amount_errors(fault: Fault) -> Iterator[str]:
 def _target_errors(fault: Fault, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
     if "trigger" in fault.ends and not isinstance(fault.at, Trigger):
         yield "`on` is trigger, but `at` is a time; use a trigger for `at`, or choose a different target"
-    for selector in fault.ends:
+    for selector in fault.ends:  # One selector, or both sides of `A > B`.
         if selector not in SELECTORS:
             yield from _selector_errors(selector, nodes, units, SELECTORS)
 
@@ -195,7 +196,7 @@ def _selector_errors(
 ) -> Iterator[str]:
     """Yield an error message if a selector refers to an unknown node or fault."""
     reference = reference_in(on)
-    if reference.kind:
+    if reference.kind:  # For example, `role:leader` or `unit:3`.
         if reference.kind != "role" and reference.unit not in units:
             yield f"{on!r}: there is no unit {reference.name}"
         return
@@ -209,7 +210,7 @@ def _shape_errors(fault: Fault) -> Iterator[str]:
     if fault.family in REQUESTS:
         if fault.shape not in ("", "requests", "replies"):
             yield f"the `shape` of {fault.family} must be requests or replies, not {fault.shape!r}"
-    elif len(fault.ends) > 1:
+    elif len(fault.ends) > 1:  # `on` has the form `A > B`.
         if not fault.family.startswith(("partition", *LINK_FAULT_PREFIXES)):
             yield f"a {fault.family} does not act on links; `on` must be a single selector, without >"
         if fault.shape:

@@ -3,6 +3,9 @@
 A search mixes four types of runs: random faults (`drawn`), crash-point injection (`aimed`), quorum churn (`walk`) and
 thread suspension (`stall`). A churn run consists of *steps* (`Scene`), in each of which one server leaves and another
 returns. A *stranded* write is sent to a server that is cut off. A *move* drives servers towards rare crash points.
+
+A *stall* suspends one thread at a *point*, a code location. *Localization* reruns a failure to find the steps or the
+point that it needs. A value that a tuple of choices repeats is picked more often.
 """
 
 from typing import Final, NamedTuple

@@ -1,4 +1,9 @@
-"""Selects the fault types and patterns that the user requested and the fault model allows."""
+"""Selects the fault types and patterns that the user requested and the fault model allows.
+
+In the fault model, `foreign` means external programs, and `traced` that they run in simulated mode. `sockets` marks
+simulated asyncio services, and `holds` a network that can buffer traffic. A non-empty `model.swarm` replaces the
+default fault types. `Tolerance.cut` allows network faults. `within` is always the list of permitted names.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
@@ -80,7 +85,7 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
         return tolerance.cut
     if family == "patient-clients":
         return model.sockets or guarantees_responses(model)
-    if family == "old-messages":
+    if family == "old-messages":  # A service's datagrams can be duplicated even if its connections are reliable.
         return tolerance.cut and (model.sockets or not (model.foreign or model.reliable or model.fifo))
     if family == "links.hold":
         return tolerance.cut and model.holds
@@ -88,13 +93,13 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
         return False
     if family in STOPS:
         return limit(family, tolerance) > 0
-    if family == "stall":
+    if family == "stall":  # Suspends one thread, which counts as a pause.
         return model.traced and limit("pause", tolerance) > 0
     if family == "cpu.slow":
         return limit("pause", tolerance) > 0
     if family == "files.limit":
         return not model.reliable and (tolerance.cut or model.foreign)
-    if family in FILE_ERRORS:
+    if family in FILE_ERRORS:  # No fault model covers I/O errors or a full disk.
         return False
     if family == "clock.drift":
         return tolerance.drift > 0
@@ -102,7 +107,7 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
         return tolerance.jump > 0
     if family.startswith("messages.") and model.foreign:
         return False
-    return tolerance.cut and not (model.reliable and family in LOSSY)
+    return tolerance.cut and not (model.reliable and family in LOSSY)  # The remaining network faults.
 
 
 def guarantees_responses(model: FaultModel) -> bool:

@@ -27,6 +27,7 @@ def sides(grudge: Grudge) -> tuple[tuple[str, ...], ...]:
 
     Nodes without cut links, such as the middle of a bridge, are on no side.
     """
+    # Group the nodes by the senders that they cannot hear. In a split, those are exactly the nodes outside the group.
     dropped: dict[str, set[str]] = {node: set() for link in grudge for node in link}
     for src, dst in grudge:
         dropped[dst].add(src)

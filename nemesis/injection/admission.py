@@ -42,8 +42,9 @@ def rejection_reason(family: Family, name: str, cluster: ClusterState, model: Fa
     if model is None:
         return ""
     reason = _exceeded_limit(family, name, cluster, model)
-    if reason or family == "pause":
+    if reason or family == "pause":  # A pause loses no data, so the checks below do not apply.
         return reason
+    # `spare` and `spare_disk` are the system's optional callbacks: does it survive losing this node's data now?
     if cluster.spare is not None and not cluster.spare(cluster.up, name):
         return f"the memory of {name} cannot be spared now"
     if family == "disk.loss" and cluster.spare_disk is not None and not cluster.spare_disk(cluster.up, name):
@@ -87,13 +88,13 @@ def _exceeded_limit(family: Family, name: str, cluster: ClusterState, model: Fau
     if family == "corruption":
         if len(members) < MIN_REPLICAS:
             return f"damage needs {MIN_REPLICAS} replicas, so that two are left: add some, or use --beyond-tolerance"
-        if damaged := sorted(cluster.lost - {name}):
+        if damaged := sorted(cluster.lost - {name}):  # `lost`: the servers with a lost or corrupted disk.
             return f"only one server may be damaged in a run, and that is {damaged[0]}"
 
     kill_limit, pause_limit = limit("kill", tolerance), limit("pause", tolerance)
     if not (pause_limit if family == "pause" else kill_limit):
         return f"{name} may not be {'paused' if family == 'pause' else 'killed'}"
-    if family in KILLS and len(down) >= kill_limit:
+    if family in KILLS and len(down) >= kill_limit:  # `KILLS`: all types in which a server loses its memory.
         return f"only {kill_limit} of {group_label} may be down at once"
     if family == "pause" and len(paused) >= pause_limit:
         return f"only {pause_limit} of {group_label} may be paused at once"

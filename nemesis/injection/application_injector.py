@@ -1,4 +1,8 @@
-"""Extends the injector with the faults of simulated applications: request delays, request losses and deploys."""
+"""Extends the injector with the faults of simulated applications: request delays, request losses and deploys.
+
+An *application* is a set of interdependent services, such as an API, a worker and a database. A `Unit` is a fault with
+resolved targets. Its `grudge` lists the affected links, and an integer `unit` is its id.
+"""
 
 from collections.abc import Callable, Collection
 from typing import Final, Protocol
@@ -38,7 +42,7 @@ class ApplicationInjector(FaultInjector):
         fault = unit.fault
         if self._time.now < self._quiet_until:
             unit = Unit(fault=fault, downgraded="a test has asked for a quiet period")
-        elif fault.family in REQUESTS and fault.type == ANY_CLASS:
+        elif fault.family in REQUESTS and fault.type == ANY_CLASS:  # The plan leaves the request type open.
             kind = self.requests.kinds.choose(fault, unit.grudge, stream(self._seed, "kind", str(fault.unit)))
             unit = replace(unit, fault=replace(fault, type=kind))
         super().begin(unit)

@@ -10,4 +10,4 @@ class ArmedFault:
         self.fault = fault
         self.trigger = trigger
         self.ends = ends
-        self.match_count = 0
+        self.match_count = 0  # The matching events so far, which the injector compares with `trigger.n`.

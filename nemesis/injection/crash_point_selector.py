@@ -1,4 +1,8 @@
-"""Selects the crash points at which a server is killed or loses power. point_kinds.py defines *site* and *point*."""
+"""Selects the crash points at which a server is killed or loses power.
+
+A *site* is a named location, such as `remove log.# > sync`, and a *point* is one visit to it. The injector calls
+`choose` at each point. bench/runner/controllers/crash_points.py sets `is_stalled` and `is_held`, and raises `level`.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
@@ -29,6 +33,7 @@ class CrashPointSelector:
         self.last_writes: dict[str, int] = {}
         """For each server, the invocation time of the last write that it acknowledged, if the mode can observe it."""
         self.faults: list[Fault] = []
+        # Start at the median level of the sites from earlier runs. `rank` is 0 for a promising site, and otherwise 1.
         self.level = median_low([tries + rank(site) for site, tries in aim.tried] or [1])
         self.is_stalled = False
         """Set while clients are not being served. Faults on other servers would then only hide the cause."""
@@ -40,11 +45,11 @@ class CrashPointSelector:
         self._settings = aim
         self._model = model
         self._groups: Mapping[str, str] = {}
-        self._units = units
+        self._units = units  # Yields unused fault ids.
         self._random = stream(seed, "nemesis", "points")
         self._tried = Counter(dict(aim.tried))
-        self._visits: defaultdict[tuple[str, str], list[int]] = defaultdict(list)
-        self._chosen_at = -FAULT_START_WINDOW_NS
+        self._visits: defaultdict[tuple[str, str], list[int]] = defaultdict(list)  # Times, by server and site.
+        self._chosen_at = -FAULT_START_WINDOW_NS  # So that a fault can be chosen at time 0.
 
     @property
     def is_done(self) -> bool:
@@ -98,12 +103,12 @@ class CrashPointSelector:
         ):
             return False
         others = (state for name, state in self.servers.items() if name != server)
-        if self.servers[server].start_attempts > 1:
+        if self.servers[server].start_attempts > 1:  # It counts the starts since the server last served.
             return False
         return all(state.up and not state.start_attempts for state in others)
 
     def _should_try(self, server: str, site: str) -> bool:
-        only = self._settings.only
+        only = self._settings.only  # If not empty, the run tries no other sites.
         if len(only) > 1:  # Crash a serving server at the first site, and at the next one during its recovery.
             step = self.servers[server].start_attempts
             return step == len(self.faults) % len(only) and site == only[step]
@@ -111,7 +116,7 @@ class CrashPointSelector:
             return site in only
         tries = self._tried[site]
         site_level = tries + max(rank(site), self.servers[server].start_attempts)
-        if site in self._settings.spared or site_level >= self.level:
+        if site in self._settings.spared or site_level >= self.level:  # A spared site has a known failure.
             return False
         return not tries or self._random.random() < RETRY_PROBABILITY
 
@@ -130,7 +135,10 @@ class CrashPointSelector:
 
 
 def _trigger_for_last_visit(server: str, site: str, visits: list[int]) -> Trigger:
-    """Return a trigger for the last visit. It counts from halfway since the previous one, to survive shrinking."""
+    """Return a trigger for the last visit. It counts from halfway since the previous one, to survive shrinking.
+
+    For visits at the times 10, 30 and 30, it waits for the second visit (`n=2`) from time 20 on.
+    """
     now = visits[-1]
     same_time = visits.count(now)
     after = (visits[-same_time - 1] + now + 1) // 2 if len(visits) > same_time else 0

@@ -16,7 +16,9 @@ def after_kill(disk: Disk, family: Family, draw: Callable[..., float]) -> Disk:
     """
     if family == "disk.loss":
         return Disk()
-    unsynced = disk.unsynced
+    unsynced = disk.unsynced  # The number of unsynced writes.
+    # The first argument of `draw` names the decision. 0: whether any prefix survives, 1: its length, 2: whether one
+    # write survives, 3: the fraction of a torn write that remains.
     if family in ("disk.reorder", "disk.torn"):
         survives = [draw(2, number) < 0.5 for number in range(unsynced)]
         disk.crash_keeping(survives, draw(3) if family == "disk.torn" else None)

@@ -1,4 +1,8 @@
-"""Decides whether a fault explains a server's exit. Only a fault beyond the fault model can."""
+"""Decides whether a fault explains a server's exit. Only a fault beyond the fault model can.
+
+For example, a server may exit when its disk is full, but not because of a partition that it claims to tolerate. An
+explained exit does not fail the run. A *time skip* (the fault type `idle`) advances all servers' clocks.
+"""
 
 from collections.abc import Container, Sequence
 from typing import Final
@@ -20,12 +24,13 @@ DEADLINE_DETECTION_NS: Final = SECOND
 def exceeds_fault_model(unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
     """Return whether a fault that is about to start exceeds the model in its type, size or number of servers."""
     family = unit.fault.family
-    if family in STOPS:
+    if family in STOPS:  # Kills and pauses.
         _, rejection = admit(family, unit.nodes, cluster, model)
         return bool(rejection)
+    # A network fault has no `nodes`, only links (`grudge`).
     targets = unit.nodes or [name for link in unit.grudge for name in link if name in cluster.groups]
     tolerances = [model.tolerance(cluster.groups[name]) for name in targets]
-    if family in CLOCKS:
+    if family in CLOCKS:  # `amounts` has each node's drift in parts per billion, or its jump in nanoseconds.
         bounds = (
             tolerance.drift * PER_BILLION if family == "clock.drift" else tolerance.jump for tolerance in tolerances
         )

@@ -183,7 +183,7 @@ class FileSiteNamer:
         if step.call == "sync":
             return self._before_sync(step)
         call = self._kind_of_write(step, time) if step.call == "write" else step.call
-        if call != "write":
+        if call != "write":  # This includes the rare writes: `write1`, `write2` and `rewrite`.
             return self._before_rare_step(call, step, time)
 
         if (rare := self._unfollowed) is not None:
@@ -202,6 +202,7 @@ class FileSiteNamer:
             self._destruction = rare
             self._syncs = 0
         if step.call not in ("write", "extend"):
+            # Only a truncation makes the next writes rare here. A new file's first write has `is_empty` for that.
             write_count = 0 if call == "truncate" else FIRST_WRITES
             self._writes[step.new_path or step.path] = write_count, time
 
@@ -211,6 +212,7 @@ class FileSiteNamer:
 
     def _kind_of_write(self, step: FileStep, time: int) -> str:
         """Classify a write: `write1` and `write2` start an empty file, and `rewrite` follows a long pause."""
+        # The default makes this process's first write to an existing, non-empty file a `rewrite`.
         count, last = (
             (0, time) if step.is_empty else self._writes.get(step.path, (FIRST_WRITES, time - 2 * RARE_WRITE_GAP_NS))
         )
@@ -227,6 +229,7 @@ class FileSiteNamer:
         return None
 
     def _before_sync(self, step: FileStep) -> Point:
+        """Name a sync. The first two after a destructive step may refer to it; `_syncs` counts them."""
         destruction = self._destruction
         self._syncs += 1
         if destruction is not None and self._syncs == 1:

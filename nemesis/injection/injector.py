@@ -4,6 +4,9 @@ The injector is independent of the runtime, which supplies primitives such as ki
 A `Unit` is a fault with resolved targets. Its id is `Fault.unit`.
 
 `TriggerMatcher` filters events, `ClusterObserver` tracks roles, and `ServerLifecycle` stops and restarts servers.
+
+A fault's life cycle: `arm` waits for its trigger, if it has one; `inject` resolves its targets; `begin` applies it;
+`undo` or `heal` ends it. A *point* is a place where the tracer can stop an external program (point_kinds.py).
 """
 
 from collections.abc import Mapping, Sequence
@@ -122,9 +125,9 @@ class FaultInjector:
         self._active[fault.unit] = unit
         self._targets[fault.unit] = unit.chosen
         self._apply(unit, effect)
-        if fault.until is not None and not fault.until_served:
+        if fault.until is not None and not fault.until_served:  # The runner decides when clients are served.
             self._add_trigger(ArmedFault(fault, fault.until, ends=True))
-        if unit.deposes:
+        if unit.deposes:  # An outage that has hit a leader.
             self._add_trigger(ArmedFault(fault, _FAILOVER_TRIGGER, ends=False))
         self._fire_dependent_triggers("start", fault.unit)
         self._listener.began(unit)
@@ -242,6 +245,7 @@ class FaultInjector:
             trigger = armed.trigger
             if trigger.moment != event or not self._matcher.matches(trigger, type_, node.name):
                 continue
+            # A rolling upgrade takes the next server down only while all servers serve.
             if armed.fault.family == "upgrade" and not armed.ends and not self._observer.are_all_serving():
                 continue
             armed.match_count += 1
@@ -296,6 +300,7 @@ class FaultInjector:
             for server in self._observer.live_servers().values():
                 server.role = server.believes()  # Only later role changes count.
         self._set_armed([*self.armed, armed])
+        # No started fault has the id -1.
         predecessor = self.effects.get(-1 if trigger.follows is None else trigger.follows)
         if predecessor is None:
             return
@@ -349,7 +354,7 @@ class FaultInjector:
     def _apply(self, unit: Unit, effect: Effect) -> None:
         """Apply a unit to its nodes and links."""
         fault, links = unit.fault, self._primitives.links
-        if fault.family == "idle":
+        if fault.family == "idle":  # A time skip of length `delay`.
             for name in unit.nodes:
                 require(self._primitives.simulator, fault.family).skip(name, fault.delay)
         elif fault.family in CLOCKS:
@@ -359,7 +364,8 @@ class FaultInjector:
                 require(self._primitives.resources, fault.family).restrict(name, fault, effect)
         elif fault.family == "admin" and unit.input is not None:
             self._time.call(0, self._invoke_admin_operation, unit)
-        elif fault.family != "stall":
+        elif fault.family != "stall":  # For a stall, `ThreadSuspender` has already suspended the thread.
+            # Does nothing for a network fault, which has links (`grudge`) but no `nodes`.
             self._lifecycle.stop(unit, effect)
         if fault.family in ("disk.loss", "corruption"):
             self._observer.servers_with_data_loss |= set(unit.nodes)
@@ -381,13 +387,13 @@ class FaultInjector:
         self.effects[unit_id].stopped = self._time.now
         for src, dst in unit.grudge:
             self._primitives.links.restore(src, dst, unit_id)
-        if unit.amounts:
+        if unit.amounts:  # Only clock faults have amounts.
             self._skew_clocks(unit, undo=True)
         if unit.operation:
             self._abandon_admin_operation(unit_id)
         if self._suspender:
             self._suspender.ended(unit_id)
-        if self._lifecycle.losing_power:
+        if self._lifecycle.losing_power:  # A power failure that ends before its delayed kill must still kill.
             self._lifecycle.cut_power(unit)
         for name in unit.nodes:
             if unit.fault.family in RESOURCE_FAULTS:
@@ -410,6 +416,7 @@ class FaultInjector:
         """Invoke the unit's operation under the number `-1 - unit_id`, unless the unit has already ended."""
         unit_id, now = unit.fault.unit, self._time.now
         if unit_id in self._active:
+            # A negative number cannot collide with a client's operation.
             op = Invocation(operation=-1 - unit_id, process=0, f=unit.operation, input=unit.input, time=now, node=ADMIN)
             require(self._primitives.admin, "admin").invoke(op)
 

@@ -1,4 +1,8 @@
-"""Binds the fault model's callbacks to the state of the live servers, for use in a `ClusterState`."""
+"""Binds the fault model's callbacks to the state of the live servers, for use in a `ClusterState`.
+
+`spare` and `spare_disk` say whether the system survives losing one server's memory or disk right now. `admin` generates
+the inputs of administrative operations, such as which shard to move.
+"""
 
 from collections.abc import Callable, Mapping
 from random import Random
@@ -24,12 +28,13 @@ def bind_admin_inputs(
     model: FaultModel, admin: Admin | None, live: Mapping[str, ServerState]
 ) -> Callable[[str, Random], Value] | None:
     """Return a function that generates an administrative operation's input, or None if no admin node is free."""
-    if admin is None or admin.open is not None:
+    if admin is None or admin.open is not None:  # `open` is its operation in progress.
         return None
     states = _visible_states(model, live)
     return lambda operation, random: model.admin[operation](states, random)
 
 
 def _visible_states(model: FaultModel, live: Mapping[str, ServerState]) -> Mapping[str, Any]:
+    """Return the callbacks' view of each server: its node, or the plain data that `model.excerpt` extracts."""
     excerpt = model.excerpt
     return {name: server.node if excerpt is None else excerpt(server.node) for name, server in live.items()}

@@ -1,4 +1,9 @@
-"""Counts the packets between servers, so that a fault can begin in the middle of a protocol."""
+"""Counts the packets between servers, so that a fault can begin in the middle of a protocol.
+
+Quorum churn ends its steps in this way. The `Ending` says which packets count: all (`packets`), those whose receiver
+then responds to a client (`response`: it has committed), or also those whose receiver then sends to several nodes
+(`broadcast`: it was elected). `sent` is always the time at which a packet was sent.
+"""
 
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
@@ -77,7 +82,7 @@ class PacketCount:
         An external program has no visible handlers. So its packets are attributed to the last packet from a peer,
         unless too much time has passed or a client has sent it a request since.
         """
-        if src not in self.servers:
+        if src not in self.servers:  # A client's request.
             self._reactions.pop(dst, None)
         reaction = self._reactions.get(src)
         if self.is_complete or reaction is None or sent > reaction.sent + REACTION_TIME_NS:

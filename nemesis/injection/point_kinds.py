@@ -51,7 +51,7 @@ FILE: Final = "file"
 """Every run observes file sites, because its summary and key events need the file system calls."""
 KINDS: Final[Mapping[str, SiteKind]] = {
     FILE: SiteKind(file_points.FileSiteNamer, rank=file_points.rank, repeated_step=file_points.rare_step),
-    STALL: SiteKind(None, family=STALL),
+    STALL: SiteKind(None, family=STALL),  # Locations at which one thread can be suspended.
 }
 
 

@@ -1,4 +1,9 @@
-"""Counts the disk events of traced servers, and finds the faults that a point triggers (point_kinds.py)."""
+"""Counts the disk events of traced servers, and finds the faults that a point triggers (point_kinds.py).
+
+A *site* is a named location at which the tracer can stop a server, and a *point* is one visit to it. `FILE` sites
+precede a file system call, and `STALL` sites are where one thread can be suspended. Starting a fault takes two steps:
+`reach` puts it in `due`, and the injector takes it from there once the server has stopped.
+"""
 
 from collections import Counter
 
@@ -53,6 +58,7 @@ class PointTracker:
         for armed in waiting:
             armed.match_count += 1
         fired = next((armed for armed in waiting if armed.match_count == armed.trigger.n), None)
+        # Scheduled faults come first. Otherwise crash-point injection may create a fault for this point.
         if fired is None and self._selector and (fault := self._selector.choose(node, point.site, now)):
             assert isinstance(fault.at, Trigger)
             fired = ArmedFault(fault, fault.at, ends=False)

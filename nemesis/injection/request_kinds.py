@@ -45,14 +45,15 @@ class InFlightMessage(NamedTuple):
 
 @dataclass
 class _KindStats:
-    first: InFlightMessage
+    first: InFlightMessage  # The first request of this type, which represents all of them.
     count: int = 0
-    rewrites: bool = False
+    rewrites: bool = False  # Whether two of them have overwritten the same row or key.
     links: set[tuple[str, str]] = field(default_factory=set)
     overwritten: set[str] = field(default_factory=set)
 
     def weight(self, fault: Fault) -> int:
         request = self.first
+        # A plain delay holds one request or response, on any link, for a fixed time.
         matters = request.writes if fault.is_plain_delay else request.commits
         weight = (WRITE_WEIGHT if matters else 1) * min(self.count, FULL_WEIGHT_COUNT)
         if _is_straggler(fault) and self.rewrites:
@@ -78,11 +79,12 @@ class RequestKinds:
 
     def choose(self, fault: Fault, links: Collection[tuple[str, str]], random: Random) -> str:
         """Select a request type that was sent on one of these links. If there is none, return "", which matches any."""
-        fault_key = fault.family, fault.shape, fault.on, _is_straggler(fault)
+        fault_key = fault.family, fault.shape, fault.on, _is_straggler(fault)  # Equal for similar faults.
         names = [name for name, kind in self._kinds.items() if not kind.links.isdisjoint(links)]
         if not names:
             return ""
         fewest = min(self._tries[name, fault_key] for name in names)
+        # Since 0 ** 0 is 1, a straggler chooses only among the types with the fewest tries.
         repeat_factor = 0 if _is_straggler(fault) else 1 / RETRY_PENALTY
         weights = [
             self._kinds[name].weight(fault) * repeat_factor ** (self._tries[name, fault_key] - fewest) for name in names

@@ -1,4 +1,8 @@
-"""Kills, pauses, resumes and restarts servers for the injector, and applies disk faults to killed servers."""
+"""Kills, pauses, resumes and restarts servers for the injector, and applies disk faults to killed servers.
+
+A *unit* is a fault with resolved targets. `effect.downgraded` tells the user why a fault was weaker than planned.
+`model.traced` means that external programs run in simulated mode, where their writes and syncs are visible.
+"""
 
 from collections.abc import Mapping, Sequence
 
@@ -34,7 +38,7 @@ class ServerLifecycle:
         """Servers that exited without being killed, and await a restart."""
         self._restarting: dict[str, int] = {}
         """For each restarted server that does not serve yet, the unit that killed it."""
-        self.losing_power: set[str] = set()
+        self.losing_power: set[str] = set()  # The servers between a power failure's `stop` and its `cut_power`.
         self._primitives = primitives
         self._time = primitives.time
         self._servers = primitives.servers
@@ -52,11 +56,12 @@ class ServerLifecycle:
             self._stopped_by[name] = effect.unit
             if family == "power":
                 self._servers.pause(name)
+                # `track_writes` needs a paused server. It returns a reason if the writes cannot be dropped later.
                 if reason := require(self._primitives.power, family).track_writes(name):
                     effect.downgraded = f"{name} was only killed, since {reason}"
                 elif not self._model.traced and self._tolerates_torn_writes(name):
                     effect.downgraded = f"no write is torn, since {_NEEDS_SIMULATOR}"
-                if unit.fault.rate and self._primitives.simulator:
+                if unit.fault.rate and self._primitives.simulator:  # A rate of 1 loses all unsynced data.
                     self._primitives.simulator.lose_all(name)
                 self.losing_power.add(name)
                 self._servers.resume(name)
@@ -112,11 +117,11 @@ class ServerLifecycle:
             if damage:
                 effect.detail += f" (damaged {name}/{damage})"
             else:
-                effect.count -= 1
+                effect.count -= 1  # The count began as the number of targets.
                 effect.downgraded = f"{name} was only killed, since it has no data files"
-        elif self._primitives.disks:
+        elif self._primitives.disks:  # Simulated Maelstrom nodes, which lose unsynced writes in every kill.
             return self._primitives.disks.lose_unsynced(name, family)
-        elif power and family in STORAGE:
+        elif power and family in STORAGE:  # An external program's lost disk, or its reordered or torn writes.
             if self._model.traced and family != "disk.loss":
                 return power.drop_writes(name)
             reason = "no real server can lose its disk" if family == "disk.loss" else _NEEDS_SIMULATOR

@@ -65,12 +65,14 @@ def describe_concurrent_activity(suspended: SuspensionPoint, passed: Iterable[Su
     """Describe what other threads did, as in: ran `store`. Prefer symbols that start like the suspended one."""
 
     def category(point: SuspensionPoint) -> tuple[bool, bool, bool]:
+        """Sort key: functions before system calls, then synchronizing steps first, then the program's own code."""
         return not point.symbol, point.is_plain, point.is_standard
 
     def shared_prefix_length(point: SuspensionPoint) -> int:
         return len(commonprefix([point.symbol, suspended.symbol]))  # noqa: RUF071
 
     nearest = sorted(passed, key=lambda point: (category(point), -shared_prefix_length(point)))[:MAX_LOOKUPS]
+    # Name only the functions of the best category. If there are none, name the system calls.
     in_code = [point for point in nearest if point.symbol and category(point) == category(nearest[0])]
     functions = dict.fromkeys(point.function() for point in in_code or nearest)
     names = [f"`{name}`" for name in functions][:MAX_NAMES]

@@ -28,7 +28,7 @@ from .suspension_points import NEVER, SuspensionPoint
 class StallSample(NamedTuple):
     duration: int
     """How long the thread is suspended. With 0 it continues."""
-    rest: int
+    rest: int  # The time from now until the point is sampled again. It includes the stall.
 
 
 class StallSampler:
@@ -54,8 +54,9 @@ class StallSampler:
         self, server: str, point: SuspensionPoint, now: int, *, may_suspend: bool, suspended_count: int = 0
     ) -> StallSample:
         """Sample the stall and the next rest for a visit, in nanoseconds."""
-        rules, site = self._settings, point.site
-        if site in rules.spared or (rules.only and site not in rules.only):
+        settings, site = self._settings, point.site
+        # `spared` sites have a known failure. `only` restricts a run to some sites, and turns the phases off.
+        if site in settings.spared or (settings.only and site not in settings.only):
             return StallSample(0, NEVER)
         self._visits[server, site] += 1
         random = stream(self._seed, "stall", server, site, str(self._visits[server, site]))
@@ -64,12 +65,12 @@ class StallSampler:
 
         is_open_phase = self._is_open_phase(now)
         if is_open_phase:
-            length = rules.longest if site in self._open and now >= self._next_open else 0
+            length = settings.longest if site in self._open and now >= self._next_open else 0
         else:
             length = self._sample_length(random, now, is_behind=is_behind) if self._is_eligible(site, now) else 0
 
         max_suspended = search_tuning.MAX_SUSPENDED_THREADS + (1 if is_behind else 0)
-        has_room = suspended_count < max_suspended and length >= rules.shortest
+        has_room = suspended_count < max_suspended and length >= settings.shortest
         duration = length if may_suspend and has_room and random.random() < chance else 0
         if duration:
             self._tries[site] += 1
@@ -92,6 +93,7 @@ class StallSampler:
         return length
 
     def _is_open_phase(self, now: int) -> bool:
+        # Only runs that look for races with a checkpoint have such phases.
         if not self._settings.after_checkpoints or not self._open or self._settings.only:
             return False
         phase_in_cycle = now // search_tuning.PHASE_NS % search_tuning.PHASES_PER_CYCLE
@@ -106,6 +108,7 @@ class StallSampler:
             return 1, False
         if is_first and not self._tries[point.site]:
             return search_tuning.FIRST_VISIT_CHANCE, False
+        # Points that are not known to synchronize, or are in the standard library, get fewer tries.
         weight = search_tuning.PLAIN_POINT_WEIGHT if point.is_plain or point.is_standard else 1
         level = self._tries[point.site] / weight
         self._latest.append((point.site, weight))
@@ -125,6 +128,7 @@ class StallSampler:
         """Charge a stall to the time budget. Overlapping stalls count once."""
         added = max(0, now + length - max(now, self._covered_until))
         self._covered_until = max(self._covered_until, now + length)
+        # With a share of 1/10, a stall of 20 ms uses the budget of 200 ms.
         self._paid_until = max(self._paid_until, now) + int(added / self._settings.share)
 
     def _sample_rest(self, server: str, now: int, random: Random, *, is_first: bool) -> int:
@@ -133,6 +137,7 @@ class StallSampler:
         resting = self._resting[server]
         while resting and resting[0] <= now:
             heapq.heappop(resting)
+        # With n points resting for n intervals on average, the server has one sampled visit per interval.
         rest = random.randrange(2 * search_tuning.VISIT_INTERVAL_NS * (len(resting) + 1))
         heapq.heappush(resting, now + rest)
         return rest

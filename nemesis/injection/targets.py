@@ -1,4 +1,8 @@
-"""Selects a fault's targets when it fires, from its selector, its shape and the fault model."""
+"""Selects a fault's targets when it fires, from its selector, its shape and the fault model.
+
+The result is a `Unit`. Its `chosen` are the selected nodes, `nodes` the servers on which the fault acts, and `grudge`
+the links on which it acts. In the private functions, `model=None` means that there are no limits.
+"""
 
 import math
 from collections import Counter
@@ -56,6 +60,7 @@ def resolve(
         sent = {name: math.isqrt(count) for name, count in sorted(cluster.sent().items()) if count}
         fault = replace(fault, type=weighted(sent, random) if sent else "")
     unit = _resolve_by_type(fault, cluster, model, random, beyond_tolerance)
+    # An outage lasts until a failover, and then for `linger` more. `foreign` means external programs.
     if fault.outage and (model.leaders or model.foreign):
         deposes = any(cluster.roles.get(name) in PRIMARY_ROLES for name in unit.chosen)
         if fault.on == "leader" and fault.linger and cluster.leaders and not deposes:
@@ -69,9 +74,9 @@ def _resolve_by_type(
     fault: Fault, cluster: ClusterState, model: FaultModel, random: Random, beyond_tolerance: bool
 ) -> Unit:
     limits = None if beyond_tolerance else model
-    if fault.until_served:
+    if fault.until_served:  # Clients must be served while this fault is active.
         return _resolve_availability_check(fault, cluster, model, random)
-    if fault.family == "idle":
+    if fault.family == "idle":  # A time skip, for all servers together.
         return Unit(fault=fault, nodes=tuple(sorted(cluster.groups)))
     if fault.family == "stall":  # `ThreadSuspender` has already checked the fault model and suspended the thread.
         nodes = (cluster.trigger,) if cluster.trigger else ()
@@ -87,6 +92,7 @@ def _resolve_by_type(
     if fault.family in ("clients.timeout", "patient-clients"):
         return Unit(fault=fault)
     unit = _resolve_link_fault(fault, cluster, limits, random)
+    # Simulated services (`sockets`) may use datagrams, which can be duplicated even if connections are reliable.
     if fault.family == "old-messages" and (model.reliable or model.fifo) and not model.sockets:
         return replace(unit, grudge=(), downgraded="links keep the order of messages here")
     if model.reliable and fault.family in LOSSY:
@@ -186,7 +192,7 @@ def _resolve_link_fault(fault: Fault, cluster: ClusterState, model: FaultModel |
     servers, clients = tuple(sorted(cluster.groups)), tuple(sorted(cluster.clients))
     targets_client = cluster.trigger in clients and fault.on == "trigger"
     candidates = [cluster.trigger] if targets_client and cluster.trigger else sorted(cluster.up) or list(servers)
-    chosen = _select(fault.ends[0], candidates, cluster, random)
+    chosen = _select(fault.ends[0], candidates, cluster, random)  # `ends` is `on`, split at ">".
     nodes = Nodes(servers, clients, tuple(sorted(name for name in chosen if name in (*servers, *clients))))
 
     if len(fault.ends) > 1:  # `A > B`
@@ -196,6 +202,7 @@ def _resolve_link_fault(fault: Fault, cluster: ClusterState, model: FaultModel |
     elif fault.family == "partition":
         grudge = SHAPES[fault.shape].generate(nodes, random)
     else:
+        # A request fault's shape selects the request or its response, and not the links.
         grudge = _links_of(nodes, "" if fault.family in REQUESTS else fault.shape)
 
     protected = {name for name, group in cluster.groups.items() if model is not None and not model.tolerance(group).cut}
@@ -261,7 +268,7 @@ def _select(on: str, candidates: Sequence[str], cluster: ClusterState, random: R
         if reference.kind == "rest":  # All of that fault's targets but one, preferably a follower.
             shuffled = random.sample(matches, len(matches))
             return sorted(shuffled, key=lambda name: cluster.roles.get(name) in PRIMARY_ROLES)[1:]
-    elif on in SUCCESSION_SELECTORS and on not in cluster.groups:
+    elif on in SUCCESSION_SELECTORS and on not in cluster.groups:  # A server's name wins.
         matches = [name for name in candidates if name in _by_succession(on, cluster)]
         matches = random.sample(matches, 1) if matches and on == "follower" else matches
     elif on == "group":

@@ -1,6 +1,9 @@
 """Decides whether to suspend a thread at a stall point, for a scheduled fault or at random.
 
 A random stall is recorded as a fault with a trigger, like a handwritten one, so it can be replayed without the others.
+
+A *stall* suspends one thread. Its *site* is the name of the code location, and `unit` is its fault id. The tracer calls
+`visit` when a thread reaches a point, and then skips that point until `rests_until`.
 """
 
 from collections import Counter
@@ -63,14 +66,14 @@ class ThreadSuspender:
         self.has_seen_points = False
         self.done_at: int | None = None
         """The end of the last stall, once `Stalls.most` has been reached."""
-        self._settings = plan.stalls
+        self._settings = plan.stalls  # None if the plan has no random stalls.
         self._planned = planned_sites(plan)
         self._model = model and model.among(groups)
         self._groups = groups
         self._seed = seed
         self._sampler = plan.stalls and StallSampler(plan.stalls, seed)
         self._first_unit = 1 + max((fault.unit for fault in plan.faults), default=-1)
-        self._units = count(self._first_unit)
+        self._units = count(self._first_unit)  # Ids for random stalls and their kills, after the planned faults.
         self._sampled_count = 0
         self._rest_ends: dict[tuple[str, str], int] = {}
         """When each site's rest ends (see suspension_sampling.py), on its server's clock."""
@@ -100,7 +103,7 @@ class ThreadSuspender:
         for stall in self._unexpired_stalls_on(server):
             stall.passed[point] = None
         if point.site in self._planned:
-            rests_until = clock + 1
+            rests_until = clock + 1  # The trigger counts visits, so keep reporting the point.
             may_fire = self._may_stop(server, "pause")
         else:
             may_fire = self._sample_stall(server, point, clock)
@@ -108,9 +111,10 @@ class ThreadSuspender:
         if not (may_fire and self._injector.at_point(server, point)):
             return SuspensionDecision(rests_until=rests_until)
 
-        armed, _ = self._injector.points.due[server]
+        armed, _ = self._injector.points.due[server]  # `at_point` has stored the fault there.
         fault = armed.fault
         if fault.family != STALL:
+            # Hold the thread at the point until the fault, such as a kill, has begun.
             return SuspensionDecision(search_tuning.FAULT_START_WINDOW_NS, rests_until, fault.unit)
         self._stalls[fault.unit] = _ActiveStall(
             server, point, self._time.now + fault.lasts - search_tuning.KILL_LEAD_NS
@@ -143,6 +147,7 @@ class ThreadSuspender:
                 elif is_killed:  # It was killed in the time slice at whose end the stall would have begun.
                     del self._stalls[unit]
                     self._injector.points.due.pop(stall.server, None)
+        # `endings` are the types of kill that may end a random stall.
         elif self._settings and self._settings.endings and fault.unit >= self._first_unit:
             wait = max(0, fault.lasts - search_tuning.KILL_LEAD_NS)
             self._time.call(wait, self._decide_on_kill, fault.unit, wait)
@@ -171,10 +176,10 @@ class ThreadSuspender:
         now = self._time.now
         if not (self._settings and self._sampler) or clock < due:
             return False
-        has_room = self._sampled_count != self._settings.most
-        may_stand = has_room and not self._servers[server].start_attempts and self._may_stop(server, "pause")
+        has_room = self._sampled_count != self._settings.most  # `most` is None without a limit.
+        may_suspend = has_room and not self._servers[server].start_attempts and self._may_stop(server, "pause")
         duration, rest = self._sampler.sample(
-            server, point, now, may_suspend=may_stand, suspended_count=len(self._stalls_on(server))
+            server, point, now, may_suspend=may_suspend, suspended_count=len(self._stalls_on(server))
         )
         self._rest_ends[server, point.site] = min(NEVER, clock + rest)
         if not duration:
@@ -202,20 +207,22 @@ class ThreadSuspender:
         elif stall.has_seen_checkpoint:
             self._time.call(search_tuning.KILL_DELAY_NS, self._kill, stall, unit, wait + search_tuning.KILL_DELAY_NS)
 
-    def _kill(self, standing: _ActiveStall, unit: int, wait: int) -> None:
+    def _kill(self, stall: _ActiveStall, unit: int, wait: int) -> None:
+        """Kill the stall's server now, if allowed. For replays, its trigger is `wait` after the start of `unit`."""
         assert self._settings is not None
-        others = self._stalls_on(standing.server)
+        others = self._stalls_on(stall.server)
+        # Wait for other threads that a checkpoint has missed. Their stalls schedule their own kills.
         is_too_early = self._settings.after_checkpoints and any(other.has_seen_checkpoint for other in others)
-        if standing.is_being_killed or is_too_early or self._sampler is None:
+        if stall.is_being_killed or is_too_early or self._sampler is None:  # `heal` removes the sampler.
             return
         family = stream(self._seed, "stall", "ending", str(unit)).choice(self._settings.endings)
-        if self._may_stop(standing.server, family) and not self._is_unavailable(standing.server):
+        if self._may_stop(stall.server, family) and not self._is_unavailable(stall.server):
             at = Trigger(moment="start", follows=unit, wait=wait)
             delay = search_tuning.INSTANT_NS if family == "power" else 0
             kill = Fault(
                 unit=next(self._units),
                 family=family,
-                on=standing.server,
+                on=stall.server,
                 at=at,
                 lasts=search_tuning.DOWNTIME_NS,
                 delay=delay,
@@ -232,9 +239,11 @@ class ThreadSuspender:
         return [stall for stall in self._stalls_on(server) if self._time.now < stall.until]
 
     def _may_stop(self, server: str, family: Family) -> bool:
+        """Like `_is_tolerated`, but False if another fault is about to begin on this server."""
         return server not in self._injector.points.due and self._is_tolerated(server, family)
 
     def _is_tolerated(self, server: str, family: Family) -> bool:
+        """Return whether the fault model allows stopping this server, given the state of the others in its group."""
         if self._model is None:
             return True
         group = self._groups[server]

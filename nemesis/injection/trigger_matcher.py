@@ -1,4 +1,8 @@
-"""Decides whether an event passes a trigger's filters: event type, earliest time, preceding unit and node selector."""
+"""Decides whether an event passes a trigger's filters: event type, earliest time, preceding unit and node selector.
+
+A *unit* is one fault of the schedule. `Trigger(moment="role", type="leader", follows=3, node="others:3")` matches once
+fault 3 has started, when a server that it did not hit becomes the leader.
+"""
 
 from collections.abc import Mapping
 
@@ -21,7 +25,7 @@ class TriggerMatcher:
 
     def matches(self, trigger: Trigger, type_: str, node: str) -> bool:
         """Return whether an event passes the trigger's filters. The caller has already compared `moment`."""
-        if trigger.type not in ("", type_) or self._time.now < trigger.after:
+        if trigger.type not in ("", type_) or self._time.now < trigger.after:  # "" matches every type.
             return False
         if trigger.follows is not None and trigger.follows not in self._effects:
             return False
@@ -32,14 +36,14 @@ class TriggerMatcher:
             server = self._server_states.get(name)
             if server is None or not server.up:
                 return False
-            is_leader = server.believes() in PRIMARY_ROLES
+            is_leader = server.believes() in PRIMARY_ROLES  # The role that the server itself reports.
             return is_leader if selector == "primaries" else not is_leader
         reference = reference_in(selector)
         if reference.kind == "role":
             return self._role_of(name) == reference.name
         if reference.unit is not None:  # For example, `unit:3`, `others:3` or `rest:3`.
             targets = self._targets.get(reference.unit, ())
-            if reference.kind == "rest":
+            if reference.kind == "rest":  # All targets but one, which is a follower if possible.
                 leaders_last = sorted(targets, key=lambda target: self._role_of(target) in PRIMARY_ROLES)
                 return name in leaders_last[1:]
             return name in targets if reference.kind == "unit" else name not in targets

@@ -7,6 +7,10 @@ The seed selects a style:
 
 A later write repairs a stale cache or row, and so do the requests that test recovery. A run may therefore end with
 *stragglers*: writes that are held until all other requests have finished. The checks then follow immediately.
+
+An *application* is a set of interdependent services. `test.suite` is set if the workload is one long operation, such as
+a test suite. `test.open_ended` means that the user set no `--time`, so the plan may lengthen the run. `test.time` is
+the limit of the fault phase, and `test.expected_time` its length at the workload's usual pace.
 """
 
 from collections.abc import Collection, Iterator
@@ -36,7 +40,7 @@ LONG_DELAY_NS: Final = (2 * SECOND, 20 * SECOND)
 RESPONSE_DELAY_NS: Final = 300 * MILLISECOND
 RACES_LENGTH_FACTOR: Final = 2
 """Without `--time`, a `races` run is longer by this factor. It restarts nothing, so startup dominates its cost."""
-LONG_SHARE: Final = 1 / 3
+LONG_SHARE: Final = 1 / 3  # The share of long delays, in runs that have them.
 REQUEST_WAIT_NS: Final = 6 * SECOND
 """How long a fault waits for a matching request."""
 DOWNTIME_RANGE_NS: Final = (100 * MILLISECOND, 2 * SECOND)
@@ -58,6 +62,7 @@ def everyday_plan(test: Parameters, names: Collection[str]) -> Plan:
     if not has_mishaps and test.open_ended and not test.suite and test.expected_time == test.time:
         test = replace(test, time=RACES_LENGTH_FACTOR * test.time, expected_time=RACES_LENGTH_FACTOR * test.time)
     builder = _FaultBuilder(test, names, first=0)
+    # `sudden_ends` is the share of runs that the workload lets go from the faults straight to its checks.
     ends_with_checks = not test.suite and builder.random.random() < test.sudden_ends / (2 if has_mishaps else 1)
     if ends_with_checks:
         builder.add_stragglers()
@@ -105,7 +110,8 @@ class _FaultBuilder:
             return
         for lead in STRAGGLER_LEADS_NS:
             at = max(self._length, end - int(self.random.uniform(0.5, 1) * lead))
-            rate = self.random.choice((0, 1))
+            rate = self.random.choice((0, 1))  # 0 holds one matching request, and 1 holds all of them.
+            # Release it `lead // 5` after the end. `ANY_CLASS` becomes an observed request type when it starts.
             self._add("requests.delay", at, end + lead // 5 - at, type=ANY_CLASS, shape="requests", rate=rate)
 
     def add_delays(self, *, with_long: bool) -> None:
@@ -128,6 +134,7 @@ class _FaultBuilder:
             self._add("pause", at, self._sample_duration(SHORT_DELAY_NS), on="one")
 
     def add_kills(self) -> None:
+        """Add kills, mostly of a server that is waiting for a response."""
         servers = [name for group in self._groups("kill") for name in group]
         for at in self._start_times("kill", KILL_COUNT):
             start = self._trigger_at_response(",".join(servers), at, "caught")
@@ -165,7 +172,7 @@ class _FaultBuilder:
         fault = max(plan.faults, key=lambda fault: fault.lasts)
         at = self._test.time + REQUEST_WAIT_NS
         self._add(fault.family, at, fault.lasts, on=fault.on, shape=fault.shape)
-        return at + fault.lasts + CALM_RANGE_NS[0]
+        return at + fault.lasts + CALM_RANGE_NS[0]  # Leave some fault-free time after it.
 
     @property
     def _request_type(self) -> str:
@@ -199,6 +206,7 @@ class _FaultBuilder:
         return [[name for name in groups if groups[name] == group] for group in allowed]
 
     def _start_times(self, family: Family, usual: int) -> Iterator[int]:
+        """Yield random times: `usual` of them per `USUAL_RUN_NS`, or none if the run lacks this fault type."""
         count = max(1, round(usual * self._length / USUAL_RUN_NS)) if family in self._names else 0
         yield from sorted(int(self.random.uniform(0.05, 0.95) * self._length) for _ in range(count))
 

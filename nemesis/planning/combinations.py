@@ -7,6 +7,10 @@
 
 Many bugs need two faults: a follower that forgets its promise matters only while the old leader relies on it. Like all
 faults, these are kept within the fault model when they fire (injection/admission.py).
+
+An *outage* keeps a server unavailable until the failover, and for `linger` more. A *timed* one waits for no failover.
+`Target.scale` is the time within which the system's timers expire, and `model.foreign` means external programs. The
+generators yield faults with `unit=0`, and `with_combined_faults` numbers them.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -64,7 +68,7 @@ LATE_SHARE, LATE_SHARE_IF_TIMED = 1 / 3, 5 / 6
 RESTART_RANGE: Final = (1 / 1000, 1 / 10)
 ABSENCE_RANGE: Final = (1 / 20, 1 / 2)
 """Fault durations. A restart tests persistence, so it is short. A pause or partition must last until it is noticed."""
-AFTER_HANDLER: Final = (1 / 1000, 1 / 100)
+AFTER_HANDLER: Final = (1 / 1000, 1 / 100)  # The delay from a rare handler to the restart of all servers.
 
 CLOCK_SKEW_SHARES: Final[Mapping[Family, float]] = {"clock.jump": 1 / 2, "clock.drift": 1 / 2}
 SYNC_KILL_SHARE: Final = 1 / 2
@@ -73,7 +77,7 @@ RARE_KILL_SHARE: Final = 1 / 4
 POWER_FAILURE_SHARE: Final = 2 / 3
 CRASH_SHARE: Final = 1 / 2
 """The shares of runs in which all servers restart after a rare handler, and of long chains with a crash at the end."""
-MAX_SYNCS: Final = 20
+MAX_SYNCS: Final = 20  # A kill during a sync waits for at most this many syncs.
 
 
 @dataclass(frozen=True)
@@ -166,7 +170,7 @@ def _can_hit(family: Family, selector: str, outage: Fault, context: _Context) ->
         return False
     if family == "partition":
         return selector in ("follower", "leader")
-    stopped = 0 if outage.family == "partition" else 1
+    stopped = 0 if outage.family == "partition" else 1  # The servers that the outage itself has stopped.
     return any(limit(family, tolerance) > stopped for tolerance in context.target.model.groups.values())
 
 
@@ -217,6 +221,7 @@ def _power_failure(outage: Fault, context: _Context) -> Iterator[Fault]:
 
 
 def _rare_handler(outage: Fault, context: _Context) -> Trigger:
+    """Return a trigger for a handler whose write sequence has occurred at most once per server, on average."""
     return Trigger(moment="writes", n=len(context.target.servers), follows=outage.unit)
 
 

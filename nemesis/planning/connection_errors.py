@@ -24,6 +24,8 @@ RESET_SHARE: Final = 1 / 2
 
 def with_connection_errors(plan: Plan, test: Parameters) -> Plan:
     """Return the plan with these faults. They have their own random streams, so all other draws stay the same."""
+    # Leave the plans of earlier planners, handwritten schedules and applications (interdependent services) unchanged.
+    # `can_reset` means external programs on a network that can reset connections.
     if test.version < 7 or not test.can_reset or test.schedule or test.model.application:
         return plan
     random = stream(test.seed, "nemesis", "rejections")
@@ -35,6 +37,7 @@ def with_connection_errors(plan: Plan, test: Parameters) -> Plan:
 
 
 def _resets(test: Parameters, others: Sequence[Fault]) -> list[Fault]:
+    """Return the resets to add to `others`. Only the default random faults (`swarm`) get any."""
     if not is_swarm(test.faults) or "packets.reset" not in allowed(test.model.among(test.groups)):
         return []
     if any(fault.family == "links.hold" for fault in others):  # A reset would discard the held responses.

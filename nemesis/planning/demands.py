@@ -1,6 +1,9 @@
 """Generates *demands*: faults that test stronger guarantees than surviving the regular schedule.
 
 Each has a separate random stream, so a seed's schedule is the same with and without them.
+
+`swarm` is the default random selection of faults, and `root` seeds the streams. The trigger event `served` occurs once
+fault injection has ended and all clients are served again.
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -25,7 +28,7 @@ DOWNTIME_RANGE_NS = (5 * MILLISECOND, 300 * MILLISECOND)
 """How long a server is down after such a kill. The test is its recovery, so a long absence adds nothing."""
 RARE_COUNT_RANGE = (1, 2)
 """A write sequence is rare until it has occurred n times per server. Each run picks n from this range."""
-ANY_SEQUENCE_COUNT = 1_000_000
+ANY_SEQUENCE_COUNT = 1_000_000  # A `writes` trigger fires in a sequence seen at most `n` times, so this fits any.
 REDELIVERY_RATE_RANGE = (0.2, 1.0)
 DEFAULT_FAILOVER_NS = 5000 * MILLISECOND
 """The assumed failover time of a system that declares none."""
@@ -79,7 +82,7 @@ def _between_writes(context: DemandContext) -> list[Fault]:
     restart once more when fault injection has ended, and clients send more requests.
     """
     random = context.random
-    down = log_uniform(random, *DOWNTIME_RANGE_NS) * context.model.tempo
+    down = log_uniform(random, *DOWNTIME_RANGE_NS) * context.model.tempo  # `tempo` scales for slower systems.
     faults: list[Fault] = []
 
     def kill(at: Trigger, on: str) -> int:
@@ -111,6 +114,7 @@ def _old_messages(context: DemandContext) -> list[Fault]:
 
 def _patient_clients(context: DemandContext) -> list[Fault]:
     """Disable client timeouts. If responses are not guaranteed, wait only long enough for an old leader to return."""
+    # 0 means no timeout.
     timeout = 0 if guarantees_responses(context.model) else 2 * (context.model.failover or DEFAULT_FAILOVER_NS)
     lasts = 2 * context.duration + context.overtime
     return [Fault(unit=context.first, family="patient-clients", at=0, lasts=lasts, timeout=timeout)]
@@ -119,14 +123,16 @@ def _patient_clients(context: DemandContext) -> list[Fault]:
 def _availability_check(context: DemandContext) -> list[Fault]:
     """Generate the availability check: stop the leaders, and then other servers, so that each is needed once."""
     model = context.model
-    if model.liveness is None:
+    if model.liveness is None:  # The system promises no time within which it serves.
         return []
+    # `away` is the number of servers that may be down while the others serve. The injector caps "all" accordingly,
+    # leaders first.
     may_pause = any(tolerance.away and limit("pause", tolerance) for tolerance in model.groups.values())
     return [
         Fault(
             unit=context.first + turn,
             family="pause" if may_pause else "kill",
-            at=Trigger(moment="served", wait=model.repair),
+            at=Trigger(moment="served", wait=model.repair),  # Let the system restore its redundancy first.
             lasts=2 * model.liveness,
             on=on,
             until=Trigger(moment="served"),

@@ -7,6 +7,9 @@
 
 The first hold queues up the leader's requests, so that many responses are in flight when it is paused. Its later
 messages are held too, because any response to them would reveal that it was deposed.
+
+An *episode* is one pass through this diagram. `links.hold` on `A > B` buffers the traffic from A to B. `unit:N` selects
+the targets of fault N, `others:N` the other servers, and `rest:N` its targets except for one, preferably a follower.
 """
 
 from dataclasses import dataclass
@@ -36,7 +39,7 @@ class _Timing:
     step: int
     timeout: int
     pause: int
-    pace: int
+    pace: int  # Bytes per second. The other fields are nanoseconds.
 
 
 def late_responses(context: PatternContext) -> list[Fault]:
@@ -48,7 +51,7 @@ def late_responses(context: PatternContext) -> list[Fault]:
         )
     )
     faults: list[Fault] = []
-    for earliest in range(GAP_NS, max(context.end, GAP_NS + 1), 2 * GAP_NS):
+    for earliest in range(GAP_NS, max(context.end, GAP_NS + 1), 2 * GAP_NS):  # At least one episode.
         first = context.first + len(faults)
         at = Trigger(moment="stop", follows=first - 1, wait=GAP_NS, after=earliest) if faults else earliest
         faults += _episode(context, timing, first, at, earliest)
@@ -59,10 +62,10 @@ def _episode(context: PatternContext, timing: _Timing, first: int, at: int | Tri
     """Generate the faults of one episode. The last fault in the list ends last."""
     step = timing.step
     followers = len(context.groups) - 1
-    longest = timing.pause + (followers + 4) * step
+    longest = timing.pause + (followers + 4) * step  # Only a limit: `until` normally ends each fault.
     leader = f"unit:{first}"
     others = f"others:{first}"
-    pause = first + 1
+    pause = first + 1  # A fault id, like `response_hold`. Ids follow the order of the `add` calls.
     faults: list[Fault] = []
 
     def add(family: Family, on: str, at: int | Trigger, lasts: int = longest, **fields: Any) -> None:
@@ -81,6 +84,7 @@ def _episode(context: PatternContext, timing: _Timing, first: int, at: int | Tri
 
     # Queue up the leader's requests. Then pause it until it is replaced.
     add("links.hold", "leader > all", at, 2 * step, until=Trigger(moment="start", follows=response_hold))
+    # The wait gives the new leader time to commit some writes.
     replaced = Trigger(moment="role", node="primaries", wait=scaled(4 * timing.timeout))
     add("pause", leader, after("stop", first, step // 2), timing.pause, until=replaced)
     add("clients.timeout", "all", after("start", pause), delay=scaled(timing.timeout), until=resumed(0))
@@ -88,7 +92,7 @@ def _episode(context: PatternContext, timing: _Timing, first: int, at: int | Tri
     # Hold the responses. Once the leader resumes, release them one server at a time, the new leader's last.
     add("links.hold", f"{others} > {leader}", after("start", first, step), bandwidth=timing.pace, until=resumed(0.5))
     for turn in range(1, followers):
-        senders = f"rest:{faults[-1].unit}"
+        senders = f"rest:{faults[-1].unit}"  # One server fewer than the previous hold.
         add(
             "links.hold",
             f"{senders} > {leader}",

@@ -34,12 +34,14 @@ CRASH_SHARE: Final = 1 / 2
 
 def leader_partitions(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
     """Return this schedule, or () if the test or its seed gets the regular one."""
+    # The user has chosen neither fault types, nor a schedule, nor explicit requests.
     is_default = test.faults == SWARM and not (test.schedule or test.has_requests)
+    # `outages` is set only for a system with slow timers.
     is_short = outline.outages is None and test.expected_time < SCHEDULE_LENGTH_NS
     if not (is_default and is_short and test.reports_roles and test.servers >= 3 and _can_redeliver(test)):
         return ()
     model = test.model.among(test.groups)
-    names = {*parse(SWARM, model), *demanded(SWARM, model)}
+    names = {*parse(SWARM, model), *demanded(SWARM, model)}  # All faults that a default run may use.
     random = stream(test.seed, "nemesis", "leader partitions")
     share = SHARE_WITH_ADMIN if "admin" in names else SHARE
     if not {"partition", "old-messages"} <= names or random.random() >= share:
@@ -55,16 +57,18 @@ def redelivery(test: Parameters, unit: int) -> tuple[Fault, ...]:
     interval = int(
         log_uniform(stream(test.seed, "nemesis", "redelivery"), *REDELIVERY_INTERVAL_RANGE_NS) * test.model.tempo
     )
-    lasts = LONGER * test.expected_time
+    lasts = LONGER * test.expected_time  # Unserved clients make a run take longer than expected.
     return (Fault(unit=unit, family="old-messages", shape="servers", at=0, lasts=lasts, rate=1.0, delay=interval),)
 
 
 def _can_redeliver(test: Parameters) -> bool:
+    """Redelivery needs planner 6, and simulated Python nodes (`is_inspected`) that are not asyncio services."""
     return test.version >= 6 and test.is_inspected and not test.is_service
 
 
 def _partitions(test: Parameters, names: set[str], random: Random) -> list[Fault]:
     failover = test.model.failover or QUICK_FAILOVER_NS
+    # `with-one` cuts off the leader and one follower. The others are a majority only with five servers or more.
     shape = random.choice([name for name in SHAPES if name != "with-one" or test.servers > 4])
     faults: list[Fault] = []
     at = int(failover * random.uniform(*DURATION_RANGE))

@@ -2,6 +2,9 @@
 
 A dense schedule restarts every server within seconds, which hides a permanently stuck worker. Its faults also end
 before a library gives up reconnecting, or before a lease expires.
+
+An *application* is a set of interdependent services, each a *group* of servers. Most of its runs get the *everyday*
+faults of application_faults.py instead.
 """
 
 from collections.abc import Collection
@@ -35,8 +38,9 @@ MAX_PHASE_NS: Final = 90 * SECOND
 def long_faults(test: Parameters) -> Plan | None:
     """Return a plan of long faults, or None if the test or its seed gets a different style."""
     model = test.model
+    # The user has chosen no fault types, schedule, explicit requests or upgrade.
     is_default = test.faults == SWARM and not (test.schedule or test.has_requests or test.has_upgrade)
-    if test.version < 4 or not (model.application and model.traced and is_default):
+    if test.version < 4 or not (model.application and model.traced and is_default):  # `traced`: simulated mode.
         return None
     random = stream(test.seed, "nemesis", "long faults")
     names = parse(test.faults, model.among(test.groups), beyond_tolerance=test.beyond_tolerance)
@@ -45,7 +49,7 @@ def long_faults(test: Parameters) -> Plan | None:
     if random.random() >= (SHARE if test.version >= 5 else FORMER_SHARE) or not victims:
         return None
     victim = weighted(victims, random)
-    end = MAX_PHASE_NS if test.open_ended else test.time
+    end = MAX_PHASE_NS if test.open_ended else test.time  # Open-ended: the user set no `--time`.
     faults: list[Fault] = []
     now = int(log_uniform(random, *CALM_RANGE_NS))
     for unit in range(weighted(COUNT_WEIGHTS, random)):

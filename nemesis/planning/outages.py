@@ -2,6 +2,10 @@
 
 Regular faults last up to about three seconds, which a system with slower timers does not even notice. An outage comes
 before them, and postpones them (bench/runner/controllers/outage.py). combinations.py adds other faults inside it.
+
+`swarm` means the default random faults. In the fault model, `foreign` means external programs, and `tempo` multiplies
+durations for a slower system. `interval` is a fixed mean fault length, which Maelstrom programs and running clusters
+have. `failover` is the declared failover time: 0 if there is no failover, and None if it is unknown.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -30,7 +34,7 @@ QUICK_FAILOVER_NS: Final = SECOND
 """Many regular faults outlast a failover of this length, so no outage is needed."""
 LINGER_RANGE_NS: Final = (400 * MILLISECOND, 800 * MILLISECOND)
 """The range for the minimum time that an outage continues after the failover."""
-MAX_TEMPO: Final = 6
+MAX_TEMPO: Final = 6  # The largest factor by which that range is stretched.
 
 SHARE: Final = 1 / 3
 """The share of runs with an outage if servers report no roles. Such an outage may last until its time limit."""
@@ -109,12 +113,13 @@ def outages(
     if needs_no_outage:
         return ()
 
-    if model.foreign and target.roles:
+    if model.foreign and target.roles:  # One outage per type. Default runs get a kill or a pause, but not both.
         stops = [family for family in families if family != "partition"]
         left_out = random.choice(stops) if swarm and len(stops) > 1 else None
         chosen = [family for family in families if family != left_out]
     else:
         share = SHARE_WITH_ROLES if target.roles else SHARE
+        # A long run has several schedules, each of which gives it one chance of an outage.
         chances = 1 if model.interval else max(1, duration / model.tempo / SCHEDULE_LENGTH_NS)
         certain = model.failover is not None and (model.foreign or model.interval or not swarm)
         chosen = [weighted(families, random)] if certain or random.random() > (1 - share) ** chances else []
@@ -156,6 +161,7 @@ def _families(names: Collection[str], target: Target) -> dict[Family, int]:
 
 
 def _outage(unit: int, family: Family, at: int, target: Target, random: Random) -> Fault:
+    """Generate an outage of the leader, or of a guessed one. It begins once clients are served, from `at` on."""
     model = target.model
     real_time = model.foreign or model.interval
     shape = "isolate" if real_time else weighted(SHAPE_WEIGHTS, random)
@@ -168,8 +174,8 @@ def _outage(unit: int, family: Family, at: int, target: Target, random: Random) 
         if model.failover is None and random.random() >= FULL_LIMIT_SHARE:
             lasts = int(log_uniform(random, MIN_OUTAGE_LIMIT_NS, lasts))
         if not real_time and random.random() >= UNTIL_SERVED_SHARE:
-            linger = 0
-    extends_timeout = not real_time and random.random() < 1 / 3
+            linger = 0  # Without `linger`, it takes all of `lasts`.
+    extends_timeout = not real_time and random.random() < 1 / 3  # Clients then wait longer during the outage.
     return Fault(
         unit=unit,
         family=family,

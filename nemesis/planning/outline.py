@@ -10,6 +10,9 @@ same number of operations. No single outline suits all bugs, so each seed picks 
     scenarios    outages with the faults that known bug classes need       the same, in fewer runs
 
 `scenarios` replaces `outages` wherever the system and the mode support it.
+
+An *outage* keeps a server unavailable until the system's timers expire. `failover` is the declared failover time: 0 if
+there is no failover, and None if it is unknown.
 """
 
 from typing import Final
@@ -46,11 +49,14 @@ def outline_of(test: Parameters) -> Outline:
     model = test.model
     scale = _time_scale(test)
     reads_first = random.random() < READS_FIRST_SHARE
+    # `for_schedule` is the share of operations reserved for the regular schedule. `sockets` marks simulated services,
+    # whose clients back off so that rejected requests do not use up the operations.
     default = Outline(test.time, scale, for_schedule=0, reads_first=reads_first, backs_off=model.sockets)
+    # Styles need timers that are known to be slow. They do not apply to external programs or a fixed fault `interval`.
     if model.foreign or model.interval or model.failover is None or scale <= QUICK_FAILOVER_NS:
         return default
     leader_outages = 1 if model.failover else 0
-    if not test.open_ended:
+    if not test.open_ended:  # The user set `--time`, so the run cannot be lengthened.
         return replace(default, outages=leader_outages, for_schedule=SHARE_IF_EXPLICIT)
     style = weighted(STYLES_WITH_SCENARIOS if _allows_scenarios(test) else STYLES, random)
     if style == "scenarios":
@@ -63,6 +69,7 @@ def outline_of(test: Parameters) -> Outline:
         stops_writing = random.random() < STOPS_WRITING_SHARE
         return replace(several, reads_first=True, writes_until=count - 2) if stops_writing else several
     slower = scale / QUICK_FAILOVER_NS
+    # Slow motion also slows the clients, which would contradict an explicit `--rate`.
     stretch = log_uniform(random, max(1, slower / 3), slower) if style == "slow motion" and test.rate is None else 1
     return replace(
         default,
@@ -78,6 +85,7 @@ def _allows_scenarios(test: Parameters) -> bool:
     if test.version < 4 or not is_swarm(test.faults) or test.servers < 2 or not test.is_inspected:
         return False
     model = test.model
+    # They need partitions. A non-empty `model.swarm` restricts the default fault types.
     return any(tolerance.cut for tolerance in model.groups.values()) and (not model.swarm or "partition" in model.swarm)
 
 

@@ -10,23 +10,23 @@ from ..fault import Fault
 
 @dataclass(frozen=True, kw_only=True)
 class Parameters:
-    """Equal parameters give equal plans. See `Test` for the undocumented fields. Times are nanoseconds."""
+    """Equal parameters give equal plans. Times are nanoseconds."""
 
     seed: int
     version: int
     """The version of the planner."""
-    faults: str
-    schedule: tuple[Fault, ...]
-    beyond_tolerance: bool
-    has_upgrade: bool
+    faults: str  # The value of `--faults`, such as "swarm" (the default) or "kill,partition".
+    schedule: tuple[Fault, ...]  # Handwritten faults, which replace the generated ones.
+    beyond_tolerance: bool  # Whether faults may exceed the fault model.
+    has_upgrade: bool  # Whether the run includes a rolling upgrade.
 
     servers: int
     operations: int
-    rate: int | None
-    has_requests: bool
-    time: int
-    timeout: int
-    open_ended: bool
+    rate: int | None  # Operations per second, or None for the workload's own pace.
+    has_requests: bool  # Whether explicit requests replace those of the workload.
+    time: int  # The time limit of the fault phase.
+    timeout: int  # The client timeout.
+    open_ended: bool  # Whether the run may be extended, because the user passed neither a time nor requests.
     expected_time: int
     """The length of the fault phase at the workload's usual pace."""
 

@@ -1,6 +1,9 @@
 """Patterns: sequences of related faults, which reach states that independent faults miss.
 
 Each pattern generates its faults from a `PatternContext`, with ids from `first`, so that one fault can trigger another.
+
+A *shape* says which links a partition cuts (nemesis/partitions.py), or which traffic a message fault affects. The
+selector `primaries` means the current leaders, and `trigger` the node at which the fault's trigger fired.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -72,7 +75,7 @@ def moving(context: PatternContext) -> list[Fault]:
         unit = context.first + len(faults)
         faults.append(Fault(unit=unit, family="partition", at=at, lasts=lasts, on=on, shape=shape))
         at += lasts
-        mover = random.choice(servers)
+        mover = random.choice(servers)  # For `switch`: one server changes sides, unless that would empty a side.
         side = side ^ {mover} if 0 < len(side ^ {mover}) < len(servers) else side
     return faults
 
@@ -91,7 +94,7 @@ def leaders(context: PatternContext) -> list[Fault]:
     max_events = log_uniform(random, 2, 60)
     max_wait = int(log_uniform(random, 1, 100) * MILLISECOND)
     faults: list[Fault] = []
-    last: int | None = None
+    last: int | None = None  # The latest fault with one of `CERTAIN_EVENTS`. Later triggers count from its start.
     count = int(log_uniform(random, 3, MAX_LEADER_FAULTS + 1))
     for unit in range(context.first, context.first + count):
         family, shape = random.choice(fault_types)
@@ -150,7 +153,7 @@ def late(context: PatternContext) -> list[Fault]:
         unit = context.first + len(faults)
         begin = Trigger(moment="start", follows=unit, wait=int(mean_wait * random.uniform(0.5, 1.5)))
         end = Trigger(moment="stop", follows=unit + 1, wait=int(mean_wait * random.uniform(0, 1.5)))
-        longest = int(mean_duration * 2 + mean_wait * 3)
+        longest = int(mean_duration * 2 + mean_wait * 3)  # Outlasts both waits and the server fault.
         faults.append(
             Fault(
                 unit=unit,

@@ -1,6 +1,11 @@
 """Generates a run's plan from its seed: first the outline, then the regular schedule, the demands and the outages.
 
 A seed must keep producing the plan that it did in each release, so this package checks the planner version.
+
+The *outline* divides the run's time and operations. The *regular schedule* has short random faults. *Demands* test
+stronger guarantees, such as availability with a server down. An *outage* keeps a server unavailable until a failover,
+and a *scenario* adds precisely timed faults to one. `test.schedule` holds handwritten faults, and `SWARM` is the
+default value of `--faults`.
 """
 
 from collections.abc import Collection, Sequence
@@ -31,7 +36,7 @@ from .schedule import plan as schedule
 
 def generate_plan(test: Parameters) -> Plan:
     """Generate a test's plan. Raise UsageError if its faults are unknown or beyond the fault model."""
-    is_application = test.model.application and test.model.traced
+    is_application = test.model.application and test.model.traced  # Interdependent services, in simulated mode.
     if is_application and test.version >= 5 and not test.schedule:
         return _application_plan(test)
     return with_connection_errors(_standard_plan(test), test)
@@ -46,14 +51,16 @@ def plan_with(faults: tuple[Fault, ...], test: Parameters) -> Plan:
 def _application_plan(test: Parameters) -> Plan:
     """Generate an application's plan. A suite that fails without faults gets none, since they would mask that."""
     model = test.model.among(test.groups)
-    if test.suite == 0:
+    if test.suite == 0:  # Otherwise it is the test suite's fault-free duration, or None without a suite.
         return Plan((), Outline(test.time))
     if test.faults == SWARM:
+        # Most seeds get faults that affect single requests and servers (application_faults.py).
         if is_everyday(test) and not (test.has_requests or test.has_upgrade):
             return everyday_plan(test, allowed(model))
         # Without a leader, `late-answers` would only block all work and make clients time out.
         return _standard_plan(replace(test, model=replace(test.model, holds=test.reports_roles)))
     names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
+    # Request faults and deploys have their own generator. The standard plan covers the other names.
     others = [name for name in test.faults.split(",") if name.strip() not in ("requests", *APPLICATION_FAULTS)]
     plan = _standard_plan(replace(test, faults=",".join(others) or NONE))
     everyday = named_faults(test, allowed(model) if is_swarm(test.faults) else names, _next_unit(plan.faults))
@@ -61,6 +68,7 @@ def _application_plan(test: Parameters) -> Plan:
 
 
 def _standard_plan(test: Parameters) -> Plan:
+    """Return a special schedule if the seed gets one, or else the handwritten or random faults, plus any upgrade."""
     if plan := long_faults(test):
         return plan
     outline = outline_of(test)
@@ -99,7 +107,7 @@ def _random_plan(test: Parameters, outline: Outline) -> Plan:
 
 def _schedule(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
     """Generate the regular schedule, followed by the demands (demands.py)."""
-    model = replace(test.model, tempo=test.model.tempo * outline.stretch)
+    model = replace(test.model, tempo=test.model.tempo * outline.stretch)  # `tempo` multiplies the faults' times.
     duration = test.expected_time if outline.stretch == 1 else int(test.expected_time * outline.stretch)
     faults = schedule(
         NONE if outline.scenarios else test.faults,
@@ -150,7 +158,7 @@ def _demanded(test: Parameters) -> Collection[str]:
     if is_swarm(test.faults) and test.version == 1:
         return ()
     names = demanded(test.faults, test.model.among(test.groups), beyond_tolerance=test.beyond_tolerance)
-    return [name for name in names if name not in SIMULATED or test.is_inspected]
+    return [name for name in names if name not in SIMULATED or test.is_inspected]  # `is_inspected`: simulated nodes.
 
 
 def _outages(test: Parameters, outline: Outline, names: Sequence[str], target: Target, first: int) -> tuple[Fault, ...]:
@@ -158,7 +166,7 @@ def _outages(test: Parameters, outline: Outline, names: Sequence[str], target: T
     if test.version == 1:
         return ()
     random = stream(test.seed, "nemesis", "outages")
-    if outline.outages is None:
+    if outline.outages is None:  # It is set only for nodes and services with slow timers.
         faults = outages(
             names, target, swarm=is_swarm(test.faults), first=first, duration=test.expected_time, random=random
         )

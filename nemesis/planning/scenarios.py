@@ -12,6 +12,10 @@ Two independent random faults seldom line up in the way that a bug needs. A scen
 
 A returning server has stale data, so several scenarios have a *sequel* in which the others need it immediately.
 Scenarios rely only on roles and the time scale. bench/runner/controllers/scenario.py executes them in sequence.
+
+An *outage* is a fault that keeps a server unavailable. Its trigger events are `outage` (its start) and `return` (its
+end). The *time scale* is the time within which the system's timers expire. `unit:N` selects the targets of fault N,
+`others:N` the other servers, and `rest:N` all but one of its targets.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping
@@ -60,10 +64,10 @@ TIMERS: Final = (1 / 2, 1)
 """The time limit of an outage that waits for a failover, and the length of any other outage. These and the next four
 ranges are fractions of the system's time scale.
 """
-LINGER: Final = (1 / 200, 1 / 5)
-AT_ONCE: Final = (1 / 2000, 1 / 100)
-STAGGER: Final = (1 / 10, 1 / 2)
-RESTART: Final = (1 / 2000, 1 / 100)
+LINGER: Final = (1 / 200, 1 / 5)  # How long an outage continues after the failover.
+AT_ONCE: Final = (1 / 2000, 1 / 100)  # The delay of a fault that directly follows an event.
+STAGGER: Final = (1 / 10, 1 / 2)  # How much longer some servers stay down than the first to restart.
+RESTART: Final = (1 / 2000, 1 / 100)  # The downtime of a killed server.
 LATE: Final = (0.7, 0.9)
 """When to restart a server whose timers have expired, as a fraction of the outage."""
 
@@ -224,8 +228,8 @@ def _laggard(plan: _PlanBuilder) -> None:
 
 def _interruption(plan: _PlanBuilder) -> None:
     """Interrupt a repair or election just as the outage that caused it ends. Some server must still complete it."""
-    weights = NOTICED_AT_ONCE if plan.max_down > 1 else ISOLATED
-    until = Trigger(moment="start", follows=plan.next_unit + 1)
+    weights = NOTICED_AT_ONCE if plan.max_down > 1 else ISOLATED  # The kill below must still be allowed.
+    until = Trigger(moment="start", follows=plan.next_unit + 1)  # The first kill below ends the outage.
     # Clients rest, because a write would cause syncs.
     outage = plan.outage(weights, "leader", plan.length(TIMERS), traffic="rest", until=until)
     at = Trigger(moment="sync_start", n=plan.random.randint(*INTERRUPTION_EVENT_RANGE), follows=outage.unit)
@@ -257,8 +261,9 @@ def _storm(plan: _PlanBuilder) -> None:
 def _flood(plan: _PlanBuilder) -> None:
     """Servers restart in a rare handler. Or all restart just after it, before later writes repair its mistake."""
     servers = len(plan.target.servers)
-    until = Trigger(moment="start", follows=plan.next_unit + 1)
+    until = Trigger(moment="start", follows=plan.next_unit + 1)  # The first kill below ends the outage.
     outage = plan.outage(STORM_OUTAGES, "follower", MAX_DENSE_NS, traffic="flood", until=until)
+    # Fires in a handler whose write sequence has occurred at most `n` times in the run.
     rare = Trigger(moment="writes", n=servers, follows=outage.unit)
     if plan.chance(2 / 3):
         _restart(plan, "all", replace(rare, wait=int(log_uniform(plan.random, *AFTER_HANDLER_NS))))

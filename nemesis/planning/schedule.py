@@ -6,6 +6,10 @@ gaps, so that faults interact and the system still makes progress. A long run ha
 Each schedule samples its own parameters log-uniformly, so frequency, duration and intensity vary by orders of
 magnitude. By default it also uses only a random subset of the fault types, because all faults together hide bugs that
 one alone would expose (swarm testing: Groce, Zhang, Eide, Chen, Regehr, ISSTA 2012).
+
+A *pattern* is a named sequence of related faults (patterns.py). In the fault model, `foreign` means external programs,
+and `traced` that they run in simulated mode. `tempo` multiplies all times for a slower system. `interval`, if set,
+fixes the mean length of faults and gaps. `rest` is the fault-free fraction at the end of each schedule.
 """
 
 import math
@@ -174,7 +178,7 @@ def plan(
     """
     model = model.among(groups)
     names = parse(faults, model, beyond_tolerance=beyond_tolerance)
-    names = tuple(name for name in names if name not in (*DEMANDS, "stall"))
+    names = tuple(name for name in names if name not in (*DEMANDS, "stall"))  # planner.py adds these.
     if not is_swarm(faults) and model.foreign and version > 1:
         # For external programs, this pattern consists of outages (outages.py).
         names = tuple(name for name in names if name != "leaders")
@@ -188,7 +192,7 @@ def plan(
     schedule_count = 1 if model.interval else max(1, round(expected / SCHEDULE_LENGTH_NS))
     if schedule_count == 1 and not model.interval:
         expected = int(OVERTIME * expected)
-    section = expected // schedule_count
+    section = expected // schedule_count  # The length of one schedule.
     run = ScheduleContext(model, groups, messages, int(section * (1 - model.rest)), beyond_tolerance, version)
 
     planned: list[Fault] = []
@@ -196,13 +200,14 @@ def plan(
     end = expected if schedule_count == 1 else int(LONGER * expected)
     while start < end:
         run = changed(run, first=_next_unit(planned, 0))
+        # Only the first schedule has to contain every fault type that the user named.
         if is_swarm(faults) or version == 1 or start:
             section_faults = _schedule(run, names, is_swarm(faults), random)
         else:
             section_faults = _with_each_family(run, names, random)
         planned += [_shift_into(start, start + run.duration, fault) for fault in section_faults]
         start += section
-        if any(fault.family == "crash" for fault in section_faults):
+        if any(fault.family == "crash" for fault in section_faults):  # Permanent, so only one schedule has any.
             names = tuple(name for name in names if name != "crash")
 
     if version > 2:
@@ -258,14 +263,14 @@ def _schedule(run: ScheduleContext, names: Sequence[str], swarm: bool, random: R
 
     With `swarm`, use a random subset of `names`.
     """
-    classic = [family for family in BASIC_FAULTS if family in names]
+    basic = [family for family in BASIC_FAULTS if family in names]
     extra_names = [name for name in (*FAMILIES, *PATTERNS) if name in names and name not in BASIC_FAULTS]
-    faults = _episode_faults(run, _random_subset(classic, random) if swarm and classic else classic, run.first, random)
+    faults = _episode_faults(run, _random_subset(basic, random) if swarm and basic else basic, run.first, random)
     # Each name has a separate random stream, so that its faults do not depend on the other names.
     root = random.getrandbits(64)
     streams = {name: Random(f"{root} {name}") for name in extra_names}
     late_stream = streams.pop("late-answers", None)
-    if swarm and classic:
+    if swarm and basic:
         streams = {name: stream for name, stream in streams.items() if stream.random() < SHARES.get(name, EXTRA_SHARE)}
         if "leaders" in streams and streams["leaders"].random() < LEADERS_ALONE_SHARE:
             streams = {"leaders": streams["leaders"]}
@@ -303,6 +308,7 @@ def _with_each_family(run: ScheduleContext, names: Sequence[str], random: Random
     best_covered = -1
     for _ in range(MAX_ATTEMPTS):
         faults = _schedule(run, names, False, random)
+        # Faults that refer to each other belong to a pattern, and must keep their triggers.
         pattern_units = {unit for fault in faults if fault.refers_to for unit in (fault.unit, *fault.refers_to)}
         early = [
             fault
@@ -389,7 +395,7 @@ def _episode_faults(run: ScheduleContext, families: Sequence[Family], first: int
         if family == "kill" and run.model.traced:
             at, on = _with_disk_trigger(at, on, start, run)
         shape = weighted(shapes, random) if family == "partition" else ""
-        if family == "links.hold":
+        if family == "links.hold":  # Hold the targets' outgoing or incoming traffic.
             on = random.choice((f"{on} > all", f"all > {on}"))
         faults.append(
             Fault(
@@ -415,6 +421,7 @@ def _sample_profile(families: Sequence[Family], run: ScheduleContext, random: Ra
         return int(log_uniform(random, low, max(low, min(high, most))))
 
     def passes(low: float, high: float, most: float) -> int:
+        """Like `within`, but the model's `interval` takes precedence."""
         return int(min(interval, most)) if interval else within(low, high, most)
 
     profile = Profile(
@@ -432,6 +439,7 @@ def _sample_profile(families: Sequence[Family], run: ScheduleContext, random: Ra
         spread=1 if interval else 0.5,
         turns=_alternating_families(families, run),
     )
+    # Each of the next three types has its own episodes, so it is the only one in `families`.
     if "links.hold" in families:
         return changed(profile, bandwidths={"links.hold": random.choice((0, within(*RELEASE_BYTES_PER_SECOND)))})
     if "power" in families:
@@ -482,7 +490,7 @@ def _episodes(profile: Profile, run: ScheduleContext, random: Random) -> Iterato
         return int(time * random.uniform(1 - profile.spread, 1 + profile.spread))
 
     duration = run.duration
-    turns = list[Family]()
+    turns = list[Family]()  # The alternating types that have not had their episode in this round.
     start = int(random.uniform(0, min(profile.gap, duration / 10)))
     while start < duration:
         if profile.turns and not turns:

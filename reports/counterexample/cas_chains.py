@@ -16,13 +16,15 @@ def skipped_write(
     For example, `write 2`, `cas 2 → 4` and `cas 4 → 5` form a chain if nothing else in `scope` writes 2 or 4. No other
     write fits between its first and last operation, even one that overlaps the operation in the middle.
     """
+    # `stored_value` is None unless the write was acknowledged.
     writes = [op for op in counterexample if op.f in WRITERS and stored_value(op) and op.precedes(cas)]
     indexes = {op.index for op in counterexample}
     link = cas
-    for _ in range(MAX_OBSERVERS):
+    for _ in range(MAX_OBSERVERS):  # Walk backwards, each time to the only possible writer of the replaced value.
         if link.f != "cas" or refused(link) or (replaced := observed_value(link)) is None:
             break
         sources = [op for op in scope if installs(op, replaced.value) and not refused(op)]
+        # That writer must be acknowledged, and part of the counterexample.
         if len(sources) != 1 or sources[0].index not in indexes or stored_value(sources[0]) is None:
             break
         (link,) = sources

@@ -1,6 +1,9 @@
 """Anomaly messages for sets, queues, stacks, counters and locks.
 
 Each function yields only messages that it has verified against the key's history (see `messages.py`).
+
+`case.operations` is the counterexample, and `case.culprit` its operation with the wrong response. `case.scope` has all
+operations on the key, so claims such as "only once" are checked there.
 """
 
 from collections.abc import Iterator
@@ -14,7 +17,7 @@ from .context import AnomalyContext
 def element_missing(case: AnomalyContext) -> Iterator[str]:
     """Describe a set read that misses an element whose add completed before the read began."""
     adds = [op for op in case.operations if op.f == "add" and op.outcome == "ok"]
-    if not all(op.f in ("add", "read") for op in case.scope):
+    if not all(op.f in ("add", "read") for op in case.scope):  # Any other operation might remove elements.
         return
     for reader in _successful(case, "read"):
         elements = {*map(_typed, reader.output)} if isinstance(reader.output, tuple) else None
@@ -143,6 +146,7 @@ def _returned(operation: Operation, value: Value) -> bool:
 
 
 def _typed(value: Value) -> tuple[type, Value]:
+    """Pair a value with its type, because Python considers 1, 1.0 and True equal."""
     return type(value), value
 
 
@@ -161,4 +165,5 @@ def _key_text(case: AnomalyContext, before: str = " ", after: str = "") -> str:
 
 
 def _time_text(case: AnomalyContext, operation: Operation) -> str:
+    """Return the completion time with a leading space, as in ` at 1.204 s`, or "" if it is unknown."""
     return case.clock.when(operation.completed)

@@ -36,7 +36,7 @@ def cycle_svg(evidence: Evidence) -> str:
     if not evidence.cycle:
         return ""
     names = {op.index: f"T{number}" for number, op in enumerate(evidence.operations, 1)}
-    cycle_indices = [edge.before for edge in evidence.cycle]
+    cycle_indices = [edge.before for edge in evidence.cycle]  # An edge's ends are operation indexes.
     positions = dict(zip(cycle_indices, _node_positions(len(cycle_indices)), strict=True))
     height = HEIGHT if len(cycle_indices) > 2 else HEIGHT // 2
     parts = [part for edge in evidence.cycle for part in _arrow(edge, positions, height)]
@@ -58,7 +58,7 @@ def cycle_svg(evidence: Evidence) -> str:
 def _node_positions(count: int) -> Sequence[Point]:
     """Return the node positions, clockwise from the left, as fractions of the width and the height."""
     angles = [pi + 2 * pi * number / count for number in range(count)]
-    return [(0.5 + 0.28 * cos(angle), 0.5 + 0.38 * sin(angle)) for angle in angles]
+    return [(0.5 + 0.28 * cos(angle), 0.5 + 0.38 * sin(angle)) for angle in angles]  # An ellipse around the centre.
 
 
 def _node(name: str, position: Point, height: int) -> Iterator[str]:
@@ -103,5 +103,6 @@ def _arrowhead(begin: Point, end: Point) -> str:
     """Return the corners of an arrowhead as SVG polygon points."""
     length = hypot(end[0] - begin[0], end[1] - begin[1]) or 1
     ux, uy = (end[0] - begin[0]) / length, (end[1] - begin[1]) / length
+    # The tip, and two corners that are 9 pixels behind it and 4 to each side.
     corners = [end, *((end[0] - 9 * ux + side * uy, end[1] - 9 * uy - side * ux) for side in (4, -4))]
     return " ".join(f"{x:.1f},{y:.1f}" for x, y in corners)

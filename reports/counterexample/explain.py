@@ -2,6 +2,11 @@
 
 The *culprit* is the operation whose response is reported as wrong. Each headline is verified against the history. If no
 specific message holds, a generic one is used.
+
+The *scope* is the part of the history against which a headline is verified. In the `Evidence`, `answers` are the
+culprit's valid responses, and `relaxed` has weakened copies of operations. Transaction checkers supply their own
+`sentences`. `stuck` is set if the checker found no short proof, and without `is_proof` the operations only illustrate
+the violation.
 """
 
 import re
@@ -131,6 +136,7 @@ def explanations(verdict: Verdict, history: History, origin: int | None = None) 
         return ()
     clock = format_of(history, origin)
     faults = spans(history.nemesis) if history.nemesis else None
+    # An object store returns a tag, such as an ETag, with each value.
     has_tags = str(verdict.details.get("model")).partition(":")[0] == "objects"
     results = []
     for evidence in verdict.evidence:
@@ -170,7 +176,7 @@ def named_rows(verdict: Verdict, history: History, origin: int | None = None) ->
         )
         for op in operations
     )
-    return Explanation("", "", "", tuple(rows), 0, "").lines()[1:]
+    return Explanation("", "", "", tuple(rows), 0, "").lines()[1:]  # Only the table, without the headline.
 
 
 def window_around(operations: Sequence[Operation], culprit: int | None, limit: int) -> slice:
@@ -197,9 +203,10 @@ def _scope(evidence: Evidence, history: History) -> Sequence[Operation]:
 
     A register may have millions, so return only the operations that involve the counterexample's values.
     """
+    # `is_whole`: it is not a subset, so an operation's index is its position.
     if history.columns.functions <= READS | WRITERS | {"cas"} and history.is_whole:
         values = {value for op in evidence.operations for value in (op.input, op.output)}
-        values |= {text.strip('"') for text in evidence.answers}
+        values |= {text.strip('"') for text in evidence.answers}  # They are JSON texts, so strings have quotes.
         return concerning(history, evidence.key, values, [op.index for op in evidence.operations])
     return history.by_key().get(evidence.key) or history.operations
 
@@ -299,6 +306,7 @@ def _write_to_another_key(evidence: Evidence, history: History) -> Operation | N
 
 def _refusals(evidence: Evidence, operations: Sequence[Operation]) -> tuple[Operation, ...]:
     """Return the failed writes that the checker added as context, because they would explain the violation."""
+    # `UNNAMED` is the generic anomaly. `formerly` is the less specific name that earlier releases gave this one.
     if UNNAMED not in (evidence.anomaly, evidence.formerly) and evidence.formerly != "refused, yet visible":
         return ()
     return tuple(op for op in operations if op.index in evidence.context and op.outcome == "fail")

@@ -101,5 +101,6 @@ TRANSACTION_MEANINGS: Final[Mapping[str, str]] = {
 
 def meaning_of(anomaly: str) -> str:
     """Return the anomaly's meaning, or "" for an unknown name, such as one from a user's model."""
+    # Variants such as `G1c-realtime` share the meaning of `G1c`.
     kind = anomaly.partition(" (")[0].removesuffix("-process").removesuffix("-realtime")
     return MEANINGS.get(anomaly) or TRANSACTION_MEANINGS.get(kind, "")

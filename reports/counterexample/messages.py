@@ -2,6 +2,11 @@
 
 A *finder* yields the messages of one pattern that it has verified against the key's history. The first message found is
 used. The fallback, `_generic`, only restates the checker's result, so it always holds.
+
+`case.operations` is the counterexample, and `case.culprit` its operation with the wrong response. Claims such as "no
+operation writes 4" are checked in `case.scope`, the key's history. An operation is *refused* if the system reported
+that it had no effect. `try_to_install(v)` lists the possible writers of v, and `may_install(v)` omits the refused ones.
+The 40 in formatting calls is a length limit, in characters.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -141,7 +146,7 @@ def _seen_replaced(case: AnomalyContext) -> Iterator[str]:
                 continue
             if all(writer.precedes(other) or reader.precedes(writer) for writer in writers):
                 yield f"{_with_expected(case, reader)} (earlier: {_observation_text(case, other)})"
-            for older, before in _observations(case):
+            for older, before in _observations(case):  # Reads of A, B and A again need two writes of A.
                 if before == value and older.precedes(other) and len(writers) == 1:
                     earlier_reads = f"{_observation_text(case, older)}, then {_observation_text(case, other)}"
                     yield f"{_with_expected(case, reader)} (earlier: {earlier_reads}); {_only_one_writes(case, value)}"
@@ -174,9 +179,11 @@ def _swapped_twice(case: AnomalyContext) -> Iterator[str]:
     for position, first in enumerate(winners):
         for second in winners[position + 1 :]:
             old, other = observed_value(first), observed_value(second)
+            # Both must replace the same value, and neither may write it back.
             if old is None or old != other or installs(first, old.value) or installs(second, old.value):
                 continue
             writers = case.may_install(old.value)
+            # The value could have been there twice. Null may also be the initial value.
             if len(writers) > 1 or (writers and old.value is None):
                 continue
             why = _only_one_writes(case, old.value) if writers else f"no operation writes {format_value(old.value, 40)}"
@@ -220,7 +227,7 @@ def _another_total(case: AnomalyContext) -> Iterator[str]:
         other_total = _total(other) if other.input == case.culprit.input else None
         if other_total is None or other_total == total:
             continue
-        if (total > other_total) == (case.anomaly == "money appeared"):
+        if (total > other_total) == (case.anomaly == "money appeared"):  # The difference must match the anomaly's name.
             yield (
                 f"{_observation_text(case, case.culprit)}, a total of {total} (process {other.process} read a total of "
                 f"{other_total}{_time_text(case, other)})"
@@ -325,6 +332,7 @@ def _latest_first(operations: Sequence[Operation]) -> list[Operation]:
 
 
 def _mentions(operation: Operation, piece: str) -> bool:
+    """Return whether the operation may have written the piece. An input that is not a string may have."""
     return not isinstance(operation.input, str) or piece in operation.input
 
 

@@ -1,4 +1,8 @@
-"""Shows the raw responses of a declared store beside a counterexample."""
+"""Shows the raw responses of a declared store beside a counterexample.
+
+A *declared store* is one that the user describes with `splitbrain.store()`. `Exchange.meaning` is how Splitbrain
+interpreted a response, so the rows reveal a violation that comes from a misread response.
+"""
 
 from collections.abc import Iterator, Sequence
 

@@ -1,4 +1,8 @@
-"""The text of a counterexample that comes from the point where the search got stuck."""
+"""The text of a counterexample that comes from the point where the search got stuck.
+
+If the linearizability checker finds no short proof, it reports the end of the longest partial linearization. The
+*culprit* is the operation that does not fit there, and `stuck.states` are some of the model's possible states.
+"""
 
 from collections.abc import Iterator
 from typing import Final

@@ -46,7 +46,7 @@ def _if_statements(source: str, first_line: int) -> list[_IfStatement]:
         tree = ast.parse(header + source)
     except (SyntaxError, ValueError):  # It is an excerpt, or not Python.
         return []
-    offset = first_line - 2
+    offset = first_line - 2  # After the header, the function's first line is line 2.
 
     def lines(first: ast.stmt, last: ast.stmt | ast.expr) -> range:
         return range(first.lineno + offset, (last.end_lineno or last.lineno) + offset + 1)

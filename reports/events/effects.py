@@ -1,4 +1,9 @@
-"""Describes the effects of an event: exceptions, role changes, state changes, disk writes and sent messages."""
+"""Describes the effects of an event: exceptions, role changes, state changes, disk writes and sent messages.
+
+`context` has facts about the whole trace. `keys` are the counterexample's keys. `is_about_state` means that the failure
+is not a wrong response but a crash, a broken invariant or a liveness failure; `is_stall` means the last. In a `Change`,
+`before` is UNSET for a new field, and `after` for a deleted one.
+"""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -31,7 +36,7 @@ class Effects(NamedTuple):
 def effects_of(event: Event, context: RowContext) -> Effects:
     """Return the effects, such as `backup → primary`, `x: 1 → 2`, `stores vote, no sync` and `sends Reply`."""
     main = [_exception(error, context) for error in event.errors[-1:]]
-    if COMPLETES in event.details:
+    if COMPLETES in event.details:  # A client's handler.
         return Effects((*main, "completes the operation"))
     if event.kind == "invoke":
         return Effects((*main, *_peer_messages(event, context)) if context.is_about_state else tuple(main))
@@ -110,12 +115,14 @@ def _memory_changes(event: Event, context: RowContext) -> tuple[list[str], list[
         fields = list(field_changes(change))
         is_about_key = any(is_key(field.path[-1], context.keys) for field in fields)
         is_small = change.after is UNSET or compact(change.after, MAX_VALUE_CHARS)
+        # Show a short record as one change, unless one of its fields is a key. `compact` is None for a long value.
         changes += [change] if len(fields) > 1 and is_small and not is_about_key else fields
     of_keys: list[str] = []
     by_variable: dict[tuple[str, ...], Change] = {}
     for change in _by_relevance(changes, context.keys):
         if any(is_key(segment, context.keys) for segment in change.path[1:]):
             key = change.path[-1].removeprefix(".")
+            # If one variable holds all keys, show `x` instead of `store.data.x`.
             is_data = key in context.keys and change.path[:-1] == context.data_path
             of_keys.append(_change_text(key if is_data else path_text(change.path), change, 2 * MAX_CHANGE_CHARS))
         elif not context.is_timestamp(change.after, event):
@@ -156,14 +163,14 @@ def _disk_effects(event: Event, context: RowContext) -> Iterator[str]:
     if event.kind == "file":  # The call is the event itself.
         return
     if event.files:
-        files = sorted(event.files, key=lambda file: file.call == "create")
+        files = sorted(event.files, key=lambda file: file.call == "create")  # Creations are omitted first.
         yield from map(file_text, files[:MAX_LISTED])
         if event.synced:
             yield "syncs"
         return
     changes = _by_relevance([change for change in event.changes if change.is_on_disk], context.keys)
     # A path of length 2, such as ("disk", ".log"), is a whole storage key.
-    if event.kind == "kill":
+    if event.kind == "kill":  # A kill reverts unsynced changes, so a key that reappears had been deleted.
         names = [
             f"deletion of {_storage_key(change)}"
             for change in changes
@@ -197,6 +204,7 @@ def _listed(names: Sequence[str]) -> str:
 
 
 def _is_response(send: Send, context: RowContext) -> bool:
+    """Return whether a message goes to a client, or belongs to a known protocol such as SQL (`is_decoded`)."""
     return send.message.is_decoded or send.to in context.clients
 
 

@@ -39,7 +39,7 @@ def _encodable(value: Any) -> Any:
 
 def compressed(rows: Iterable[object]) -> bytes:
     """Encode the rows as gzipped JSON Lines. The result can be appended to another gzip file."""
-    return gzip.compress(b"".join(map(as_line, rows)), GZIP_LEVEL, mtime=0)
+    return gzip.compress(b"".join(map(as_line, rows)), GZIP_LEVEL, mtime=0)  # Equal rows give equal bytes.
 
 
 def rows_in(compressed: bytes) -> Iterator[Any]:

@@ -31,7 +31,7 @@ def message_fields(message: Message, sender: str, receiver: str, event: Event, c
         if (is_request and value is None) or (name in _MAELSTROM_IDS and client in context.clients):
             continue
         text = compact(value, MAX_FIELD_CHARS)
-        if text is None:
+        if text is None:  # Too long.
             continue
         if is_request and _is_operation_word(value, context):
             informative.append(text)
@@ -39,6 +39,7 @@ def message_fields(message: Message, sender: str, receiver: str, event: Event, c
             minor.append(f"{name}={text}")
         else:
             informative.append(f"{name}={text}")
+    # Short fields come first for clients. Between servers, fields that mention the counterexample's keys do.
     if is_request or is_response:
         informative.sort(key=lambda field: not is_short(field))
     else:

@@ -22,7 +22,7 @@ class RowContext:
         last_kill: The id of the last kill before the failure. Only earlier disk writes can have been lost.
         fatal_error: The exception that ended the run.
         has_state: Whether state changes were recorded.
-        is_about_state: Whether the failure is a crash, a stall or a broken invariant, and not a wrong response.
+        is_about_state: Whether the failure is a crash, a liveness failure or a broken invariant, not a wrong response.
         is_stall: Whether it is a liveness failure.
     """
 
@@ -31,9 +31,9 @@ class RowContext:
     clients: frozenset[str] = frozenset()
     operation_words: frozenset[str] = frozenset()
     id_fields: frozenset[str] = frozenset()
-    open_operations: Mapping[tuple[int, str], int | None] = field(default_factory=dict)
-    functions: Sequence[Function] = ()
-    last_kill: int = -1
+    open_operations: Mapping[tuple[int, str], int | None] = field(default_factory=dict)  # By event id and client.
+    functions: Sequence[Function] = ()  # The source code to which events refer by index.
+    last_kill: int = -1  # Without a kill, this is below every event id.
     fatal_error: str = ""
     has_state: bool = False
     is_about_state: bool = False
@@ -63,6 +63,7 @@ class RowContext:
         """Return whether the value is a time within a second of the event, or a list of numbers that has one."""
         if isinstance(value, list):
             return all(type(item) is int for item in value) and any(self.is_timestamp(item, event) for item in value)
+        # Early in a run, small counters are near the clock too. The minimum excludes them.
         is_near_clock = type(value) is int and value >= MILLISECOND and abs(value - event.time) <= SECOND
         return is_near_clock and str(value) not in self.operation_words
 

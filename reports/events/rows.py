@@ -1,4 +1,8 @@
-"""Formats an event as a row. The page, the terminal and the JSON output all show these rows."""
+"""Formats an event as a row. The page, the terminal and the JSON output all show these rows.
+
+An event first becomes `Cells`, whose parts a table can omit to fit its width. A `Row` joins them into four strings.
+`RowContext` has the facts about the whole trace that decide which fields and effects matter.
+"""
 
 from collections.abc import Sequence
 from itertools import takewhile
@@ -105,7 +109,7 @@ def change_text(change: Change, limit: int = 40) -> str:
     if change.appended is not UNSET:
         return f"{path_text(change.path)} += {text(change.appended, limit)}"
     before, after = text(change.before, 10_000), text(change.after, 10_000)
-    common = sum(takewhile(bool, map(eq, before, after)))
+    common = sum(takewhile(bool, map(eq, before, after)))  # The length of the common prefix.
     if common > limit // 2 and max(len(before), len(after)) > limit:  # Show long values where they differ.
         start = common - limit // 4
         before, after = f"…{before[start:]}", f"…{after[start:]}"
@@ -113,11 +117,11 @@ def change_text(change: Change, limit: int = 40) -> str:
 
 
 def _nodes_text(event: Event) -> str:
-    if event.sender:
+    if event.sender:  # A message, whose receiver is `node`.
         return f"{event.sender} → {event.node}"
     if event.kind == "send" and event.sends:
         return f"{event.node} → {event.sends[0].to}"
-    if event.server:
+    if event.server:  # An operation, whose client is `node`.
         return f"{event.node} → {event.server}" if event.kind == "invoke" else f"{event.server} → {event.node}"
     return event.node or (NEMESIS if event.kind in ("fault", "heal") else "")
 
@@ -166,9 +170,9 @@ def _code(event: Event, context: RowContext) -> str:
         (write,) = writes
         function = context.functions[write.function]
         line = write.line
-    elif event.code:
+    elif event.code:  # The executed functions, with the handler first.
         function = context.functions[event.code[0].function]
-        line = event.code[0].entry or function.first_line
+        line = event.code[0].entry or function.first_line  # `entry` is where it began or resumed.
     else:
         return ""
     return f"{PurePath(function.file).name}:{line} {function.name.rpartition('.')[2]}"

@@ -228,12 +228,13 @@ class Event(_Record, frozen=True, kw_only=True):
     """Whether the time comes from polling or from a log's timestamp."""
     position: int | None = None
     """The event's line in `messages.jsonl`, counted from 0."""
-    key: KeyEventReason | None = None
+    key: KeyEventReason | None = None  # Set for a *key event*, one of the few that explain the failure.
     nearby: bool = False
     """Whether detailed text outputs list the event beside the key events, because no state or code is recorded."""
 
     @property
     def is_first_start(self) -> bool:
+        """Whether the node starts for the first time, so that its changes are only its initial state."""
         return self.kind == "start" and self.fault is None and all(change.before is UNSET for change in self.changes)
 
 

@@ -1,4 +1,8 @@
-"""Rebuilds the state of nodes from a window's snapshots and the changes of its events."""
+"""Rebuilds the state of nodes from a window's snapshots and the changes of its events.
+
+A *window* is a range of events for which state was recorded. States are nested dicts, such as `{"s1": {"memory":
+{".term": 2}, "disk": {}}}`. UNSET stands for an absent value.
+"""
 
 from collections.abc import Iterator, Sequence
 
@@ -54,6 +58,7 @@ def field_changes(change: Change) -> Iterator[Change]:
 
 
 def _is_record(value: Json) -> bool:
+    """Return whether it encodes a mapping or an object. Sets and opaque values are dicts too, but have no fields."""
     return isinstance(value, dict) and "$set" not in value and "$raw" not in value
 
 

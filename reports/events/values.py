@@ -24,7 +24,7 @@ from .schema import Json
 _LARGEST_EXACT: Final = 2**53
 """JavaScript rounds larger numbers."""
 
-_ESCAPE_OR_WORD: Final = re.compile(r"\\+[nrt]|(\w+)")
+_ESCAPE_OR_WORD: Final = re.compile(r"\\+[nrt]|(\w+)")  # Skips escapes, so that `\ny` gives `y` and not `ny`.
 
 
 def encode(value: Any, depth: int = 50, ancestors: tuple[int, ...] = ()) -> Json:
@@ -66,10 +66,10 @@ def payload_text(data: bytes, limit: int = 2_000) -> str:
 
 def segment(key: object) -> str:
     """Return the path segment for an attribute or a key."""
-    if type(key) is str and key.replace("/", "_").isidentifier():
+    if type(key) is str and key.replace("/", "_").isidentifier():  # An embedded node has names like `log/votes`.
         return f".{key}"
     key_text = "".join(_pieces(encode(key)))
-    return key_text if type(key) is tuple and len(key) > 1 else f"[{key_text}]"
+    return key_text if type(key) is tuple and len(key) > 1 else f"[{key_text}]"  # A tuple has brackets already.
 
 
 def path_text(path: Sequence[str]) -> str:
@@ -111,6 +111,7 @@ def is_word(value: Json) -> bool:
 
 
 def is_key(path_segment: str, keys: Sequence[str]) -> bool:
+    """Return whether a segment, such as `.x`, `["x y"]`, `[b'x']` or `[7]`, names one of the keys."""
     return path_segment.removeprefix("[b'").strip(".[]'\"") in keys
 
 
@@ -162,7 +163,7 @@ def _pieces(value: Json, is_compact: bool = False) -> Iterator[str]:
     elif "$set" in value:
         yield from _enclosed("{", (("", item) for item in value["$set"]), "}", is_compact)
     elif "$" in value:
-        name = "" if is_compact and len(value) > 1 else value["$"]
+        name = "" if is_compact and len(value) > 1 else value["$"]  # An object without fields keeps its name.
         yield from _enclosed(f"{name}(", (("", item) for key, item in value.items() if key != "$"), ")", is_compact)
     else:
         yield from _enclosed("{", ((f"{_key_text(key)}: ", item) for key, item in value.items()), "}", is_compact)
@@ -178,7 +179,7 @@ def _enclosed(opening: str, items: Iterator[tuple[str, Json]], closing: str, is_
 
 def _key_text(key: str) -> str:
     if key.startswith("["):
-        return key if ", " in key else key[1:-1]
+        return key if ", " in key else key[1:-1]  # A tuple keeps its brackets.
     return key.removeprefix(".")
 
 

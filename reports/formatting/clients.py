@@ -1,4 +1,7 @@
-"""Gives each client one name. In a run, process 14 and process 4 may both be the client c4."""
+"""Gives each client one name. In a run, process 14 and process 4 may both be the client c4.
+
+As in Jepsen, a client continues under a new process number after an operation with an unknown outcome.
+"""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -37,6 +40,7 @@ def _nodes_are_clients(pairs: set[tuple[int, str]]) -> bool:
     """Return whether, for some n, every (process, node) pair has the form (p, c(p mod n))."""
     if not all(_CLIENT.fullmatch(node) and process >= int(node[1:]) for process, node in pairs):
         return False
+    # n must divide each difference: (14, c4) and (23, c3) give 10. The result is 0 if no client changed its process.
     client_count = gcd(*(process - int(node[1:]) for process, node in pairs))
     return client_count == 0 or all(int(node[1:]) < client_count for _, node in pairs)
 

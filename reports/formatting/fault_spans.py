@@ -23,7 +23,7 @@ DAMAGE: Final = re.compile(r" \(damaged (.*)\)$")
 class Span:
     """A fault's active interval, in nanoseconds. `stop` is None if the fault never ended."""
 
-    unit: int | None
+    unit: int | None  # The fault's id, if the history records one.
     family: str
     start: int
     stop: int | None
@@ -41,7 +41,7 @@ def spans(events: Iterable[NemesisEvent], effects: Iterable[Effect] = ()) -> tup
     """
     stopped: dict[int | None, int] = {effect.unit: effect.stopped for effect in effects if effect.stopped is not None}
     starts: list[NemesisEvent] = []
-    end_times: dict[int, int] = {}
+    end_times: dict[int, int] = {}  # Like `ongoing`, by position in `starts`.
     ongoing: dict[int, NemesisEvent] = {}
     for event in events:
         if event.what == "start":
@@ -50,7 +50,7 @@ def spans(events: Iterable[NemesisEvent], effects: Iterable[Effect] = ()) -> tup
         elif event.what in ("stop", "heal"):
             ending = [position for position, start in ongoing.items() if _ends(start, event)]
             if event.what == "stop":
-                ending = ending[:1]
+                ending = ending[:1]  # Without ids, several faults may match. End the oldest.
             for position in ending:
                 start = ongoing.pop(position)
                 stop = stopped.get(start.unit, event.time) if event.what == "heal" else event.time
@@ -96,5 +96,5 @@ def describe_series(faults: Sequence[Span], clock: TimeFormat) -> str:
 
 def _ends(start: NemesisEvent, stop: NemesisEvent) -> bool:
     if stop.what == "heal":
-        return not (start.fault == "crash" and start.targets)
+        return not (start.fault == "crash" and start.targets)  # A `crash` that hit a server is permanent.
     return start.unit == stop.unit and (stop.fault is None or start.fault == stop.fault)

@@ -2,6 +2,10 @@
 
 Anomaly messages are verified with these functions, so they are conservative: an unrecognized operation may have written
 any value, and has observed none.
+
+A `cas` has the input `(expected, new)`. Its output is True, or on a mismatch False or the value that it found. For a
+successful `cas 3 → 4`, the *observed* value is 3, and the *attempted* and *stored* values are 4. After a timeout, it
+has only the attempted value.
 """
 
 from collections.abc import Iterable

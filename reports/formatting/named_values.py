@@ -1,4 +1,7 @@
-"""Finds the operations whose values a text mentions. For example, "order 3 is not paid" mentions the input 3."""
+"""Finds the operations whose values a text mentions. For example, "order 3 is not paid" mentions the input 3.
+
+A failed check or assertion gives only a message. Traces and shrinking use this heuristic to find related operations.
+"""
 
 import re
 from collections import defaultdict

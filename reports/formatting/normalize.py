@@ -1,4 +1,7 @@
-"""Removes the details that differ from run to run from a text, such as a log line of a system under test."""
+"""Removes the details that differ from run to run from a text, such as a log line of a system under test.
+
+Failures are grouped by the result. `s2 lost key 'x' in term 7 (after a restart)` becomes `… lost key … in term …`.
+"""
 
 import re
 from collections.abc import Iterable
@@ -19,11 +22,11 @@ _GAP: Final = re.compile(r"[\s…,]*…[\s…,]*")
 def normalize_message(sentence: str, names: Iterable[str] = ()) -> str:
     """Remove the parts that vary between runs: numbers, literals, the given `names` and text in parentheses."""
     sentence = sentence[:MAX_INPUT_CHARS]
-    while (shorter := _PARENTHESIZED.sub("", sentence)) != sentence:
+    while (shorter := _PARENTHESIZED.sub("", sentence)) != sentence:  # Innermost parentheses first.
         sentence = shorter
     sentence = _TIMESTAMP.sub("", sentence)
     for name in filter(None, names):
         sentence = re.sub(rf"(?<!\w){re.escape(name)}(?!\w)", "…", sentence)
     sentence = _VARIABLE_PART.sub("…", sentence)
-    sentence = _GAP.sub(" … ", sentence)
+    sentence = _GAP.sub(" … ", sentence)  # Merge `…, …`, so that a list's length does not matter.
     return " ".join(sentence.split())[:MAX_OUTPUT_CHARS].rstrip()

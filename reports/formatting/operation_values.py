@@ -23,6 +23,7 @@ def written(operation: Operation) -> Value:
 
 def denied(operation: Operation) -> bool:
     """Return whether the system reported that the operation had no effect, including any failed condition."""
+    # `refused` covers `fail` and `cas`. Other conditional writes also take a tuple, and return False on a mismatch.
     return refused(operation) or (isinstance(operation.input, tuple) and operation.output is False)
 
 

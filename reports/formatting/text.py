@@ -26,7 +26,7 @@ def duration(nanoseconds: float | None) -> str:
     if nanoseconds < 1_000:
         return f"{nanoseconds:.0f} ns"
     for unit, size in (("µs", 1e3), ("ms", 1e6)):
-        if nanoseconds < size * 999.5:
+        if nanoseconds < size * 999.5:  # Anything larger would round to `1e+03`.
             return f"{nanoseconds / size:.3g} {unit}"
     return f"{nanoseconds / 1e9:.2f} s"
 
@@ -160,6 +160,7 @@ def _key(key: Value) -> str:
 
 def _range(bounds: Value) -> str:
     """Format the bounds and the predicate of a scan: `2..4`, `all`, `all where value = 3`."""
+    # `bounds` is `(low, high, predicate)`, a prefix of that, or only a predicate.
     low, high, where = (*bounds, None, None, None)[:3] if isinstance(bounds, tuple) else (None, None, bounds)
     span = "all" if low is high is None else "..".join("" if end is None else format_key(end) for end in (low, high))
     return f"{span} where {where}" if where else span
@@ -203,6 +204,7 @@ def is_timed_out(operation: Operation) -> bool:
     """Return whether the client timed out. A read is then recorded as `fail`, although no server rejected it."""
     if operation.outcome == "ok" or (operation.outcome == "fail" and operation.f not in READS):
         return False
+    # Matches `timed out`, `TimeoutError: read timed out`, `ReadTimeout` and `no answer`.
     return bool(re.match(r"(?i)(\w*timeout\w*: )?(\w+ )?timed out|\w*timeout\w*$|no answer", operation.error or ""))
 
 

@@ -1,4 +1,8 @@
-"""Formats times as seconds since the start of a run, or as the timestamps of an imported history."""
+"""Formats times as seconds since the start of a run, or as the timestamps of an imported history.
+
+`Labels.times` says which kind of times a history has: `clock` for a Splitbrain run, or another key of `_LEGENDS` for an
+imported file. `Labels.unit` is the file's time unit and `Labels.zone` its UTC offset, both in nanoseconds.
+"""
 
 from collections.abc import Set
 from decimal import Decimal
@@ -14,7 +18,7 @@ from splitbrain.support.units import SECOND
 MIN_MEASURED_GAP_NS: Final = 2_000
 """If operations are fewer nanoseconds apart on average, their timestamps are treated as sequence numbers."""
 
-MIN_EPOCH_TIME_NS: Final = SECOND * SECOND
+MIN_EPOCH_TIME_NS: Final = SECOND * SECOND  # 10**9 seconds: September 2001.
 """Larger timestamps count from the Unix epoch, not from the start of a test."""
 
 _DAY_NS: Final = 86_400 * SECOND
@@ -98,6 +102,7 @@ def format_of(history: History, origin: int | None = None) -> TimeFormat:
         labels = replace(labels, times="numbers")
     if labels.times == "clock":
         return TimeFormat(history.span[0] if origin is None else origin)
+    # Positions are shown from 1. With the origin -1, axis ticks fall on round displayed numbers.
     return TimeFormat(-1 if labels.times == "positions" else 0, labels=labels)
 
 

@@ -1,4 +1,8 @@
-"""The content of a campaign page. `splitbrain serve` shows the same tables of failure groups and runs."""
+"""The content of a campaign page. `splitbrain serve` shows the same tables of failure groups and runs.
+
+bench/campaign/output/page.py fills these classes, and templates/campaign.html renders them. A `tone` selects a colour,
+such as `good`, `bad` or `dim`. A `status`, such as `new`, compares a failure group with earlier campaign runs.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -75,7 +79,7 @@ class SystemCoverage:
     name: str
     tested: RunCounts
     branches: Branches | None = None
-    shares: Sequence[Share] = ()
+    shares: Sequence[Share] = ()  # For each assertion, how many runs met it.
 
     @property
     def shares_sentence(self) -> str:
@@ -92,7 +96,7 @@ class Overview:
     name: str
     verdict: str
     tone: str
-    extent: str
+    extent: str  # The number of runs, and the time that they took.
     title: str
     outcome: str
     grades: str
@@ -102,11 +106,12 @@ class Overview:
     total_runs: int
     systems: Sequence[SystemCoverage]
     configurations: Sequence[Sequence[str]]
-    origin: str
+    origin: str  # The code versions, for the footer.
     caveats: Sequence[str] = ()
 
     @property
     def fault_types(self) -> list[str]:
+        """The fault types that had an effect on any system. `episodes` counts such faults by type."""
         return sorted({family for system in self.systems for family in system.tested.episodes})
 
 

@@ -2,6 +2,8 @@
 
 `templates/charts.html` draws them. x runs from 0 to `SPAN` along the timeline's axis, and y is in pixels from the top
 of a plot. Overlapping points are merged, which bounds the page size without dropping any.
+
+The *culprit* is the operation whose response is reported as wrong. `info` is an unknown outcome.
 """
 
 from collections import defaultdict
@@ -142,6 +144,7 @@ class LatencyScale:
     @classmethod
     def of(cls, operations: Sequence[Operation]) -> "LatencyScale":
         latencies = [_latency(op) for op in operations]
+        # Without any, show the scale from 1 ms.
         positive = [latency for latency in latencies if latency] or [1_000_000]
         low = floor(log10(min(positive)))
         return cls(low, max(low + 1, ceil(log10(max(positive)))), None in latencies, 0 in latencies)
@@ -216,7 +219,7 @@ def _dots(points: Iterable[tuple[int, int]]) -> str:
 
     The points (7, 10), (7, 12) and (7, 40) give `M7 10v2m0 28v0`.
     """
-    strokes: defaultdict[int, list[list[int]]] = defaultdict(list)
+    strokes: defaultdict[int, list[list[int]]] = defaultdict(list)  # For each x, [top, bottom] pairs.
     for x, y in sorted(points):
         if not strokes[x] or y > strokes[x][-1][1] + 3:
             strokes[x].append([y, y])

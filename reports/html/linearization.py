@@ -1,6 +1,10 @@
 """Builds the report section that shows a key's linearization and the model's state at each step.
 
 For an invalid key, it shows the longest partial linearization, and why the next operation does not fit.
+
+An `Order` is a full or partial linearization, with `points` (the states before and after) only for its last operations.
+A partial one has a *dead end* at the *culprit*, the operation whose response does not fit. Each `Refusal` is a state
+that the culprit could have seen. A `Verdict` is truthy if it is valid.
 """
 
 from collections import defaultdict
@@ -83,6 +87,7 @@ def linearization_of(
     models = {model.name: model for model in map(model_in, checkers) if model is not None}
     for verdict in sorted(run.verdicts, key=bool):
         model = models.get(str(verdict.details.get("model")))
+        # Only the linearizability checker records a witness.
         if model is not None and "witness" in verdict.details and verdict.validity is not Validity.UNKNOWN:
             try:
                 return _linearization(run, adapted or run.history, model, verdict)
@@ -93,6 +98,8 @@ def linearization_of(
 
 def _linearization(run: CheckedRun, history: History, model: Model, verdict: Verdict) -> Linearization:
     deadline = Deadline(Budget(seconds=None), BASE_BUDGET_SECONDS + SECONDS_PER_OPERATION * len(history))
+    # In a coarse history, events with equal timestamps have no known order. Find an order that fits a valid verdict.
+    # For an invalid one, `overlap_ties` makes them concurrent, and `before` preserves each client's own order.
     if history.coarse and verdict:
         history, _ = resolve_ties(model, history, deadline.left())
     objects: defaultdict[Value, list[Operation]] = defaultdict(list)
@@ -146,7 +153,7 @@ class _DrawingBuilder:
         )
 
     def _placed(self, order: Order) -> Iterator[Bar]:
-        first = len(order.operations) - len(order.points) + 1
+        first = len(order.operations) - len(order.points) + 1  # The position of the first drawn operation.
         for number, point in enumerate(order.points, first):
             before, after = _shorten_to_difference(self._states(point.before), self._states(point.after))
             remark = "" if point.operation.outcome == "ok" else " (no response, so it may take effect at any time)"
@@ -157,6 +164,7 @@ class _DrawingBuilder:
         """Yield bars for the culprit, and for other operations in the visible period that are not linearized."""
         end = order.dead_end
         placed = {op.index for op in order.operations}
+        # The visible period, in event positions. It has a start only if earlier operations are not drawn.
         first = order.points[0].operation.call if len(order.points) < len(order.operations) else -inf
         last = return_of(end.operation) if end else inf
         if end is not None and end.operation.index not in placed:

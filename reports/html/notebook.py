@@ -48,6 +48,7 @@ def verdict_html(verdict: Verdict, history: History | None) -> str:
 
 def run_html(record: RunRecord, verdicts: Sequence[Verdict], history: History) -> str:
     """Render a run's verdict, key events, counterexamples and reproduction command."""
+    # `story.sentences` are the key events.
     summary, violation = record.story, CheckedRun(record, history, verdicts).violation
     evidence = "".join(_evidence(verdicts, history, record.started_at))
     command = f"<p><code>{escape(record.command)}</code></p>" if record.command else ""
@@ -152,7 +153,7 @@ class _Timeline:
                 f'fill="{OUTCOMES[op.outcome]}" fill-opacity="0.55"{outline}><title>{text}, {when}</title></rect>'
             )
 
-            text_width = 7 * len(text)
+            text_width = 7 * len(text)  # About 7 pixels per character.
             if width > text_width:
                 yield f'<text x="{x + 4}" y="{y + 14}" fill="currentColor">{text}</text>'
             elif x + width + text_width < next_bar_x[op.index]:
@@ -178,5 +179,5 @@ def _legend(operations: Sequence[Operation], *, has_faults: bool) -> str:
     outcomes: set[str] = {op.outcome for op in operations}
     colours = {text: OUTCOMES[outcome] for outcome, text in labels.items() if outcome in outcomes}
     if has_faults:
-        colours["fault"] = f"{FAULT}55"
+        colours["fault"] = f"{FAULT}55"  # The suffix is the opacity, one third.
     return " ".join(f'<span style="color:{colour}">■</span> {text}' for text, colour in colours.items())

@@ -16,7 +16,7 @@ ROW_HEIGHT, BAR_HEIGHT, LETTER_WIDTH = 44, 22, 7.3
 GAP: Final = 9
 """Pixels between two events."""
 
-_CALL, _POINT, _RETURN = range(3)
+_CALL, _POINT, _RETURN = range(3)  # Events at the same position sort in this order.
 
 
 @dataclass(frozen=True)
@@ -62,7 +62,7 @@ def layout(placed: Sequence[Bar], others: Sequence[Bar]) -> Layout:
     lefts, points, rights = _spread(bars)
     _centre(points, lefts, rights)
     rows = _rows(bars, lefts, rights)
-    titles = sorted(set(rows.values()), key=lambda row: (len(row[0]), row))
+    titles = sorted(set(rows.values()), key=lambda row: (len(row[0]), row))  # Shorter names first: c2, c10.
     boxes = []
     for number, bar in enumerate(bars):
         top = titles.index(rows[number]) * ROW_HEIGHT + 4
@@ -78,6 +78,7 @@ def _spread(bars: Sequence[Bar]) -> tuple[dict[int, int], ...]:
     for number, bar in enumerate(bars):
         events.append((bar.operation.call, _CALL, number))
         if bar.role != "unplaced":
+            # A point comes after its own call, and after the points of all bars before it.
             latest_call = max(latest_call, bar.operation.call)
             events.append((latest_call, _POINT, number))
         if bar.operation.return_ is not None:

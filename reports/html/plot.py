@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 MARKERS: Final = {"ok": ("o", 8), "info": ("o", 30), "fail": ("s", 10)}
 """The shape and the area of the points of each outcome, in the order in which they are drawn."""
-LINES: Final = {0.5: "solid", 0.95: "dashed", 0.99: "dotted"}
+LINES: Final = {0.5: "solid", 0.95: "dashed", 0.99: "dotted"}  # The line style of each quantile.
 
 
 def latencies(history: History, axes: "Axes | None" = None) -> "Axes":
@@ -41,7 +41,7 @@ def latencies(history: History, axes: "Axes | None" = None) -> "Axes":
     for number, fault in enumerate(active(spans(history.nemesis), first, last)):
         start = fault.start - origin
         stop = (last if fault.stop is None else fault.stop) - origin
-        label = "fault" if number == 0 else None
+        label = "fault" if number == 0 else None  # One legend entry for all faults.
         axes.axvspan(start / SECOND, stop / SECOND, color=FAULT, alpha=0.15, zorder=0, label=label)
     if len(history):
         _points(axes, history, origin)
@@ -58,13 +58,14 @@ def _points(axes: "Axes", history: History, origin: int) -> None:
             if op.completed is not None and op.completed > op.invoked:
                 on_scale.append((invoked, (op.completed - op.invoked) / MILLISECOND))
             else:
-                on_edges.append((invoked, float(op.completed is None)))
+                on_edges.append((invoked, float(op.completed is None)))  # 1 is the top edge, and 0 the bottom.
         label: str | None = outcome
         for points, transform in ((on_scale, axes.transData), (on_edges, axes.get_xaxis_transform())):
             if points:
                 x, y = zip(*points, strict=True)
                 colour = OUTCOMES[outcome]
                 axes.scatter(x, y, area, colour, marker=marker, lw=0, label=label, transform=transform, clip_on=False)
+                # Make the x axis cover the points on the edges too. The y of 1 is ignored.
                 axes.update_datalim([(min(x), 1), (max(x), 1)], updatey=False)
                 label = None
 

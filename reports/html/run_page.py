@@ -86,6 +86,7 @@ def render_check(
     verdicts = [replace(verdict, reason=with_client_names(verdict.reason, names)) for verdict in verdicts]
     first, last = history.span if history.operations else (0, 0)
     grade, reason = graded
+    # The page needs a run record, so build one without commands or fault effects.
     record = RunRecord(
         grade=grade,
         sentence=with_client_names(reason, names),

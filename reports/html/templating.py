@@ -38,6 +38,7 @@ def render_template(
     css = "".join(map(_static, ("page.css", *styles)))
     if script is None:
         script = _static("lists.js") + (_static("live.js") if served else "")
+    # The Content Security Policy. Pages quote the system's output, so only the embedded script may run.
     policy = (
         f"default-src 'none'; img-src data:; style-src {_hash(css)}; style-src-attr 'unsafe-inline'; "
         f"script-src {_hash(script)}" + ("; connect-src 'self'; frame-src 'self'" if served else "")
@@ -94,6 +95,7 @@ def _sentence(text: str) -> str:
 
 
 def _printable(value: object) -> object:
+    """Escape unprintable characters and shorten long text. Jinja applies this to every `{{ … }}` value."""
     return sanitize_text(value, 2_000) if isinstance(value, str) and not isinstance(value, Markup) else value
 
 

@@ -78,6 +78,7 @@ class Axis:
         """Return up to eight round times."""
         steps = (digit * 10**power for power in count() for digit in (1, 2, 5))
         step = next(step for step in steps if self.last - self.first < 8 * step)
+        # Start at the first time that is a whole number of steps from the origin.
         return range(self.first + (self.origin - self.first) % step, self.last + 1, step)
 
     def svg(self, parts: Iterable[str], height: int, label: str) -> Markup:
@@ -103,6 +104,7 @@ def timeline(
     has_result: Callable[[Operation], bool] = lambda _: False,
 ) -> Markup:
     """Draw the operations, with the counterexample in red. With `cycle`, label its transactions and their edges."""
+    # Shorter names first, so that c2 precedes c10.
     clients = sorted({names[op.process] for op in operations}, key=lambda name: (len(name), name))
     rows = {client: position % MAX_ROWS for position, client in enumerate(clients)}
     titles = [f"{name}, …" if n + MAX_ROWS < len(clients) else name for n, name in enumerate(clients[:MAX_ROWS])]
@@ -203,9 +205,9 @@ def _separate_bars(axis: Axis, operations: Sequence[Operation], row: int) -> Ite
     """Return a row's unmerged bars. A bar that touches the next is shortened or, if it is too short, staggered."""
     paths: defaultdict[str, str] = defaultdict(str)
     starts = [*(axis.x(op.invoked) for op in operations), WIDTH]
-    stair = 0
+    stair = 0  # The number of touching bars directly before this one.
     for op, start, following in zip(operations, starts, starts[1:], strict=False):
-        stop = max(axis.x(op.completed), start + 2)
+        stop = max(axis.x(op.completed), start + 2)  # At least 2 pixels wide.
         y = row * ROW + ROW // 2
         if stop <= following or op.completed is None:
             stop = max(min(stop, following - 2), start + 2)
@@ -219,6 +221,7 @@ def _separate_bars(axis: Axis, operations: Sequence[Operation], row: int) -> Ite
 
 
 def _path(row: int, bars: Iterable[tuple[int, int]]) -> str:
+    """Return the SVG path of a row's x ranges. Touching ranges are merged, and each is at least 2 pixels wide."""
     merged: list[list[int]] = []
     for start, stop in sorted(bars):
         if not merged or start > merged[-1][1] + 1:
@@ -232,7 +235,7 @@ def _labels(
 ) -> Iterator[str]:
     """Yield the labels that fit in a row: on the bar, or else next to a bar that touches no other."""
     starts = [*(axis.x(op.invoked) for op in operations), WIDTH]
-    free_from = LEFT // 2
+    free_from = LEFT // 2  # The x at which the previous bar or label ends.
     for op, start, following in zip(operations, starts, starts[1:], strict=False):
         stop = min(max(axis.x(op.completed), start + 2), following)
         prefix = f"{truncate_text(str(op.key), 12)}: " if shows_keys and op.key is not None else ""
@@ -275,6 +278,7 @@ def _cycle(axis: Axis, evidence: Evidence, highlighted: Sequence[tuple[Operation
     for edge in evidence.cycle:
         if edge.before in centres and edge.after in centres:
             (ax, ay), (bx, by) = centres[edge.before], centres[edge.after]
+            # The curve's control point. Its offset depends on the direction, so that opposite arrows do not overlap.
             x = (ax + bx) // 2 + (30 if by > ay else -30)
             y = (ay + by) // 2 + (-22 if bx > ax else 22)
             yield f'<text class="kind" x="{x}" y="{max(y + 4, 9)}">{escape(edge.kind)}</text>'

@@ -57,15 +57,15 @@ class RunData(msgspec.Struct, frozen=True, kw_only=True):
     """Without its events, which are in `rows`."""
     rows: list[tuple[Event, Row]]
     span: tuple[int, int]
-    origin: int
+    origin: int  # The time that is shown as 0.
     time_labels: list[tuple[int, str]] | None
     """The text of each time, if a history file has dates or plain numbers."""
     operations: list[OperationRow]
     operations_span: tuple[int, int]
     """The time range in which no operation is omitted."""
-    counterexample: list[int]
-    culprit: int | None
-    is_stuck: bool
+    counterexample: list[int]  # Operation indexes.
+    culprit: int | None  # The index of the operation whose response is reported as wrong.
+    is_stuck: bool  # Whether the run is a liveness failure.
     roles: list[Interval]
     faults: list[Interval]
     logs: list[LogLine]
@@ -134,7 +134,7 @@ def _unresolved(earlier: Sequence[Operation], counterexample: Evidence | None) -
 
 def _operation_rows(run: CheckedRun, operations: Sequence[Operation]) -> list[OperationRow]:
     clients = client_names(run.history.operations, run.history.labels)
-    servers = run.servers.asked if run.servers else {}
+    servers = run.servers.asked if run.servers else {}  # The contacted server, by operation index.
     return [
         OperationRow(
             index=operation.index,
@@ -166,7 +166,7 @@ def _roles(run: CheckedRun, faults: Sequence[Interval]) -> Iterator[Interval]:
         name = "leader" if span.role in PRIMARY_ROLES else "role"
         yield Interval(name, sanitize_text(span.role), (span.server,), span.start, span.end)
     for fault in faults:
-        if fault.name in STOPS:
+        if fault.name in STOPS:  # Kills and pauses.
             yield from (Interval("stopped", fault.name, (node,), fault.start, fault.end) for node in fault.nodes)
 
 

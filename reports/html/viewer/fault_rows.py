@@ -1,4 +1,7 @@
-"""The rows of the report's fault table."""
+"""The rows of the report's fault table.
+
+An `Effect` is the injector's record of a fault, and a `Span` is the fault's interval in the history.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -19,8 +22,8 @@ class FaultRow:
     unit: int | None
     family: str
     targets: str
-    active: str
-    effect: str
+    active: str  # The time interval, such as `0.500–2.000 s`.
+    effect: str  # Such as `3 nodes killed`.
     remark: str
 
 
