@@ -13,7 +13,12 @@ from .primitives import FaultPrimitives, ServerState
 
 
 class ClusterObserver:
-    """`active`, `targets` and `losing_power` are live views of the injector's state, which this class only reads."""
+    """`active`, `targets` and `losing_power` are live views of the injector's state, which this class only reads.
+
+    By fault id, `active` has the ongoing faults, and `targets` the nodes that each fault has hit. Servers in
+    `losing_power` still run, but a power failure is about to kill them. `is_handwritten` means that the user wrote the
+    schedule, whose faults treat a starting server like any other.
+    """
 
     def __init__(
         self,
@@ -47,8 +52,8 @@ class ClusterObserver:
     def observe(self, trigger_node: str | None) -> ClusterState:
         """Record every server's current role, and return the cluster's state."""
         live = self.live_servers()
-        roles = {name: server.believes() for name, server in live.items()}
-        start_attempts: dict[str, int] = {}
+        roles = {name: server.believes() for name, server in live.items()}  # The role that each server reports.
+        start_attempts: dict[str, int] = {}  # For each server that does not serve yet, its starts since it last did.
         if not self._is_handwritten:
             start_attempts = {name: server.start_attempts for name, server in live.items() if server.start_attempts}
         serving = frozenset(roles).difference(self._losing_power, start_attempts)
