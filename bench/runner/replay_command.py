@@ -1,7 +1,8 @@
 """Formats a test's parameters for display, and the command that reproduces it.
 
-Some tests have fields without an option: `trace` (the steps that `explore` found), `plan` (a complete fault schedule)
-and `schedule` (handwritten faults). `probe` is the user's command in `splitbrain probe`, which replaces the faults.
+Some tests have fields without an option: `trace` (the steps that `explore` found), `plan` (a complete fault schedule),
+`schedule` (handwritten faults) and `requests`. `probe` is the user's command in `splitbrain probe`, which replaces the
+faults.
 """
 
 import os
@@ -45,6 +46,7 @@ def command(test: Test) -> str:
         test.system.startswith("__main__:")
         or test.trace
         or test.plan
+        or test.requests
         or (test.schedule and not is_schedule_file(test.faults))
     ):
         of_plan = "from splitbrain import Aim, Outline, Plan, Scene, Stalls; " if test.plan else ""
