@@ -50,6 +50,8 @@ class ConsistentCut:
 def find_inconsistency(operation: Operation) -> tuple[str, str]:
     """Return a snapshot's anomaly name and description, or ("", "") if it is consistent."""
     parts = _rows(operation.output)
+    if not parts:
+        return "tokens lost", "includes no server"
     tokens = 0
     sent: dict[tuple[Value, Value], Value] = {}
     received: dict[tuple[Value, Value], int] = {}

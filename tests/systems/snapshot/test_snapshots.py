@@ -89,3 +89,8 @@ def test_the_checker_counts_tokens_and_messages() -> None:
     assert "has 2 messages from s1 to s2 received or in flight, but 1 sent" in sentence
     history = build([(0, "snapshot", None, (one, lost), "ok", 0, 1)])
     assert ConsistentCut().check(history, Budget()).validity is Validity.INVALID
+
+
+def test_an_empty_snapshot_is_a_violation() -> None:
+    history = build([(0, "snapshot", None, (), "ok", 0, 1)])
+    assert ConsistentCut().check(history, Budget()).validity is Validity.INVALID
