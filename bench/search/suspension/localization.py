@@ -161,7 +161,10 @@ def _find_race_behind_lock(first: RunResult, holders: Sequence[str], investigati
 
 def _is_in_window(result: RunResult) -> bool:
     """Return whether the last stall had a kill, or was overtaken by an operation on the failure's keys."""
-    last = _stalls(result)[-1]
+    stalls = _stalls(result)
+    if not stalls:  # A rerun can fail without reaching any of its sites.
+        return False
+    last = stalls[-1]
     is_killed = any(kills_during(last, result.record.effects))
     return is_killed or _is_overtaken(last, _failed_operations(result))
 

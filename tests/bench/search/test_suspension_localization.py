@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from splitbrain import Outline, Plan, Test, run
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.runner.preparation import plan_of
-from splitbrain.bench.search.suspension.localization import localize_race
+from splitbrain.bench.search.suspension.localization import _is_in_window, localize_race
 
 POINT = "stall: in swap, after pthread_mutex_unlock"
 
@@ -25,3 +25,8 @@ def test_the_control_without_stalls_decides(needs_stall, monkeypatch):
     investigation.subject = run(STORE, world="simulated", seed=1, plan=Plan((), Outline("10s"), stalls=stalls))
     localize_race(investigation, simpler.append)
     assert simpler[-1].plan.blamed == ((POINT,) if needs_stall else ())
+
+
+def test_a_failure_without_stalls_is_not_in_a_race_window(monkeypatch):
+    MadeUpRuns(monkeypatch, lambda had: "lost write")
+    assert not _is_in_window(run(STORE, mode="simulated", seed=1, faults="none"))
