@@ -236,6 +236,10 @@ class Platform(Protocol):
         """Whether the run must still wait for the servers to be ready."""
         ...
 
+    def keep_sync_flags(self) -> None:
+        """Let a reused descriptor keep O_SYNC, to replay the runs of earlier releases."""
+        ...
+
     def fix_task_order(self) -> None:
         """Disable task delays, so that a server finishes each message before it takes the next."""
         ...

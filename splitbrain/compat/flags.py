@@ -61,12 +61,15 @@ class CompatFlags(Struct, frozen=True):
     """Whether the `node` of a trigger supports `role:NAME` and `rest:N`."""
     separates_file_errors: bool = True
     """Whether `files.errors` and `files.full` skip a server that has the other fault."""
+    clears_sync_flags: bool = True
+    """Whether a service's descriptor loses O_SYNC when its number is reused for the same file."""
 
 
 _PLANNER_6: Final = CompatFlags(
     operations_lift_time=False,
     triggers_select_roles=False,
     separates_file_errors=False,
+    clears_sync_flags=False,
     counts_udp_ports=False,
     confirms_responses=False,
     reads_every_key=False,

@@ -120,6 +120,38 @@ class SynchronousDuplicate(SynchronousNumber):
         os.close(first)
 
 
+class ReusesSynchronousNumber(SynchronousNumber):
+    """An ordinary descriptor gets the number of a closed synchronous one."""
+
+    lost = True
+
+    def __init__(self, directory: Path) -> None:
+        super().__init__(directory)
+        self.ordinary = os.open(self.path, os.O_WRONLY | os.O_APPEND)
+        os.close(self.number)
+        self.number = self.reopen()
+
+    def reopen(self) -> int:
+        return os.open(self.path, os.O_WRONLY | os.O_APPEND)
+
+
+class ReusesSynchronousNumberForDuplicate(ReusesSynchronousNumber):
+    def reopen(self) -> int:
+        return os.dup(self.ordinary)
+
+
+class ReusesSynchronousNumberForFile(ReusesSynchronousNumber):
+    def reopen(self) -> int:
+        self.log = self.path.open("a")
+        return self.log.fileno()
+
+
+class WrapsSynchronousNumber(SynchronousNumber):
+    def __init__(self, directory: Path) -> None:
+        super().__init__(directory)
+        self.log = os.fdopen(self.number, "a")
+
+
 class AppendsByARawFile(Store):
     """`io.FileIO` opens the file without `open` and `os.open`."""
 

@@ -55,6 +55,9 @@ class Sandbox:
     def __exit__(self, *error: object) -> None:
         pass
 
+    def keep_sync_flags(self) -> None:
+        pass
+
     def fix_task_order(self) -> None:
         pass
 

@@ -50,6 +50,10 @@ class ServicePlatform:
         """Whether the run must still wait for the servers to be ready."""
         return self._cluster.starting
 
+    def keep_sync_flags(self) -> None:
+        """Let a reused descriptor keep O_SYNC, to replay the runs of earlier releases."""
+        self._cluster.directories.clears_sync_flags = False
+
     def fix_task_order(self) -> None:
         """Disable the random stalls that vary the interleaving of a server's tasks."""
         self._cluster.varies_task_order = False

@@ -34,7 +34,7 @@ class Files:
     """A node's directory, `root`, during one boot, and its change log in `storage`.
 
     `date` returns the node's time in nanoseconds since 1970. `dates` has the timestamps by file number. `in_use`
-    returns whether a client has reached the service yet.
+    returns whether a client has reached the service yet. For `clears_sync_flags`, see `CompatFlags`.
     """
 
     def __init__(
@@ -44,6 +44,7 @@ class Files:
         date: Callable[[], int],
         dates: dict[int, Dates],
         in_use: Callable[[], bool],
+        clears_sync_flags: bool,
     ) -> None:
         self.root = root
         self.is_new = not storage.keys()
@@ -51,6 +52,7 @@ class Files:
         self.lines: WriteLines | None = None
         """The source line of each write, if line tracing is on."""
         self._in_use = in_use
+        self._clears_sync_flags = clears_sync_flags
         self.dates = dates
         self._root_prefix = f"{root}{os.sep}"
         self._date = date
@@ -121,6 +123,12 @@ class Files:
     def make_synchronous(self, fd: int) -> None:
         """Mark a descriptor's writes as immediately durable (O_DSYNC, O_SYNC)."""
         self.open[self._inodes[fstat(fd).st_ino]].make_synchronous(fd)
+
+    def clear_sync_flag(self, fd: int) -> None:
+        """Called for a new descriptor, whose number may have belonged to a synchronous one."""
+        if self._clears_sync_flags:
+            for file in self.open.values():
+                file.clear_sync_flag(fd)
 
     def synchronous(self, fd: int) -> int | None:
         """Return the file number if the descriptor is synchronous, else None."""

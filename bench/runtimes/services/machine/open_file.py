@@ -37,6 +37,9 @@ class OpenFile:
         """Mark a descriptor's writes as immediately durable."""
         self._synchronous.add(fd)
 
+    def clear_sync_flag(self, fd: int) -> None:
+        self._synchronous.discard(fd)
+
     def is_synchronous(self, fd: int) -> bool:
         return fd in self._synchronous and self._is_valid(fd)
 

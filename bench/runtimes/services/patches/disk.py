@@ -60,6 +60,9 @@ def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: An
     machine.raw_descriptors.discard(opened.fileno())
     files = machine.files
     if files is not None and (path or files.number_of(opened.fileno()) is not None):
+        opener = args[5] if len(args) > 5 else kwargs.get("opener")
+        if path and opener is None:  # Otherwise, `os.open` has created the descriptor and set its flag.
+            files.clear_sync_flag(opened.fileno())
         file = files.synchronous(opened.fileno())  # its file number, if it was opened with O_SYNC or O_DSYNC
         if file is not None:
             opened = buffered(partial(synchronous, machine, file, opened), mode, *args, **kwargs)
@@ -78,6 +81,7 @@ def _os_open(machine: Machine, path: Any, flags: int, mode: int = 0o777, *, dir_
     descriptor = REAL_OS_OPEN(path, flags & ~SYNC_OPEN_FLAGS, mode, dir_fd=dir_fd)
     machine.raw_descriptors.add(descriptor)
     if tracked and machine.files:
+        machine.files.clear_sync_flag(descriptor)
         machine.files.opened(tracked, descriptor, None)
         if flags & SYNC_OPEN_FLAGS:
             machine.files.make_synchronous(descriptor)
@@ -100,6 +104,7 @@ def _duplicate(machine: Machine, fd: int) -> int:
     number = REAL_DUP(fd)
     machine.raw_descriptors.add(number)
     if machine.files is not None and machine.files.number_of(fd) in machine.files.open:
+        machine.files.clear_sync_flag(number)
         machine.files.opened("", number, None)
         if machine.files.synchronous(fd) is not None:
             machine.files.make_synchronous(number)
