@@ -225,7 +225,7 @@ def _arguments(value: Callable[..., object]) -> str:
     types, meanings = _written_types(value), _meanings(value)
     rows = []
     for name, parameter in inspect.signature(value).parameters.items():
-        if name in KEYWORD_OF_FIELD:  # A former name.
+        if name in KEYWORD_OF_FIELD or name.startswith("_"):  # A former or private name.
             continue
         meaning, default = meanings.get(name, ""), _default(parameter, types[name])
         if described := DEFAULT_IN_HELP.search(meaning):

@@ -406,13 +406,12 @@ class System:
     own_workloads: Mapping[str, "NamedWorkload"] = field(default_factory=dict)
     world: str | None = None
     mode: str | None = None
+    # `dataclasses.replace` passes both `mode` and `world`. This copy of `world` shows which of them the caller changed.
+    _previous_world: str | None = field(default=None, compare=False, kw_only=True)
 
     def __post_init__(self) -> None:
         """Accept a single workload or option value. Raises UsageError for an invalid fault model or monitor."""
-        if self.mode is not None:
-            if self.mode not in ("simulated", "real"):
-                raise argument_error('System.mode must be "simulated" or "real"', self.mode)
-            object.__setattr__(self, "world", "local" if self.mode == "real" else self.mode)
+        self._reconcile_mode()
         argument: Any = self.workloads
         is_collection = isinstance(argument, Iterable) and not isinstance(argument, str)
         workloads = tuple(argument) if is_collection else (argument,)
@@ -443,3 +442,18 @@ class System:
 
     def __repr__(self) -> str:
         return f"<System: {self.name}, {self.summary}>"
+
+    def _reconcile_mode(self) -> None:
+        """Set both `mode` and `world` from the one that was passed. Raises UsageError if they conflict."""
+        world = self.world
+        world_of_mode = "local" if self.mode == "real" else self.mode
+        if world_of_mode != self._previous_world:
+            if self.mode not in (None, "simulated", "real"):
+                raise argument_error('System.mode must be "simulated" or "real"', self.mode)
+            if world not in (self._previous_world, world_of_mode):
+                raise UsageError("world is the former name of mode: pass only mode")
+            world = world_of_mode
+        world = "local" if world == "real" else world
+        object.__setattr__(self, "mode", "real" if world == "local" else world)
+        object.__setattr__(self, "world", world)
+        object.__setattr__(self, "_previous_world", world)

@@ -162,7 +162,7 @@ def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
     for name in sections.keys() - {"Adapter", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"}:
         rows = {row[0]: row[1:] for row in re.findall(r"\| `([\w*]+)`.*? \| (.*?) \| (.*?) \| (.*) \|", sections[name])}
         parameters = inspect.signature(getattr(splitbrain, name)).parameters
-        current = [parameter for parameter in parameters if parameter not in KEYWORD_OF_FIELD]
+        current = [each for each in parameters if each not in KEYWORD_OF_FIELD and not each.startswith("_")]
         assert [argument.lstrip("*") for argument in rows] == current, name
         for argument, (kind, default, meaning) in rows.items():
             assert meaning, f"describe {argument} below Args: in the docstring of {name}"

@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from splitbrain import Test, UsageError
+from splitbrain import System, Test, UsageError
 from splitbrain.bench.cli import campaign_file
 from splitbrain.bench.definition.test import as_data
 from splitbrain.systems import raft
@@ -45,6 +45,22 @@ def test_a_system_accepts_a_default_mode() -> None:
     assert dataclasses.replace(raft.system, mode="real").world == "local"
     with pytest.raises(UsageError, match='"simulated" or "real"'):
         dataclasses.replace(raft.system, mode="fast")
+
+
+@pytest.mark.parametrize("original", [{"mode": "real"}, {"world": "local"}])
+@pytest.mark.parametrize("keyword", ["mode", "world"])
+@pytest.mark.parametrize("value", ["simulated", None])
+def test_either_spelling_replaces_a_systems_mode(original: dict[str, str], keyword: str, value: str | None) -> None:
+    real = dataclasses.replace(raft.system, **original)
+    renamed = dataclasses.replace(real, name="other")
+    assert (renamed.mode, renamed.world) == ("real", "local")
+    changed = dataclasses.replace(renamed, **{keyword: value})
+    assert (changed.mode, changed.world) == (value, value)
+
+
+def test_a_system_rejects_conflicting_modes() -> None:
+    with pytest.raises(UsageError, match="pass only mode"):
+        System("mine", "", raft.system.deploy, raft.system.fault_model, ("register",), mode="real", world="simulated")
 
 
 @pytest.mark.parametrize("key", ["fail_on", "fail-on", "goal"])
