@@ -17,7 +17,7 @@ class ClusterState:
     Attributes:
         groups: The group of every server, including servers that are down.
         clients: All client nodes.
-        up: The servers that are not killed.
+        up: The running servers, except those that are losing power or, with generated faults, retrying their start.
         paused: The servers in `up` that are paused.
         roles: The role that each live server reports.
         trigger: The node at which the fault's trigger fired, or None for a timed fault.

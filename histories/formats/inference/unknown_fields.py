@@ -250,7 +250,7 @@ def _count_value_flows(sample: Sample, groups: Sequence[Any]) -> tuple[int, int]
         for value in elements([argument, new]):
             writer_groups[value].add(group)
 
-    responses = [*zip(groups, sample.proofs(), strict=True)]  # the values of successful reads, else None
+    responses = [*zip(groups, sample.proofs(), strict=True)]  # read values that prove success, else None
     if COUNTER_OPS & sample.present_kinds or ("add" in sample.present_kinds and tuple not in types(sample.read())):
         is_whole_history = len(sample.kinds) == len(sample.layout.invocation_rows)
         only_grows = is_whole_history and sample.present_kinds <= {"inc", "add", "read", "get"}
