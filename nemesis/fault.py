@@ -136,10 +136,11 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
         """Convert a handwritten fault's times to nanoseconds. Raise UsageError for a time that lacks its unit.
 
         A numbered fault with integer times is left unchanged, because generated and recorded times may be very short.
+        It also accepts such a time with a unit, as in `delay="1us"`.
         """
         times = (self.begins, self.lasts, self.delay, self.jitter, self.by, self.linger, self.timeout)
         if self.unit == UNNUMBERED or {*map(type, times)} != {int}:
-            _convert_times(self, TIME_FIELDS)
+            _convert_times(self, TIME_FIELDS, allows_short=self.unit != UNNUMBERED)
             if self.until is not None:
                 _convert_times(self.until, TRIGGER_TIME_FIELDS)
 
@@ -209,12 +210,14 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
         return {unit for unit in units if unit is not None}
 
 
-def _convert_times(part: Fault | Trigger, names: tuple[str, ...]) -> None:
+def _convert_times(part: Fault | Trigger, names: tuple[str, ...], *, allows_short: bool = False) -> None:
     """Convert the named fields to nanoseconds, in place."""
     for name in names:
         value = getattr(part, name)
         if isinstance(value, Trigger):
             _convert_times(value, TRIGGER_TIME_FIELDS)
+        elif allows_short and isinstance(value, str):
+            force_setattr(part, name, length_of(name, value, min_ns=0))
         else:
             force_setattr(part, name, length_of(name, value))
 

@@ -55,6 +55,7 @@ def run_and_show(
     recording: Recording | None = None,
     shrink_seconds: float = 0.0,
     latest_in: Path | None = None,
+    announces_failure: bool = True,
 ) -> RunResult:
     """Run a test, save it in `directory`, and print the result.
 
@@ -77,7 +78,7 @@ def run_and_show(
             except OSError as error:
                 # It is raised after the run has been saved.
                 write_errors.append(error)
-        elif not reported and result.found_by and runtime_kind_for(test).is_deterministic:
+        elif announces_failure and not reported and result.found_by and runtime_kind_for(test).is_deterministic:
             with progress.silent():
                 announce(failure_notice(test.seed, result.found_by))
         progress.label = label if verbose else f"{label} is {verdict_name(result.record.grade)}"

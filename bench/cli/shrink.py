@@ -108,6 +108,8 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
             # Close the gaps in the fault ids for the emitted test, if the failure survives that.
             shrinker.smallest = renumbered(shrunk.result, investigation)
 
+    if shrinker.smallest.test.seed != test.seed:
+        announce(f"note: shrinking changed the seed from {test.seed} to {shrinker.smallest.test.seed}")
     target = run_path(runs_dir, CAMPAIGN, shrinker.smallest.test)
     if shrunk.interrupted and size_of(shrinker.smallest) == size_of(unshrunk):
         result = replace(unshrunk, directory=path)
@@ -153,7 +155,8 @@ def _rerun_and_save(
     """Rerun the smallest run to record its logs and trace, and print it."""
     recording = shrinking.recording(directory, minimal=minimal)
     label = "rerunning the shrunk run (Ctrl-C keeps it)"
-    rerun = partial(run_and_show, shrinking.smallest.test, directory, label, budget=budget, recording=recording)
+    test = shrinking.smallest.test
+    rerun = partial(run_and_show, test, directory, label, budget=budget, recording=recording, announces_failure=False)
     saved = investigation.save(shrinking.smallest, rerun)
     if isinstance(saved, NotSaved):
         show([Line("The rerun had a different result. The shrunk run that failed:")])
@@ -199,7 +202,10 @@ def _progress(result: RunResult) -> str:
     operations = pluralize(len(result.history), "operation")
     faults = pluralize(result.record.faults_begun, "fault")
     # A quorum churn run (`walk`) is measured in steps (scenes) instead of seconds.
-    length = pluralize(len(result.plan.walk), "scene") if result.plan.walk else f"{result.test.time / SECOND:.1f} s"
+    if result.plan.walk:
+        length = pluralize(len(result.plan.walk), "scene")
+    else:
+        length = f"{result.test.time / SECOND:.1f} s of simulated time"
     return f"it fails with {operations} and {faults} in {length}"
 
 

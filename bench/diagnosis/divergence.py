@@ -54,11 +54,13 @@ def divergence(first: RunObservation, second: RunObservation, changes: Sequence[
         changes = [*changes, *_changed_files(before.head.files, now.head.files)]
     # A log's header lists the sources of nondeterminism that the tracer noticed, and the hashes of opened files.
     causes = dict.fromkeys(cause for log in (before, now) if log is not None for cause in log.head.causes)
-    if causes:
-        sentences.append(f"Not deterministic: {'; '.join(causes)}.")
     if changes:
         sentences.append(f"Changed since the recording: {'; '.join(changes)}.")
-    elif now is not None and not causes:
+        if causes:
+            sentences.append(f"If the replay also differs without these changes: {'; '.join(causes)}.")
+    elif causes:
+        sentences.append(f"Not deterministic: {'; '.join(causes)}.")
+    elif now is not None:
         sentences.append(f"No change to the code or the machine was found, so {UNSEEDED}.")
     return [printable(sentence) for sentence in sentences if sentence]
 

@@ -49,9 +49,10 @@ def with_tested_faults(trace: Trace, effects: Sequence[Effect], counterfactuals:
     if unnecessary := [effect for effect, is_required in results if is_required is False]:
         # Demote the events of these faults.
         trace = with_ranked_faults(trace, [effect.unit for effect in unnecessary], KeyEventReason("fault", CONTEXT))
-    for result, label in ((True, "Required faults"), (None, "Contributing faults")):
-        if required := [effect for effect, is_required in results if is_required is result]:
-            trace = with_required_faults(trace, required, label)
+    if required := [effect for effect, is_required in results if is_required is not False]:
+        trace = with_required_faults(trace, required)
+    if any(is_required is None for _, is_required in results):
+        trace = with_field(trace, Field("Timing", "most reruns with different message delays did not fail this way"))
     if unnecessary:
         trace = with_field(trace, faults_field(unnecessary, trace.origin, "Also fails without"))
     end = max((event.time for event in _important_events(trace)), default=0)

@@ -17,7 +17,7 @@ from typing import Any, Final, TypeAlias
 from msgspec.structs import replace
 
 from splitbrain.checkers.anomaly_names import anomaly_name
-from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.nemesis.fault import TIME_FIELDS, Fault, Trigger
 from splitbrain.nemesis.plan import Aim, Outline, Plan, Stalls
 from splitbrain.nemesis.scene import Scene
 from splitbrain.reports.counterexample.explain import explain
@@ -53,6 +53,9 @@ GLOSSARY: Final = {
     "stranded": "the number of writes sent to that server once it is cut off.",
     "unit": "the fault's ID, which seeds its random choices.",
     "thread": "the client that sends the request (0 is c0).",
+    "aim": "crash-point injection. The run repeats the `moves` to reach rarely executed code, and injects up to `most` "
+    "faults before file changes (`at_changes`) and syncs (`at_syncs`).",
+    "blamed": "the crash points to which reruns traced the failure.",
     "planner": "the version of the fault generator, pinned for later releases.",
 }
 """Comments on the arguments whose names do not explain them."""
@@ -205,18 +208,23 @@ def _arguments(test: Test) -> Iterator[Code]:
         if name not in SEPARATE_FIELDS and not is_implied:
             yield _keyword_argument(*as_keyword(name, value))
     # A fault's id (`unit`) defaults to its position in the schedule.
-    is_numbered = all(fault.unit == index and _has_no_tiny_times(fault) for index, fault in enumerate(test.schedule))
+    # Without an id, it is validated as handwritten, which rules out very short times.
+    is_numbered = all(
+        fault.unit == index and not _has_tiny_times(fault, fault.at, fault.until)
+        for index, fault in enumerate(test.schedule)
+    )
     implied_field = "unit" if is_numbered else ""
     for name, parts in (("schedule", test.schedule), ("requests", test.requests)):
         if parts:
             yield Bracketed(f"{name}=[", tuple(_call(part, without=implied_field) for part in parts), "]")
 
 
-def _has_no_tiny_times(fault: Fault) -> bool:
-    """Whether all its times are long enough to omit its id. A fault without an id is validated as handwritten."""
-    parts = (fault, fault.at, fault.until)
-    times = (getattr(part, name, None) for part in parts for name in DURATION_FIELDS)
-    return not any(isinstance(time, int) and 0 < time < MIN_DURATION_NS for time in times)
+def _has_tiny_times(*parts: object) -> bool:
+    return any(_is_tiny(getattr(part, name, None)) for part in parts for name in DURATION_FIELDS)
+
+
+def _is_tiny(time: object) -> bool:
+    return isinstance(time, int) and 0 < time < MIN_DURATION_NS
 
 
 def _call(part: Part, prefix: str = "", without: str = "") -> Code:
@@ -233,8 +241,10 @@ def _call(part: Part, prefix: str = "", without: str = "") -> Code:
         defaults = part.__struct_defaults__  # These belong to the last fields.
         default_values = dict(zip(part.__struct_fields__[-len(defaults) :], defaults, strict=True))
         positional = 0
-    if isinstance(part, Fault) and not _has_no_tiny_times(part):
-        return Bracketed(f"{prefix}Fault(", tuple(_in_nanoseconds(values, default_values)), ")")
+    if isinstance(part, Fault):
+        if _has_tiny_times(part.at, part.until):
+            return Bracketed(f"{prefix}Fault(", tuple(_in_nanoseconds(values, default_values)), ")")
+        values |= {name: f"{values[name]}ns" for name in TIME_FIELDS if _is_tiny(values[name])}
     written = [
         _value(name, value) if index < positional else _keyword_argument(name, value)
         for index, (name, value) in enumerate(values.items())
@@ -244,7 +254,7 @@ def _call(part: Part, prefix: str = "", without: str = "") -> Code:
 
 
 def _in_nanoseconds(values: Mapping[str, object], usual: Mapping[str, object]) -> Iterator[Code]:
-    """Yield a fault's arguments in raw nanoseconds. Mixed with units, a very short time would look like a mistake."""
+    """Yield a fault's arguments in raw nanoseconds, the only form in which a trigger accepts a very short time."""
     for name, value in values.items():
         if name not in usual or value != usual[name]:
             yield _quoted(value, f"{name}=")

@@ -373,4 +373,4 @@ def _describe_active_faults(operations: Sequence[Operation], faults: Sequence[Sp
         if count > MAX_LISTED_FAULTS
     )
     descriptions += [describe_series(series, clock) for series in frequent]
-    return f"Active faults: {'; '.join(descriptions)}."
+    return f"Faults during or between these operations: {'; '.join(descriptions)}."

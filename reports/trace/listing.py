@@ -113,11 +113,7 @@ class _Printer:
             yield Line(self._function(call), "strong")
             time = milliseconds(event.time - self._trace.origin)
             yield Line(f"  * executed by {event.executed_by or event.node} at {time} ms", "dim")
-            for number, line in enumerate(dedent("\n".join(function.source)).split("\n"), function.first_line):
-                has_run = number in call.lines
-                if number == function.first_line or any(abs(number - ran) <= 2 for ran in call.lines):
-                    numbered = f"  {'*' if has_run else ' '} {number:4}  {line.expandtabs(4)}".rstrip()
-                    yield Line(truncate_text(numbered, self._width), "plain" if has_run else "dim")
+            yield from self._excerpt(call)
         if omitted:
             time = f"{milliseconds(event.time - self._trace.origin)}ms"
             yield from (Line(""), Line(f"Also executed (for the source, pass --since {time} --until {time}):", "dim"))
@@ -138,6 +134,18 @@ class _Printer:
         in_order = sorted(fields, key=lambda field: ("/" in field.path[1], len(field.path)))
         lines = [self._labelled("state", f"{path_text(field.path)} = {text(field.after)}") for field in in_order]
         yield from self._wrapped(self._truncated(lines, MAX_VARIABLES))
+
+    def _excerpt(self, call: Call) -> Iterator[Line]:
+        """Yield the function's first line and the lines near the executed ones, with an ellipsis for each gap."""
+        function = self._trace.functions[call.function]
+        shown = {function.first_line, *(number for ran in call.lines for number in range(ran - 2, ran + 3))}
+        for number, line in enumerate(dedent("\n".join(function.source)).split("\n"), function.first_line):
+            if number in shown:
+                has_run = number in call.lines
+                numbered = f"  {'*' if has_run else ' '} {number:4}  {line.expandtabs(4)}".rstrip()
+                yield Line(truncate_text(numbered, self._width), "plain" if has_run else "dim")
+            elif number - 1 in shown:
+                yield Line(f"{_INDENT} …", "dim")
 
     def _row(self, event: Event) -> TableRow:
         """Return a row with every field of the message. The effects follow on separate lines."""

@@ -33,6 +33,8 @@ def conclusions_of(observed: ExternalTimeline, ids: Mapping[Ref, int], analyses:
         starts = {fault.unit: fault.start for fault in observed.faults}
         retimed = (replace(effect, started=starts.get(effect.unit, effect.started)) for effect in required)
         fields.append(faults_field(retimed, record.started_at))
+        if len(required) > 1:  # Removing a fault also changes the timing of all later events.
+            fields.append(Field("Timing", "some of these faults may matter only because they shift later events"))
     return Conclusions(
         fields=(*fields, *analyses, *_responses_without_peers(observed, ids), *_missing_data(observed)),
         required_faults=tuple(effect.unit for effect in required),

@@ -22,19 +22,23 @@ class OtherKeys:
         self._operations = [op for op in operations if op.key not in (key, None)]
         writes = (_words(f"{op.key} {written(op)}") for op in self._operations if written(op) is not None)
         self._writes = set(filter(None, writes))
+        # A bare key such as x, or a numeric one, could also be a part of an unrelated message.
+        names = {op.key for op in self._operations if isinstance(op.key, str) and op.key[:1].isalpha()}
+        self._quoted_keys = [f'"{name}"' for name in names]
 
     def has(self, subject: object) -> bool:
-        """Return whether this is a request or response on another key, or contains such a key with a written value."""
+        """Return whether this is a request or response on another key, or has such a key in quotes or with a value."""
         if not isinstance(subject, Transfer | FileCall):
             return False
-        words = _words(subject.data.decode(errors="replace"))
+        text = subject.data.decode(errors="replace")
+        words = _words(text)
         if self._key <= words:  # The data also names the failing key.
             return False
         if isinstance(subject, Transfer) and (
             self._is_pending(subject.src, subject.sent) or self._is_pending(subject.dst, subject.arrived - 1)
         ):
             return True
-        return any(write <= words for write in self._writes)
+        return any(key in text for key in self._quoted_keys) or any(write <= words for write in self._writes)
 
     def _is_pending(self, client: str, time: int) -> bool:
         """The instant of a completion belongs to the client's next operation."""

@@ -7,7 +7,7 @@ bytes of 7, the *missed* value. Its *copies* are its first transfers to each oth
 from collections.abc import Collection, Iterator, Mapping
 from functools import cached_property
 from pathlib import PurePosixPath
-from typing import Final
+from typing import Final, NamedTuple
 
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import KILLS
@@ -15,7 +15,7 @@ from splitbrain.nemesis.family import KILLS
 from ...events.schema import CONTEXT, IMPORTANT, RELEVANT, Field, KeyEventReason
 from ...formatting.fault_spans import active
 from ...formatting.operation_values import denied, mentions, written
-from ...formatting.text import sanitize_text
+from ...formatting.text import format_value, sanitize_text
 from ...model.trace_summary import ValueFlow
 from ...traffic.transfer import LATE_NS
 from ...traffic.value_flow import Sighting, ValueTracker
@@ -30,6 +30,12 @@ MAX_FOLLOWED: Final = 2
 
 CutLinks = Mapping[int | None, Collection[tuple[str, str]]]
 """The directed links that each fault affects, by fault id."""
+
+
+class _Read(NamedTuple):
+    operation: Operation
+    server: str
+    responded: int
 
 
 class WrittenValues:
@@ -89,11 +95,16 @@ class WrittenValues:
             if not missed.was_copied:  # No other server had the value in a file at the acknowledgement.
                 yield from self._last_peer_message(missed.server, missed.write.invoked, missed.acknowledged)
             yield from self._acknowledgement(missed)
+        earlier = self._earlier_read
+        if earlier is not None:
+            yield from self._last_peer_message(earlier.server, earlier.operation.invoked, earlier.responded)
         if self._responded - self._culprit.invoked >= LATE_NS:  # A slow read may have waited for a peer.
             yield from self._last_peer_message(self._reader, self._culprit.invoked, self._responded)
 
     def fields(self) -> Iterator[Field]:
-        """Report where the missed value was when it was acknowledged, and which file lost it."""
+        """Report where the missed value was when it was acknowledged or read, and which file lost it."""
+        if self._earlier_read is not None:
+            yield from self._unreached_servers(self._earlier_read)
         missed = self._missed
         if missed is None:
             return
@@ -124,6 +135,33 @@ class WrittenValues:
             return None
         matches = self._follower.find_matches(write, write.node or "")
         return ValueLocations(observed.traffic, matches, write, server, observed.servers.names, acknowledged)
+
+    @cached_property
+    def _earlier_read(self) -> _Read | None:
+        """The read that the culprit contradicts. It may have returned a write that was never acknowledged."""
+        read = self._contradicted
+        if read is None or read.outcome != "ok" or written(read) is not None or not read.precedes(self._culprit):
+            return None
+        server = self._observed.server_of(read)
+        responded = self._observed.contacts.responded_at(server, read)
+        return None if read.output is None or responded is None else _Read(read, server, responded)
+
+    def _unreached_servers(self, read: _Read) -> Iterator[Field]:
+        """Name the servers whose incoming messages lacked the value when the read returned it."""
+        observed, value = self._observed, read.operation.output
+        writes = [op for op in observed.operations.values() if op.key == read.operation.key and written(op) == value]
+        if len(writes) != 1:
+            return
+        [write] = writes
+        transfers = self._follower.find_matches(write, write.node or "").sent
+        if not any(transfer.src in observed.servers.names for transfer in transfers):
+            return  # The servers may encode the value in another way.
+        delivered = transfers.keys() - observed.traffic.undelivered
+        reached = {transfer.dst for transfer in delivered if transfer.arrived <= read.responded}
+        reached |= {observed.server_of(write), read.server}
+        if unreached := [server for server in observed.servers.names if server not in reached]:
+            label = f"Value {format_value(value, 40)} at the earlier read"
+            yield Field(label, f"not found in messages to {', '.join(unreached)}")
 
     def _acknowledgement(self, missed: ValueLocations) -> Selected:
         """Select the sending of the write's acknowledgement, if that is a separate event."""

@@ -335,11 +335,11 @@ def test_traffic_on_other_keys_is_kept_but_not_listed() -> None:
     run.operation("c0", "n1", "write", 246, 100, 200)
     run.operation("c0", "n1", "write", 357, 300, 400, key="y")
     run.operation("c1", "n2", "read", None, 5000, 5010)
-    for time, data in enumerate((b"set y 357", b"set y 357, x 246", b"VOTE 357"), 310):
+    for time, data in enumerate((b"set y 357", b"set y 357, x 246", b"VOTE 357", b'{"Key":"y"}', b'["x","y"]'), 310):
         run.send("n1", "n2", time, data)
     run.rows()
     unlisted = [each.message.data for each in run.trace.events if each.message and not each.nearby]
-    assert unlisted == ["write 357", "set y 357", "ok"]
+    assert unlisted == ["write 357", "set y 357", '{"Key":"y"}', "ok"]
 
 
 def test_the_write_of_the_expected_value_is_shown_even_if_the_counterexample_omits_it() -> None:
@@ -352,3 +352,31 @@ def test_the_write_of_the_expected_value_is_shown_even_if_the_counterexample_omi
     verdict = replace_data(verdict, evidence=(replace_data(verdict.evidence[0], answers=("357",)),))
     trace = replace_data(failed, verdicts=[verdict]).build_trace().trace
     assert [each.operation for each in trace.key_events if each.kind == "complete"] == [0, 1, 2]
+
+
+@pytest.mark.parametrize("faults", [1, 2])
+def test_several_required_faults_have_a_timing_note(faults: int) -> None:
+    run = missed("n1")
+    for number in range(faults):
+        run.fault("kill", "n1", 1000 + 500 * number, 1100 + 500 * number)
+    run.rows(minimal=True)
+    assert ("Timing" in run.fields) == (faults > 1)
+
+
+@pytest.mark.parametrize(
+    ("data", "sent", "claim"),
+    [
+        (b"set 246", 110, "not found in messages to n3"),
+        (b"set 246", 2000, "not found in messages to n2, n3"),
+        (b"compressed", 110, None),
+    ],
+)
+def test_conflicting_reads_show_peer_messages_and_unreached_servers(data: bytes, sent: int, claim: str | None) -> None:
+    run = MadeRun("n1", "n2", "n3")
+    run.operation("c0", "n1", "write", 246, 100, 6000, "info")
+    run.operation("c1", "n1", "read", 246, 1000, 1010)
+    run.operation("c2", "n3", "read", None, 5000, 5010)
+    run.send("n1", "n2", sent, data)
+    run.send("n3", "n1", 1005, b"no value")
+    assert run.rows("deliver") == ["no value"]
+    assert run.fields.get("Value 246 at the earlier read") == claim

@@ -22,7 +22,16 @@ from splitbrain.bench.shrinking.stored_run import shrink_and_save
 from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.events.schema import ESSENTIAL, IMPORTANT, RELEVANT, Event, KeyEventReason, Trace
+from splitbrain.reports.events.schema import (
+    ESSENTIAL,
+    IMPORTANT,
+    RELEVANT,
+    Call,
+    Event,
+    Function,
+    KeyEventReason,
+    Trace,
+)
 from splitbrain.reports.events.state import state_after
 from splitbrain.reports.trace.listing import Filter, listing
 from splitbrain.reports.trace.storage import read_trace
@@ -123,7 +132,7 @@ def test_of_many_faults_the_one_that_dropped_the_write_is_required(tmp_path):
     assert [effect.family for effect in record.effects if effect.unit in record.story.needs] == ["messages.loss"]
 
 
-def test_each_result_of_the_reruns_has_its_own_label():
+def test_a_fault_that_only_the_exact_run_needs_is_required_with_a_timing_note():
     results = {0: True, 1: None, 2: False}
     events = tuple(
         Event(id=unit, time=unit, kind="fault", fault=unit, key=KeyEventReason("fault", IMPORTANT)) for unit in results
@@ -131,7 +140,8 @@ def test_each_result_of_the_reruns_has_its_own_label():
     effects = [Effect(unit=unit, family="partition", started=unit) for unit in results]
     trials = SimpleNamespace(requires=lambda effect: results[effect.unit])
     trace = with_tested_faults(Trace(format=1, nodes=(), events=events, total=3), effects, trials)
-    assert labels(trace) == ["Required faults", "Contributing faults", "Also fails without"]
+    assert labels(trace) == ["Required faults", "Timing", "Also fails without"]
+    assert trace.conclusions.fields[0].value.count("partition") == 2
     assert trace.conclusions.required_faults == tuple(event.fault for event in selected(trace, IMPORTANT)) == (0, 1)
 
 
@@ -245,3 +255,11 @@ def test_a_shard_with_two_owners_has_its_handoff_and_the_faulty_function(tmp_pat
     assert handoff.message.fields["shard"] == shard_of(trace.keys[0])
     assert selected(trace, IMPORTANT, id=handoff.cause)
     assert any("self.shards[shard] = kept" in line.text for line in listing(trace, Filter(), 120))
+
+
+def test_a_source_listing_marks_omitted_lines():
+    function = Function("main.go", "get", 1, ("code",) * 12)
+    event = Event(id=0, time=0, kind="timer", node="n1", code=(Call(0, (7,), 0, 7),))
+    trace = Trace(format=1, nodes=(), events=(event,), total=1, functions=(function,))
+    margins = [line.text[:8].strip(" *") for line in listing(trace, Filter(all=True), 120)]
+    assert margins[-8:] == ["1", "…", "5", "6", "7", "8", "9", "…"]

@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 from traced import needs_tracer
 
-from splitbrain import SECOND, Fault, Outline, Plan, RunDirectoryError, Test, UsageError, run
+from splitbrain import SECOND, Aim, Fault, Outline, Plan, RunDirectoryError, Test, Trigger, UsageError, run
 from splitbrain.bench.campaign.execution.job import Job
 from splitbrain.bench.campaign.execution.loop import run_jobs
 from splitbrain.bench.campaign.execution.pool import Pool
@@ -151,3 +151,16 @@ def test_the_length_of_an_outage_does_not_decide_what_clients_do():
     few = max(operations_during(lasts, "write") for lasts in (MAX_DENSE_NS, MAX_DENSE_NS + MILLISECOND))
     many = min(operations_during(lasts, "workload") for lasts in (MAX_DENSE_NS, MAX_DENSE_NS + MILLISECOND))
     assert 2 * few < many
+
+
+def test_an_emitted_crash_point_has_time_units_and_comments():
+    trigger = Trigger(moment="point", after="5.1s")
+    fault = Fault(unit=0, family="power", at=trigger, lasts=100 * MILLISECOND, delay=1000)
+    aim = Aim(("wait",), "kill", "power", 16, blamed=("sync log",))
+    test = replace(DEMO, plan=Plan(faults=(fault,), outline=Outline(time="30s"), aim=aim))
+    source = regression_test_source(replace_data(run(DEMO), test=test))
+    for expected in ('after="5.1s"', 'lasts="100ms"', 'delay="1000ns"', "# aim: ", "# blamed: "):
+        assert expected in source
+    written = {}
+    exec(source, written)
+    assert written["TEST"] == test

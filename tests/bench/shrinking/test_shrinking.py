@@ -13,6 +13,7 @@ from stored_plans import stored
 
 from splitbrain import Fault, Request, Test, Trigger, check, load, run
 from splitbrain.bench.cli import main
+from splitbrain.bench.cli.shrink import _progress
 from splitbrain.bench.run import Recording, RunResult
 from splitbrain.bench.run_settings import Annotations
 from splitbrain.bench.shrinking.code_format import Bracketed, folded
@@ -235,3 +236,20 @@ def test_a_run_that_passes_cannot_be_shrunk(tmp_path: Path, capsys: pytest.Captu
     run(Test(system="ping_pong", seed=0, operations=20, faults="none"), tmp_path / "mine")
     assert main.run(["shrink", str(tmp_path / "mine")]) == 254
     assert "does not fail with this code: it is valid" in capsys.readouterr().err
+
+
+def test_the_progress_line_names_simulated_time() -> None:
+    assert _progress(run("raft", seed=1, faults="none", time="1s")).endswith("in 1.0 s of simulated time")
+
+
+@pytest.mark.slow
+def test_shrink_does_not_announce_its_rerun_as_a_new_failure(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    original = run(stored("sequential"), tmp_path / "mine").test
+    assert main.run(["shrink", "mine", "-j", "1", "--emit-test", "test_mine.py"]) == 1
+    progress = capsys.readouterr().err
+    assert "analyzing it" not in progress
+    has_new_seed = f"seed={original.seed}," not in Path("test_mine.py").read_text()
+    assert (f"changed the seed from {original.seed} to" in progress) == has_new_seed

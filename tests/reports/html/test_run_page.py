@@ -85,7 +85,7 @@ def test_the_words_are_there_without_scripts() -> None:
         "x is not linearizable",
         "primary_backup",
         "process 2 read x = 4 at 0.050 s (already acknowledged: write of 7 by process 1 at 0.030 s)",
-        "Active faults: partition {s1} / {s2} (0.020–0.060 s).",
+        "Faults during or between these operations: partition {s1} / {s2} (0.020–0.060 s).",
         "splitbrain replay runs/7",
         "s1 and s2 are primaries",
         "3 operations were not answered in time",

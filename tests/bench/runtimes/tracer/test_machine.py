@@ -113,6 +113,10 @@ def test_a_real_path_that_a_server_uses_is_named(deed: str, remark: str, server:
     seen = RunObservation((), server.simulation.call_log())
     unnamed = "addresses are random" if has_random_addresses() else "rdrand"
     assert (named or [unnamed])[0] in divergence(seen, seen)[-1]
+    after_change = "\n".join(divergence(seen, seen, ["kvd has changed"]))
+    assert "kvd has changed" in after_change
+    assert "Not deterministic" not in after_change
+    assert all(cause in after_change for cause in named)
 
 
 @pytest.mark.parametrize(("seconds", "is_lost"), [(20, True), (100, False)])
