@@ -1,9 +1,11 @@
-"""A bank model for imported histories. Its accounts and initial balances come from an option or from the reads.
+"""A bank model for imported histories: `transfer` moves money between accounts, and `read` returns balances.
 
-Two operations occur only in counterexamples: `hold` sets all balances, and `move` is an unchecked transfer.
+If no option gives the initial balances, an account tracks only its changes until its first read. For example, it pays 7
+and receives 5: its net change is -2, and its lowest is -7. A read of 4 then implies an initial balance of 6, which
+could not have paid 7, so it is a violation.
 
-For example, an account with an unknown balance pays 7 and receives 5: its net change is -2, and its lowest is -7. A
-read of 4 then implies an initial balance of 6, which could not have paid 7.
+`step` returns the allowed (output, next state) pairs, and `program` is its equivalent in bytecode.py's instructions. To
+shorten counterexamples, `blind` substitutes two unchecked operations: `hold` sets all balances, and `move` transfers.
 """
 
 from collections.abc import Mapping, Sequence, Set
@@ -40,15 +42,18 @@ def bank_of(balance: "int | Balances | None" = None, *, overdraft: bool = False)
     `transfer` takes (from, to, amount) as a list or as fields. `read` returns balances by account, or in the order of
     the accounts in its input. With `overdraft`, balances may be negative.
     """
-    first = {_account(name): held for name, held in balance} if isinstance(balance, tuple) else {}
+    initial_balances = {_account(name): amount for name, amount in balance} if isinstance(balance, tuple) else {}
     balance = 0 if isinstance(balance, tuple) else balance
-    accounts = _Accounts(balance, overdraft, first)
+    accounts = _Accounts(balance, overdraft, initial_balances)
     model = Model(
         name="bank",
         functions=frozenset({"transfer", "read"}),
         initial=(),
         step=CompiledStep(
-            accounts.step, accounts.program, cells=lambda _: dict[object, object](first.items()), rest=balance or 0
+            accounts.step,
+            accounts.program,
+            cells=lambda _: dict[object, object](initial_balances.items()),
+            rest=balance or 0,
         ),
         # A read that reveals an unknown balance changes the state.
         is_read=lambda operation: balance is not None and operation.f == "read",
@@ -61,8 +66,8 @@ def bank_of(balance: "int | Balances | None" = None, *, overdraft: bool = False)
         summary="transfer [from, to, amount]; read → balances, never negative (but see bank:overdraft)",
         assumes="" if balance is not None else "initial balances are inferred from the first reads",
         describe_state=lambda state: ", ".join(
-            f"{format_model_value(name)} {'holds' if least is None else 'changed by'} {held}"
-            for name, held, least in cast("tuple[Account, ...]", state)
+            f"{format_model_value(name)} {'holds' if lowest is None else 'changed by'} {amount}"
+            for name, amount, lowest in cast("tuple[Account, ...]", state)
         ),
     )
 
@@ -90,7 +95,7 @@ class _Accounts(Struct, frozen=True):
 
     def step(self, state: State, operation: Operation) -> tuple[Step, ...]:
         accounts = {account[0]: account for account in cast("tuple[Account, ...]", state)}
-        known = len(accounts)
+        sorted_count = len(accounts)
         if operation.f == "hold":
             return ((ANY, _state({name: (name, amount, None) for name, amount in cast("Balances", operation.input)})),)
         if operation.f == "read":
@@ -105,7 +110,7 @@ class _Accounts(Struct, frozen=True):
                 if not is_possible:
                     return ()
                 accounts[name] = name, observed, None
-            return ((ANY, _state(accounts, known)),)
+            return ((ANY, _state(accounts, sorted_count)),)
         for name, change in _changes(operation):
             _, amount, lowest = accounts.get(name) or self._initial_account(name)
             if change < 0 and operation.f == "transfer" and not self.overdraft:
@@ -113,30 +118,30 @@ class _Accounts(Struct, frozen=True):
                     return ()
                 lowest = None if lowest is None else min(lowest, amount + change)
             accounts[name] = name, amount + change, lowest
-        return ((ANY, _state(accounts, known)),)
+        return ((ANY, _state(accounts, sorted_count)),)
 
     def _initial_account(self, name: Value) -> Account:
         return (name, 0, 0) if self.balance is None else (name, self.initial_balances.get(name, self.balance), None)
 
     def program(self, operation: Operation) -> Sequence[Instruction]:
         """Compile the operation. Each account has a cell, and a second one if its initial balance is unknown."""
-        unknown = self.balance is None
-        credit = _overdraft_offset(operation) if unknown and self.overdraft else 0
+        is_inferred = self.balance is None
+        offset = _overdraft_offset(operation) if is_inferred and self.overdraft else 0
         if operation.f == "hold":
             pairs = cast("Balances", operation.input)
-            known = [Instruction(Opcode.PUT, (name, "known"), 1) for name, _ in pairs if unknown]
-            return [*known, *(Instruction(Opcode.PUT, name, held + credit) for name, held in pairs)]
+            mark_known = [Instruction(Opcode.PUT, (name, "known"), 1) for name, _ in pairs if is_inferred]
+            return [*mark_known, *(Instruction(Opcode.PUT, name, amount + offset) for name, amount in pairs)]
         if operation.f == "read":
-            if not unknown:
+            if not is_inferred:
                 return [Instruction(Opcode.IS, *pair) for pair in _balances_read(operation)]
             # COUNT and CHANGE apply the rules of `step` for reading and updating an unknown balance.
             count = Opcode.COUNT  # the members of an enum are slow to look up
             return [
-                Instruction(count, name, held + credit, (name, "known")) for name, held in _balances_read(operation)
+                Instruction(count, name, amount + offset, (name, "known")) for name, amount in _balances_read(operation)
             ]
         instructions = []
         for name, change in _changes(operation):
-            if unknown and operation.f == "transfer":
+            if is_inferred and operation.f == "transfer":
                 instructions.append(Instruction(Opcode.CHANGE, name, change, (name, "known")))
             elif change < 0 and operation.f == "transfer" and not self.overdraft:
                 instructions += [Instruction(Opcode.LEAST, name, -change), Instruction(Opcode.ADD, name, change)]
@@ -179,8 +184,8 @@ def observes(operation: Operation, mutator: Operation) -> bool:
         return False
     if operation.f == "read":
         return not {name for name, _ in _balances_read(operation)}.isdisjoint(name for name, _ in _changes(mutator))
-    taken = {name for name, change in _changes(operation) if change < 0}
-    return any(name in taken for name, change in _changes(mutator) if change > 0)
+    debited = {name for name, change in _changes(operation) if change < 0}
+    return any(name in debited for name, change in _changes(mutator) if change > 0)
 
 
 def blind(operation: Operation, names: Set[Value]) -> Operation | None:

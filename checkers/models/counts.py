@@ -28,26 +28,30 @@ _KEY_UPDATES: Final = frozenset(("put", "write", "delete", "append"))
 
 
 def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Adapted:
-    """Adapt the history like `model.adapt`, but check the results of the operations in `counting` as counts."""
+    """Adapt the history like `model.adapt`, but check results as counts for the operation names in `counting`."""
     adapted = model.adapt(model, history)
-    # `counting` has operation names. In this case every count is known to be correct.
+    # A set in which every count is already known to be correct.
     if counting == {"add"} and history.initial is None and _are_all_new(history):
         return adapted
     if not counting.isdisjoint(("enqueue", "push")):
-        lengths = _with_count_checks(adapted.model, {"enqueue", "push"})
+        length_model = _with_count_checks(adapted.model, {"enqueue", "push"})
         is_empty_fifo = adapted.model.step is COMPILED_STEP and not model.initial
         # The checker calls `specialised` with all operations of one object, to get a faster model for them.
-        quicker = partial(_in_order_of_dequeues, lengths) if is_empty_fifo else None
-        return structs.replace(adapted, model=replace(lengths, specialised=quicker))
-    changes = {"add"} if counting == {"add"} else _KEY_UPDATES
+        specialise = partial(_in_order_of_dequeues, length_model) if is_empty_fifo else None
+        return structs.replace(adapted, model=replace(length_model, specialised=specialise))
+
+    # Sets and key-value stores.
+    update_names = {"add"} if counting == {"add"} else _KEY_UPDATES
     counts = {each.index: int(each.output) for each in history if each.f in counting and isinstance(each.output, int)}
 
     def counted(operation: Operation) -> Operation:
         """Restore the count that adaptation removed from a delete, and drop numeric results that are not counts."""
-        has_number = operation.index in counts or (operation.f in changes and isinstance(operation.output, int))
+        has_number = operation.index in counts or (operation.f in update_names and isinstance(operation.output, int))
         return structs.replace(operation, output=counts.get(operation.index)) if has_number else operation
 
-    return Adapted(_with_count_checks(adapted.model, changes), map_operations(adapted.history, counted), adapted.notes)
+    return Adapted(
+        _with_count_checks(adapted.model, update_names), map_operations(adapted.history, counted), adapted.notes
+    )
 
 
 def _are_all_new(history: History) -> bool:
@@ -57,11 +61,11 @@ def _are_all_new(history: History) -> bool:
     return are_distinct and all(add.output in (1, None) for add in adds)
 
 
-def _with_count_checks(model: Model, changes: Set[str]) -> Model:
+def _with_count_checks(model: Model, update_names: Set[str]) -> Model:
     """Return a model that checks counts. It has no write hints, because a count observes all earlier writes."""
 
     def has_count(operation: Operation) -> bool:
-        return operation.f in changes and type(operation.output) is int
+        return operation.f in update_names and type(operation.output) is int
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         if not has_count(operation):
@@ -86,28 +90,29 @@ def _with_count_checks(model: Model, changes: Set[str]) -> Model:
 
 
 def _in_order_of_dequeues(queue: Model, operations: Sequence[Operation]) -> Model:
-    """Return a queue model that prunes enqueue orders which later dequeues contradict, if values are unique.
+    """Return a faster queue model that rejects an enqueue order as soon as later dequeues contradict it.
 
-    Otherwise the search keeps every order of concurrent enqueues until their values are dequeued. For the same reason,
-    all values that no dequeue returns are treated as equal.
+    For example, if a was dequeued before b, then a cannot be enqueued behind b. Without this, the search keeps both
+    orders until the dequeues. Values that no dequeue returns are all replaced by one, so that their order does not
+    matter either. This needs unique values; otherwise the model is returned unchanged.
     """
     added = [canonical(each.input) for each in operations if each.f == "enqueue"]
     dequeues = [each for each in operations if each.f == "dequeue"]
-    takers = {canonical(dequeue.output): dequeue for dequeue in dequeues if dequeue.outcome == "ok"}
+    dequeue_of = {canonical(dequeue.output): dequeue for dequeue in dequeues if dequeue.outcome == "ok"}
     indeterminate = [dequeue for dequeue in dequeues if dequeue.outcome == "info"]
-    never_taken = next(
-        (each.input for each in operations if each.f == "enqueue" and canonical(each.input) not in takers), None
+    placeholder = next(
+        (each.input for each in operations if each.f == "enqueue" and canonical(each.input) not in dequeue_of), None
     )
 
     def may_leave_first(value: Value, taker: Operation) -> bool:
         """Return whether `value`, which is ahead in the queue, can be removed before the dequeue `taker`."""
-        own = takers.get(canonical(value))
-        return not taker.precedes(own) if own else not all(map(taker.precedes, indeterminate))
+        its_dequeue = dequeue_of.get(canonical(value))
+        return not taker.precedes(its_dequeue) if its_dequeue else not all(map(taker.precedes, indeterminate))
 
     def step(state: Any, operation: Operation) -> tuple[Step, ...]:
         if operation.f == "enqueue":
-            if (taker := takers.get(canonical(operation.input))) is None:
-                return queue.step(state, structs.replace(operation, input=never_taken))
+            if (taker := dequeue_of.get(canonical(operation.input))) is None:
+                return queue.step(state, structs.replace(operation, input=placeholder))
             if not all(may_leave_first(value, taker) for value in state[-MAX_COMPARED_VALUES:]):
                 return ()
         return queue.step(state, operation)
@@ -132,12 +137,14 @@ def _allowed_counts(model: Model, change: Operation, before: State, after: Any) 
     if change.f == "append":
         # A system may count characters or UTF-8 bytes.
         return {len(new), len(new.encode(errors="replace")) if isinstance(new, str) else len(new)}
+
+    # A delete returns whether the key existed, and a put the opposite.
     if old is None:
-        was_there = {0}
+        existed = {0}
     elif before == model.initial:  # The initial value may represent a missing key.
-        was_there = {0, 1}
+        existed = {0, 1}
     else:
-        was_there = {1}
+        existed = {1}
     # Adaptation may have turned a delete into a write of the missing value.
     is_delete = change.f == "delete" or new is None or after == model.initial
-    return was_there if is_delete else {1 - each for each in was_there}
+    return existed if is_delete else {1 - each for each in existed}

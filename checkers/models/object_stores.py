@@ -12,7 +12,10 @@
 Tags are opaque. Within a key, a tag identifies one content, and may recur with that content, as a hash does. Numeric
 tags may also be reused after a delete, because many stores restart their version counter.
 
-An unrecorded tag may have any value that follows these rules, so the state tracks the constraints on it.
+An unrecorded tag may have any value that follows these rules, so the state tracks the constraints on it. For example,
+after a put that timed out but took effect, a rejected `put-if ["a", 5]` excludes the tag "a" until the next write.
+
+`step` defines the model. Most other functions are `Model` hints, which speed up checks and shrink counterexamples.
 
 `request_of` parses an operation. A request `expects` a tag, None (no object), EXISTS (any tag) or ANY (no condition),
 and is `refused` if the store reported that condition as unmet. `needed_tag` is the tag that it must have found.
@@ -59,11 +62,11 @@ class Stored(NamedTuple):
 def object_store(initial: Value = None) -> Model:
     """Return the model of an object store. `initial` is each key's initial value, in the format of a get result."""
     content, tag = content_and_tag(initial)
-    first = Stored(initial is not None, content)
+    initial_state = Stored(initial is not None, content)
     return Model(
         name="objects",
         functions=FUNCTIONS,
-        initial=first if tag is None else _Tags().with_tag(first, tag),
+        initial=initial_state if tag is None else _Tags().with_tag(initial_state, tag),
         step=step,
         # A get that returns a tag can change the state, by revealing an unrecorded tag.
         is_read=lambda operation: operation.f == "get" and (operation.outcome != "ok" or operation.output is None),
@@ -104,6 +107,7 @@ class _Tags(Struct, frozen=True):
         after = (
             self._assume_unmet(state, request.expects) if request.refused else self._assume_met(state, request.expects)
         )
+        # `after` is None if the state contradicts the condition's result. Otherwise apply the put, delete or get.
         if after is not None and request.puts:
             tag = self.tag_by_content.get(canonical(request.content)) if request.tag is None else request.tag
             after = Stored(True, request.content, contents=after.contents)
@@ -118,14 +122,15 @@ class _Tags(Struct, frozen=True):
         """Return the state constrained to have `tag`, or None if that is impossible."""
         if state.tag is not None or not state.exists:
             return state if same(state.tag, tag) else None
-        own, content = canonical(tag), canonical(state.content)
-        if own in state.excluded or self.contents.get(own, content) != content:
+        # The tag is still unknown. It can be `tag` unless that is excluded or belongs to other content.
+        tag_id, content = canonical(tag), canonical(state.content)
+        if tag_id in state.excluded or self.contents.get(tag_id, content) != content:
             return None
-        if own in self.contents or own in self.used_once:
+        if tag_id in self.contents or tag_id in self.used_once:
             return Stored(True, state.content, tag, contents=state.contents)
-        if dict(state.contents).get(own, content) != content:
+        if dict(state.contents).get(tag_id, content) != content:
             return None
-        return Stored(True, state.content, tag, contents=state.contents | {(own, content)})
+        return Stored(True, state.content, tag, contents=state.contents | {(tag_id, content)})
 
     def _assume_met(self, state: Stored, expects: Expected) -> Stored | None:
         """Return the state constrained to meet the condition, or None if it cannot."""
@@ -151,8 +156,8 @@ def specialised(initial: Value, operations: Sequence[Operation]) -> Model:
     """
     plain = with_hints(object_store(initial), among=None, specialised=None)
     content, tag = content_and_tag(initial)
-    first = Request(puts=initial is not None, content=content, tag=tag)
-    requests = [first, *(request_of(operation) for operation in operations if operation.outcome != "fail")]
+    initial_put = Request(puts=initial is not None, content=content, tag=tag)
+    requests = [initial_put, *(request_of(operation) for operation in operations if operation.outcome != "fail")]
     pairs = dict.fromkeys(
         (canonical(each.tag), canonical(each.content)) for each in requests if each.has_tag_and_content
     )
@@ -163,13 +168,14 @@ def specialised(initial: Value, operations: Sequence[Operation]) -> Model:
     # A number may have been reused after a delete, so its content cannot be precomputed.
     if not is_certain and has_numbers and any(request.deletes for request in requests):
         return plain
+
     is_register = _is_register(requests, contents, len(pairs))
     tag_by_content = {
         canonical(each.content): each.tag for each in requests if each.has_tag_and_content and is_register
     }
     uses = Counter(tag for request in requests for tag in {canonical(request.tag), canonical(request.needed_tag)})
     tags = _Tags(contents, tag_by_content, frozenset(tag for tag, count in uses.items() if count == 1))
-    state = Stored(first.puts, content, tag_by_content.get(canonical(content), tag) if first.puts else None)
+    state = Stored(initial_put.puts, content, tag_by_content.get(canonical(content), tag) if initial_put.puts else None)
     model = with_hints(plain, initial=state, step=tags.step, is_reset=is_reset, observes=observes)
     if is_register:
         return with_hints(model, is_read=is_read, access=partial(_access, tags, state))
@@ -190,19 +196,23 @@ def _forgetful_step(state: Stored, operation: Operation) -> tuple[Step, ...]:
     return step(state._replace(contents=frozenset()), operation)
 
 
-def _is_register(requests: Sequence[Request], contents: Mapping[Hashable, Hashable], pairs: int) -> bool:
-    """Whether each content has one tag, and each request names a content or the missing object."""
-    tagged = {*contents.values()}
-    if not pairs == len(contents) == len(tagged):
+def _is_register(requests: Sequence[Request], contents: Mapping[Hashable, Hashable], pair_count: int) -> bool:
+    """Return whether tags can be replaced by contents, which makes `put-if` a compare-and-set on a register.
+
+    `contents` maps tags to contents, and `pair_count` is the number of distinct recorded (tag, content) pairs.
+    """
+    tagged_contents = {*contents.values()}
+    if not pair_count == len(contents) == len(tagged_contents):
         return False
-    writes: dict[Hashable, list[Value]] = {}
+    tags_by_content: dict[Hashable, list[Value]] = {}
     for request in requests:
         if request.puts:
-            writes.setdefault(canonical(request.content), []).append(request.tag)
-    if any(None in tags and len(tags) > 1 for content, tags in writes.items() if content in tagged):
+            tags_by_content.setdefault(canonical(request.content), []).append(request.tag)
+    if any(None in tags and len(tags) > 1 for content, tags in tags_by_content.items() if content in tagged_contents):
         return False  # The write without a recorded tag may have received a different one.
-    has_untagged_write = any(None in tags for tags in writes.values())
+    has_untagged_write = any(None in tags for tags in tags_by_content.values())
     for request in requests:
+        # An unknown tag could belong to any write whose tag was not recorded.
         if has_untagged_write and request.needed_tag is not None and canonical(request.needed_tag) not in contents:
             return False
         if request.expects == EXISTS and (request.puts or request.deletes):

@@ -159,6 +159,7 @@ def anomaly(
         return unnamed(culprit, counterexample, operations)
     writers = [each for each in operations if each.outcome != "fail" and access(each).writes == observed]
     others = [operation for operation in writers if operation.index != culprit.index]
+    # No write can have produced the value in time.
     if observed != initial and all(culprit.precedes(writer) for writer in others):
         failed = [each for each in operations if _rejected_value(each) == observed and not culprit.precedes(each)]
         if failed:
@@ -178,21 +179,29 @@ def _overwritten_value_anomaly(
     operations: Sequence[Operation],
     writers: Sequence[Operation],
 ) -> Anomaly:
-    """Name the anomaly if the culprit observed an overwritten value: a stale read, a lost write, or either."""
+    """Name the anomaly if the culprit observed an overwritten value: a stale read, a lost write, or either.
+
+    In `write 1, write 2, read → 1`, the read is the culprit, `writers` has the write of 1, and `newer` is {2}. A later
+    read of 2 makes it a stale read, and a successful `cas(1, 3)` a lost write.
+    """
     observed = access(culprit).reads
     completed = [operation for operation in operations if operation.outcome == "ok"]
-    begun = [writer for writer in writers if not culprit.precedes(writer)]
-    ends = [inf if writer.return_ is None else writer.return_ for writer in begun]
-    if len(ends) == 1:
-        ends += [each.return_ for each in completed if each.return_ is not None and access(each).reads == observed]
+    sources = [writer for writer in writers if not culprit.precedes(writer)]
+    returns = [inf if writer.return_ is None else writer.return_ for writer in sources]
+    if len(returns) == 1:
+        returns += [each.return_ for each in completed if each.return_ is not None and access(each).reads == observed]
     # The position by which the observed value had been written. Its readers bound it only if its writer is unique.
-    written_by = min(ends) if len(begun) == 1 else max(ends, default=-1)
+    written_by = min(returns) if len(sources) == 1 else max(returns, default=-1)
     intervening = [operation for operation in completed if operation.precedes(culprit) and operation.call > written_by]
     newer = {_value_after(each) for each in intervening} - {ANY, observed}
     if not newer.intersection(map(_value_after, counterexample)):
         return unnamed(culprit, counterexample, operations)
-    since = [each for each in operations if each.index != culprit.index and not each.precedes(culprit)]
-    rewrites = {access(operation).writes: operation for operation in reversed(since) if operation.outcome != "fail"}
+
+    # A value that is written again proves nothing when it reappears. `rewrites` has the first such write of each.
+    not_earlier = [each for each in operations if each.index != culprit.index and not each.precedes(culprit)]
+    rewrites = {
+        access(operation).writes: operation for operation in reversed(not_earlier) if operation.outcome != "fail"
+    }
 
     def finds_new(reader: Operation) -> bool:
         """Return whether the reader observed a newer value before a rewrite of that value could explain it."""
@@ -214,7 +223,7 @@ def _overwritten_value_anomaly(
         finds_old=lambda each: access(each).reads == observed and observed not in rewrites,
         changes=lambda operation: operation.f == "cas" and was_replaced and is_unique,
     )
-    return name, tuple(begun[-1:])
+    return name, tuple(sources[-1:])
 
 
 def _value_after(operation: Operation) -> Hashable:

@@ -1,4 +1,11 @@
-"""The causal order of reads and writes, as a vector clock for each operation."""
+"""Computes the causal order of reads and writes, and finds reads that return a causally overwritten value.
+
+An operation follows the earlier ones of its process, and a read follows the write of its value. For example, P writes
+x = 1, x = 2 and y = 3, and Q reads y = 3 and then x = 1. That last read `missed` the write of 2 in its causal past.
+
+Each operation has a vector clock with an entry per *lane*. A lane is a process, except that an operation with an
+unknown outcome gets its own lane if its process continues, because it may take effect late.
+"""
 
 from bisect import bisect_right
 from collections.abc import Hashable, Iterator, Sequence
@@ -15,7 +22,7 @@ class CausalPast:
 
     Each value must have exactly one write. `following` has each operation's direct successors: the next operation of
     its process, and the reads of its value. `unordered` has the operations on or after a cycle. If there are any, the
-    clocks are incomplete. Each lane of the process order (process_order.py) counts as a process.
+    clocks are incomplete.
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
@@ -31,17 +38,18 @@ class CausalPast:
                 by_lane = self._changes.setdefault(canonical(each.key), {})
                 by_lane.setdefault(self._lane_of[position], []).append(position)
         self.following: list[list[int]] = [[] for _ in operations]
-        # An indeterminate operation precedes nothing in its process, so it may fork off into a lane of its own.
-        last = {self._lane_of[after]: before for before, after in process_order.forks}
+        # The last position visited in each lane. A lane that forks from a process starts after the fork point.
+        last_in_lane = {self._lane_of[after]: before for before, after in process_order.forks}
         for position, lane in enumerate(self._lane_of):
-            for before in (last.get(lane), self.source(position)):
+            for before in (last_in_lane.get(lane), self.source(position)):
                 if before is not None:
                     self.following[before].append(position)
-            last[lane] = position
+            last_in_lane[lane] = position
+
         order = topological_order(self.following, range(len(operations)))
         self.unordered = {*range(len(operations))} - {*order}
         self._clocks: list[dict[int, int]] = [{}] * len(operations)
-        """Per operation, the last causally preceding operation of each other process. Equal clocks may be shared."""
+        """Per operation, the last causally preceding position in each other lane. Equal clocks may be shared."""
         for position in order:
             for after in self.following[position]:
                 self._propagate_clock(position, after)
@@ -62,29 +70,32 @@ class CausalPast:
                 continue
             changes = self._changes.get(canonical(each.key), {})
             # `latest` has each lane's last update of the key in the read's causal past.
-            known = ((own, bisect_right(own, self._last_seen(read, process))) for process, own in changes.items())
-            latest = [own[count - 1] for own, count in known if count]
+            known = ((updates, bisect_right(updates, self._last_seen(read, lane))) for lane, updates in changes.items())
+            latest = [updates[count - 1] for updates, count in known if count]
             sources = [
                 position for position in self._writers.get(_version(each), ()) if not self.precedes(read, position)
             ]
             # A read of null can have several possible sources. It is a violation only if each has a newer update.
-            newer = [next((position for position in latest if self.precedes(old, position)), None) for old in sources]
+            overwrites = [
+                next((position for position in latest if self.precedes(old, position)), None) for old in sources
+            ]
             if each.output is None:  # Any update replaces the initial value.
-                newer.append(max(latest, default=None))
-            if None not in newer and newer[0] is not None:
-                yield newer[0], read
+                overwrites.append(max(latest, default=None))
+            if None not in overwrites and overwrites[0] is not None:
+                yield overwrites[0], read
 
-    def _last_seen(self, position: int, process: int) -> int:
-        """Return the last position of lane `process` in the operation's causal past, itself included, or -1."""
-        return position if self._lane_of[position] == process else self._clocks[position].get(process, -1)
+    def _last_seen(self, position: int, lane: int) -> int:
+        """Return the lane's last position in the operation's causal past, itself included, or -1."""
+        return position if self._lane_of[position] == lane else self._clocks[position].get(lane, -1)
 
-    def _propagate_clock(self, position: int, after: int) -> None:
-        process, clock = self._lane_of[position], self._clocks[after]
-        if not clock and process == self._lane_of[after]:
-            self._clocks[after] = self._clocks[position]
+    def _propagate_clock(self, position: int, successor: int) -> None:
+        """Merge an operation and its clock into the clock of a direct successor."""
+        lane, clock = self._lane_of[position], self._clocks[successor]
+        if not clock and lane == self._lane_of[successor]:
+            self._clocks[successor] = self._clocks[position]
             return
-        seen = {**self._clocks[position], process: position}
-        self._clocks[after] = clock | {each: last for each, last in seen.items() if last > clock.get(each, -1)}
+        seen = {**self._clocks[position], lane: position}
+        self._clocks[successor] = clock | {each: last for each, last in seen.items() if last > clock.get(each, -1)}
 
 
 def _version(operation: Operation) -> Hashable:

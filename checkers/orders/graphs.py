@@ -1,5 +1,7 @@
 """Strongly connected components, shortest paths and cycles, and topological orders of graphs with numbered nodes.
 
+A graph is either a `successors` function or the adjacency lists `after`: `[[1, 2], [2], []]` is 0 → 1, 0 → 2 and 1 → 2.
+
 networkx has these algorithms too, and the tests compare with it. It is not used here, because loading it takes longer
 than most checks.
 """
@@ -14,63 +16,64 @@ def components(nodes: Iterable[int], successors: Callable[[int], Iterable[int]])
 
     Tarjan, "Depth-first search and linear graph algorithms" (SIAM J. Comput. 1972), without recursion.
     """
-    # `number` is the visit order, and `path` has the visited nodes without a component yet. `low` is the lowest number
-    # on `path` that a node is known to reach. `work` replaces the call stack.
-    number: dict[int, int] = {}
+    # `unassigned` has the visited nodes without a component yet. `low` is the lowest visit number among them that a
+    # node is known to reach.
+    visit_number: dict[int, int] = {}
     low: dict[int, int] = {}
-    path: list[int] = []
-    on_path: set[int] = set()
+    unassigned: list[int] = []
+    unassigned_set: set[int] = set()
     for root in nodes:
-        if root in number:
+        if root in visit_number:
             continue
-        number[root] = low[root] = len(number)
-        path.append(root)
-        on_path.add(root)
-        work = [(root, iter(successors(root)))]
-        while work:
-            node, following = work[-1]
-            for after in following:
-                if after not in number:
-                    number[after] = low[after] = len(number)
-                    path.append(after)
-                    on_path.add(after)
-                    work.append((after, iter(successors(after))))
+        visit_number[root] = low[root] = len(visit_number)
+        unassigned.append(root)
+        unassigned_set.add(root)
+        call_stack = [(root, iter(successors(root)))]
+        while call_stack:
+            node, remaining = call_stack[-1]
+            for successor in remaining:
+                if successor not in visit_number:
+                    visit_number[successor] = low[successor] = len(visit_number)
+                    unassigned.append(successor)
+                    unassigned_set.add(successor)
+                    call_stack.append((successor, iter(successors(successor))))
                     break
-                if after in on_path:
-                    low[node] = min(low[node], number[after])
+                if successor in unassigned_set:
+                    low[node] = min(low[node], visit_number[successor])
             else:
-                work.pop()
-                if work:
-                    low[work[-1][0]] = min(low[work[-1][0]], low[node])
-                if low[node] == number[node]:
-                    component = _split_off(path, node)
-                    on_path.difference_update(component)
+                # All successors are done. If the node reaches no earlier one, it is the root of a component.
+                call_stack.pop()
+                if call_stack:
+                    low[call_stack[-1][0]] = min(low[call_stack[-1][0]], low[node])
+                if low[node] == visit_number[node]:
+                    component = _split_off(unassigned, node)
+                    unassigned_set.difference_update(component)
                     if len(component) > 1:
                         yield sorted(component)
 
 
-def _split_off(path: list[int], node: int) -> list[int]:
-    start = len(path) - 1
-    while path[start] != node:
+def _split_off(stack: list[int], node: int) -> list[int]:
+    start = len(stack) - 1
+    while stack[start] != node:
         start -= 1
-    component = path[start:]
-    del path[start:]
+    component = stack[start:]
+    del stack[start:]
     return component
 
 
 def shortest_path(start: int, end: int, successors: Callable[[int], Iterable[int]]) -> Sequence[int] | None:
     """Return a shortest path of at least one edge from `start` to `end`, including both, or None if there is none."""
-    before: dict[int, int] = {}
-    work = deque((start,))
-    while work:
-        node = work.popleft()
-        for after in successors(node):
-            if after in before:
+    parents: dict[int, int] = {}
+    queue = deque((start,))
+    while queue:
+        node = queue.popleft()
+        for successor in successors(node):
+            if successor in parents:
                 continue
-            before[after] = node
-            if after == end:
-                return [*_path(before, start, node), end]
-            work.append(after)
+            parents[successor] = node
+            if successor == end:
+                return [*_path(parents, start, node), end]
+            queue.append(successor)
     return None
 
 
@@ -87,7 +90,7 @@ def shortest_cycle(after: Sequence[Sequence[int]], max_steps: int) -> list[int]:
     def shorter_through(start: int) -> list[int]:
         """Search breadth first for a cycle through `start` that is shorter than `best`. Return [] if there is none."""
         nonlocal steps
-        before = {start: start}
+        parents = {start: start}
         layer, depth = [start], 1
         while layer and (not best or depth < len(best)):
             reached = []
@@ -95,9 +98,9 @@ def shortest_cycle(after: Sequence[Sequence[int]], max_steps: int) -> list[int]:
                 for other in after[node]:
                     steps += 1
                     if other == start:
-                        return _path(before, start, node)
-                    if other not in before and component.get(other) == component[start]:
-                        before[other] = node
+                        return _path(parents, start, node)
+                    if other not in parents and component.get(other) == component[start]:
+                        parents[other] = node
                         reached.append(other)
             layer, depth = reached, depth + 1
         return []
@@ -128,8 +131,8 @@ def topological_order(after: Sequence[Sequence[int]], ranks: Sequence[float]) ->
     return order
 
 
-def _path(before: dict[int, int], start: int, end: int) -> list[int]:
+def _path(parents: dict[int, int], start: int, end: int) -> list[int]:
     path = [end]
     while path[-1] != start:
-        path.append(before[path[-1]])
+        path.append(parents[path[-1]])
     return path[::-1]

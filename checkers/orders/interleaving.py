@@ -1,5 +1,8 @@
 """A bounded depth-first search for an order of operations that respects process order and the model.
 
+Such an order proves sequential consistency. For example, if P writes 1 and then 2, and Q reads 1, the search finds
+`write 1, read 1, write 2`, even if the read was called after both writes had returned.
+
 A *configuration* is the progress of each process and the state of each object. A legal read is applied immediately,
 because it changes nothing and so cannot exclude any continuation. Registers (models with `access`) have two more rules:
 
@@ -64,7 +67,8 @@ class _Search:
     """The search state. Operations are numbered by process, and then in call order.
 
     A configuration is a tuple of each process's next operation number, followed by each object's state number.
-    Each lane of the process order (process_order.py) counts as a process.
+    Methods call it `now`. In the module's example, P has the operations 0 and 1 and Q has 2, so the search starts at
+    (0, 2, initial state). An operation with an unknown outcome may count as a process of its own (process_order.py).
     """
 
     def __init__(self, model: Model, operations: Sequence[Operation], links: Iterable[tuple[int, int]]) -> None:
@@ -73,17 +77,18 @@ class _Search:
         self.processes = len(process_order.lanes)
         # The process of each operation number. Numbers are grouped by lane, so sorting gives this list.
         self.process = sorted(process_order.lane_of)
-        first = 0
+        next_number = 0
         starts: list[int] = []
         self.ends: list[int] = []
         for lane in process_order.lanes:
-            starts.append(first)
-            first += len(lane)
-            self.ends.append(first)
+            starts.append(next_number)
+            next_number += len(lane)
+            self.ends.append(next_number)
         self.goals = starts[:]  # Each process must get past its last successful operation.
         for number, operation in enumerate(self.operations):
             if operation.outcome == "ok":
                 self.goals[self.process[number]] = number + 1
+
         objects: dict[Value, int] = {}
         self.object = [objects.setdefault(model.partition(each), len(objects)) for each in self.operations]
         # The table numbers states, and gives equivalent operations one code. An illegal step leads to NOWHERE.
@@ -92,6 +97,7 @@ class _Search:
         self.priority = [(operation.call, -number) for number, operation in enumerate(self.operations)]
         self.pure = [model.is_read(operation) for operation in self.operations]
         self.start = (*starts, *[self.table.state((model.initial,))] * len(objects))
+
         number_of = {operation.index: number for number, operation in enumerate(self.operations)}
         self.predecessors: dict[int, list[int]] = {}
         # A fork orders an indeterminate operation, in its own lane, after the previous `ok` one of its process.
@@ -99,6 +105,7 @@ class _Search:
         for before, after in (*links, *forks):
             if before in number_of and after in number_of:
                 self.predecessors.setdefault(number_of[after], []).append(number_of[before])
+        # A cache from (state, operation code) to the next state.
         self.steps: dict[tuple[int, int], int] = {}
         self.lookahead = None if model.access is None else _Lookahead(self, model.access)
 
@@ -138,14 +145,15 @@ class _Search:
         return tuple(now), order
 
     def is_forced(self, now: Sequence[int], number: int) -> bool:
+        """Return whether the operation is a read or an unobserved write, and can be applied."""
         if not self.pure[number] and not (self.lookahead and self.lookahead.is_unobserved_write(now, number)):
             return False
         return self.enabled(now, number) and self.step(now, number) != NOWHERE
 
     def choices(self, now: Sequence[int], order: _Order) -> Iterator[tuple[tuple[int, ...], _Order]]:
         """Lazily yield the successor configurations with their orders, earliest call first."""
-        heads = [head for head, end in zip(now, self.ends, strict=False) if head < end]
-        for number in sorted(heads, key=self.priority.__getitem__):
+        next_operations = [head for head, end in zip(now, self.ends, strict=False) if head < end]
+        for number in sorted(next_operations, key=self.priority.__getitem__):
             possible = self.enabled(now, number) and self.step(now, number) != NOWHERE
             if possible and not (self.lookahead and self.lookahead.destroys_needed_value(now, number)):
                 yield self.after(now, number), (number, order)
@@ -157,6 +165,7 @@ class _Search:
         return all(now[self.process[earlier]] > earlier for earlier in self.predecessors[number])
 
     def step(self, now: Sequence[int], number: int) -> int:
+        """Return the state of the operation's object after it, or NOWHERE if it is illegal."""
         state, code = now[self.processes + self.object[number]], self.code[number]
         if (state, code) not in self.steps:
             self.steps[state, code] = self.table.step(state, code)
@@ -236,4 +245,5 @@ class _Lookahead:
     def _has_future_use(
         self, last_uses: dict[_Value, dict[int, int]], value: _Value, now: Sequence[int], excluded: int
     ) -> bool:
+        # A use lies ahead if its process has not passed it. `excluded` is the operation being considered.
         return any(last >= now[process] and last != excluded for process, last in last_uses.get(value, {}).items())

@@ -1,17 +1,17 @@
-"""Derives the precedences that every sequential order must have. A cycle among them proves that there is none.
+"""Refutes sequential consistency of registers by deriving precedences that every order must have, until they conflict.
 
-This applies to registers with traceable values (versions.py). It starts from process order and the order from each
-write to its reads. If read R observed write W, and V is another write to the same key:
+For example, one process writes 1 and then 2, and another reads 2 and then 1. The write of 2 precedes the read of 1, so
+it must also precede the write of 1. That forms a cycle with process order.
+
+The derivation starts from process order and the order from each write to its reads. It uses only values with exactly
+one possible source (versions.py). If read R observed write W, and V is another write to the same key:
 
 - `found-later`: if V precedes R, then V precedes W.
 - `overwritten-later`: if W precedes V, then R precedes V.
 
-The rules are applied until they reach a fixed point. This extends to all operations the per-process relation behind the
-bad pattern CyclicHB (Bouajjani, Enea, Guerraoui & Hamza, "On verifying causal consistency", POPL 2017, section 5). The
-absence of a cycle does not prove that an order exists.
-
-A *traceable* value has exactly one possible source. Suppose that one process writes 1 and then 2, and another reads 2
-and then 1. The write of 2 precedes the read of 1, so by `found-later` it precedes the write of 1: a cycle.
+The rules are applied until they reach a fixed point. The absence of a cycle does not prove that an order exists. This
+extends to all operations the per-process relation behind the bad pattern CyclicHB (Bouajjani, Enea, Guerraoui & Hamza,
+"On verifying causal consistency", POPL 2017, section 5).
 """
 
 from bisect import bisect_left
@@ -78,7 +78,8 @@ def saturate(registers: Sequence[Versions], deadline: float | None = None, cells
     if sum(len(register.operations) for register in registers) * len(processes) > cells:
         return Saturation(complete=False)
     relation = _Relation(registers)
-    if (len(relation.operations) - 1) * (len(relation.sequences) - 1) > cells:  # Lanes can outnumber processes.
+    # Check again, because indeterminate operations can add clock entries. The initial write is not counted.
+    if (len(relation.operations) - 1) * (len(relation.sequences) - 1) > cells:
         return Saturation(complete=False)
     complete = True
     while complete:
@@ -114,16 +115,17 @@ class _Relation:
     """
 
     def __init__(self, registers: Sequence[Versions]) -> None:
-        present = [
+        happened = [
             (operation, index)
             for index, register in enumerate(registers)
             for operation in register.operations
             if register.happened(operation)
         ]
-        present.sort(key=lambda each: each[0].index)
-        self.operations: list[Operation | None] = [None, *(operation for operation, _ in present)]
-        number = {operation.index: index for index, (operation, _) in enumerate(present, start=1)}
-        process_order = ProcessOrder([operation for operation, _ in present])
+        happened.sort(key=lambda each: each[0].index)
+        self.operations: list[Operation | None] = [None, *(operation for operation, _ in happened)]
+        number_of = {operation.index: index for index, (operation, _) in enumerate(happened, start=1)}
+        process_order = ProcessOrder([operation for operation, _ in happened])
+
         # Each operation's process and position in it, and each process's operations.
         self.process = [0]
         self.position = [0]
@@ -135,6 +137,7 @@ class _Relation:
             self.process.append(process)
             self.position.append(len(self.sequences[process]))
             self.sequences[process].append(each)
+
         # Each operation's direct successors. `successors` adds the next operation of its process.
         self.after: list[dict[int, Reason]] = [{} for _ in self.operations]
         self.rounds = 0
@@ -149,19 +152,21 @@ class _Relation:
         self.written: list[tuple[int, _Register]] = []
         self.readers: dict[tuple[int, int], dict[int, int]] = {}
         """For each (write, register id), the last reader in each process."""
+
+        # Add the starting edges: process order, and each write before its reads.
         for sequence in self.sequences[1:]:
             self.after[0][sequence[0]] = "process"
         for before, after in process_order.forks:
             self.after[before + 1][after + 1] = "process"
-        for operation, index in present:
-            self._add(registers[index], index, number, operation)
+        for operation, index in happened:
+            self._add(registers[index], index, number_of, operation)
 
-    def _add(self, versions: Versions, register_index: int, number: dict[int, int], operation: Operation) -> None:
-        this, register = number[operation.index], self.register[register_index]
+    def _add(self, versions: Versions, register_index: int, number_of: dict[int, int], operation: Operation) -> None:
+        this, register = number_of[operation.index], self.register[register_index]
         observed: Hashable = versions.value_read(operation)
         if observed is not ANY:
             writer = versions.writers[observed]
-            write = 0 if writer is None else number[writer.index]
+            write = 0 if writer is None else number_of[writer.index]
             self.reads.append((this, write, register))
             self.readers.setdefault((write, id(register)), {})[self.process[this]] = this
             if write != this:
@@ -205,6 +210,7 @@ class _Relation:
         return bool(new)
 
     def _found_later(self) -> Iterator[tuple[int, int, Reason, int]]:
+        """Yield the rule's new edges as (before, after, rule, third operation), as does `_overwritten_later`."""
         for read, source, register in self.reads:
             for write in self._written_before(read, register):
                 if write not in (source, read) and not self._precedes(write, source):
@@ -246,6 +252,7 @@ class _Relation:
         ]
 
     def writes(self) -> list[tuple[int, int]]:
+        """Return (earlier, later) operation indexes of writes to one key, for `Saturation.writes`."""
         pairs = []
         for number, register in self.written:
             after = self.operations[number]
@@ -289,9 +296,9 @@ class _Relation:
     def involved(self, cycle: Sequence[int]) -> tuple[Operation, ...]:
         """Return the operations that imply the cycle, by tracing each derived edge back to its premises."""
         numbers: set[int] = set()
-        work, done = list(pairwise(cycle)), set()
-        while work:
-            before, after = work.pop()
+        pending_edges, done = list(pairwise(cycle)), set()
+        while pending_edges:
+            before, after = pending_edges.pop()
             why = self._edge_reason(before, after)
             if why == "process" or (before, after) in done:
                 continue
@@ -302,10 +309,10 @@ class _Relation:
             via = self.via[before, after]
             numbers.add(via)
             # Prove the rule's premise with edges from earlier rounds only, so that the proof is not circular.
-            ends = (before, via) if why == "found-later" else (via, after)
-            path = shortest_path(*ends, self._known_before(self.round[before, after]))
+            premise = (before, via) if why == "found-later" else (via, after)
+            path = shortest_path(*premise, self._known_before(self.round[before, after]))
             assert path is not None
-            work += pairwise(path)
+            pending_edges += pairwise(path)
         return self._with_sources(numbers)
 
     def _with_sources(self, numbers: set[int]) -> tuple[Operation, ...]:

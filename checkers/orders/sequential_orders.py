@@ -4,6 +4,9 @@ With unique values, each key's write order determines the rest: a read lies betw
 next one. The guess picks write orders that respect the session guarantees and, if possible, real time. It then advances
 each process as far as it can, until all are finished or blocked.
 
+For example, P writes 1 and then 2, and Q reads 1. P is blocked after its first write until Q has read that value, which
+gives `write 1, read 1, write 2`.
+
 `Versions` maps each unique value of a register to its writer (None for the initial value) and its readers. A *version*
 is a position in `Versions.writers`, and a node of the `VersionGraph`, whose edges are selected by label bits such as
 REAL_TIME. In an operation's `access`, ANY means that it does not read, or does not write.
@@ -33,12 +36,12 @@ def is_sequential(model: Model, operations: Iterable[Operation], order: Sequence
     required = {index for index, operation in by_index.items() if operation.outcome == "ok"}
     if len(set(order)) != len(order) or not required <= set(order) <= by_index.keys():
         return False
-    last: dict[int, int] = {}
+    last_index: dict[int, int] = {}
     states: dict[Value, tuple[State, ...]] = {}
     for index in order:
         operation = by_index[index]
-        if index > last.get(operation.process, -1):
-            last[operation.process] = index
+        if index > last_index.get(operation.process, -1):
+            last_index[operation.process] = index
         elif operation.outcome == "ok":  # Only an operation with an unknown outcome may take effect late.
             return False
         key = model.partition(operation)
@@ -78,20 +81,24 @@ def guess(
 
 def _order_of_writes(register: Versions, graph: VersionGraph) -> list[Operation] | None:
     """Order the writes that took effect under this key's constraints, or return None if they conflict."""
-    blocks = _blocks(register)
-    if blocks is None:
+    cas_chains = _blocks(register)
+    if cas_chains is None:
         return None
-    begins = [_begin_of_zone(register, value) for value in register.writers]
-    order = graph.sorted(ALWAYS | ALL_GUARANTEES | KNOWN | REAL_TIME, begins)
+
+    # Sort the versions, with real time if possible, and otherwise without it.
+    zone_starts = [_begin_of_zone(register, value) for value in register.writers]
+    order = graph.sorted(ALWAYS | ALL_GUARANTEES | KNOWN | REAL_TIME, zone_starts)
     if order is None:
-        order = graph.sorted(ALWAYS | ALL_GUARANTEES | KNOWN, begins)
+        order = graph.sorted(ALWAYS | ALL_GUARANTEES | KNOWN, zone_starts)
     if order is None:
         return None
-    order = [version for head in order for version in blocks.get(head, ())]
+    # A compare-and-set must directly follow the version that it replaced.
+    order = [version for head in order for version in cas_chains.get(head, ())]
     writers = list(register.writers.values())
     writes: list[tuple[float, Operation]] = []
-    # The running maximum preserves this order when writes of untraceable values are sorted in by their return.
-    positions = accumulate((begins[version] for version in order), max)
+    # Merge in the writes of repeated values, which have no version, by their return. The running maximum gives the
+    # other writes sort keys that preserve their order.
+    positions = accumulate((zone_starts[version] for version in order), max)
     for begin, writer in zip(positions, map(writers.__getitem__, order), strict=True):
         if writer is not None and register.happened(writer):
             writes.append((begin, writer))
@@ -108,19 +115,19 @@ def _order_of_writes(register: Versions, graph: VersionGraph) -> list[Operation]
 def _blocks(register: Versions) -> dict[int, list[int]] | None:
     """Group the versions into compare-and-set chains, by first version. Return None if one was replaced twice."""
     version_of = {value: version for version, value in enumerate(register.writers)}
-    swapped: dict[int, int] = {}
+    replaced_by: dict[int, int] = {}
     for writer in register.writers.values():
         if writer is not None and register.access[writer.index].reads in version_of and register.happened(writer):
             older = version_of[register.access[writer.index].reads]
-            if older in swapped:
+            if older in replaced_by:
                 return None
-            swapped[older] = version_of[register.value_written(writer)]
-    newer = set(swapped.values())
-    blocks = {version: [version] for version in range(len(version_of)) if version not in newer}
-    for block in blocks.values():
-        while block[-1] in swapped:
-            block.append(swapped[block[-1]])
-    return blocks
+            replaced_by[older] = version_of[register.value_written(writer)]
+    newer = set(replaced_by.values())
+    chains = {version: [version] for version in range(len(version_of)) if version not in newer}
+    for chain in chains.values():
+        while chain[-1] in replaced_by:
+            chain.append(replaced_by[chain[-1]])
+    return chains
 
 
 def _begin_of_zone(register: Versions, value: Hashable) -> float:
@@ -180,10 +187,10 @@ class _Object:
 
 def _run(objects: Sequence[_Object]) -> tuple[int, ...] | None:
     """Advance each process as far as possible. Return the resulting order, or None if some process stays blocked."""
-    steps = sorted(
-        ((each, register) for register in objects for each in register.operations), key=lambda step: step[0].index
+    entries = sorted(
+        ((each, register) for register in objects for each in register.operations), key=lambda entry: entry[0].index
     )
-    process_order = ProcessOrder([operation for operation, _ in steps])
+    process_order = ProcessOrder([operation for operation, _ in entries])
     # A lane is a process, or an indeterminate operation that forks from one. A fork waits for its predecessor.
     lanes_after: dict[int, list[int]] = {}
     for before, after in process_order.forks:
@@ -192,20 +199,20 @@ def _run(objects: Sequence[_Object]) -> tuple[int, ...] | None:
 
     progress = [0] * len(process_order.lanes)
     order: list[int] = []
-    work = [lane for lane in range(len(progress)) if lane not in forked_lanes]
-    while work:
-        lane = work.pop()
+    runnable_lanes = [lane for lane in range(len(progress)) if lane not in forked_lanes]
+    while runnable_lanes:
+        lane = runnable_lanes.pop()
         positions = process_order.lanes[lane]
         while progress[lane] < len(positions):
             position = positions[progress[lane]]
-            operation, register = steps[position]
+            operation, register = entries[position]
             if not register.is_ready(operation):
                 register.waiting.append(lane)
                 break
             progress[lane] += 1
-            work += lanes_after.get(position, ())
+            runnable_lanes += lanes_after.get(position, ())
             order.append(operation.index)
             if register.apply(operation) and register.waiting:
-                work += register.waiting
+                runnable_lanes += register.waiting
                 register.waiting = []
-    return tuple(order) if len(order) == len(steps) else None
+    return tuple(order) if len(order) == len(entries) else None

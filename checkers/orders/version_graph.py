@@ -74,24 +74,28 @@ class VersionGraph(Struct, dict=True):
         """Return the adjacency lists under `mask` among `nodes` (default: all), for the nodes on or after a cycle."""
         edges = self.edges
         if nodes is None:
-            after = {node: [target for target, label, _ in edges[node] if label & mask] for node in range(len(edges))}
+            successors = {
+                node: [target for target, label, _ in edges[node] if label & mask] for node in range(len(edges))
+            }
         else:
             inside = frozenset(nodes)
-            after = {
+            successors = {
                 node: [target for target, label, _ in edges[node] if label & mask and target in inside]
                 for node in inside
             }
-        in_degree = dict.fromkeys(after, 0)
-        for targets in after.values():
+
+        # Repeatedly remove the nodes without predecessors (Kahn's algorithm), which cannot be on a cycle.
+        in_degree = dict.fromkeys(successors, 0)
+        for targets in successors.values():
             for target in targets:
                 in_degree[target] += 1
-        work = [node for node, count in in_degree.items() if not count]
-        for node in work:
-            for target in after.pop(node):
+        removable = [node for node, count in in_degree.items() if not count]
+        for node in removable:
+            for target in successors.pop(node):
                 in_degree[target] -= 1
                 if not in_degree[target]:
-                    work.append(target)
-        return after
+                    removable.append(target)
+        return successors
 
     def cycles(self, mask: int, nodes: Iterable[int] | None = None) -> list[list[int]]:
         """Return the strongly connected components with several versions, under `mask` among `nodes` (default: all)."""
@@ -116,11 +120,11 @@ class VersionGraph(Struct, dict=True):
 
 def version_graph(register: Versions) -> VersionGraph:
     """Build the constraints of all four guarantees and real time on a register's versions."""
-    number = {value: version for version, value in enumerate(register.writers)}
-    graph = VersionGraph(len(number))
-    read = {each.index: number.get(register.value_read(each)) for each in register.operations}
-    written = {each.index: number.get(register.value_written(each)) for each in register.operations}
-    initial = number.get(register.initial)
+    version_of = {value: version for version, value in enumerate(register.writers)}
+    graph = VersionGraph(len(version_of))
+    read = {each.index: version_of.get(register.value_read(each)) for each in register.operations}
+    written = {each.index: version_of.get(register.value_written(each)) for each in register.operations}
+    initial = version_of.get(register.initial)
     processes: dict[int, list[Operation]] = {}
     for operation in register.operations:
         processes.setdefault(operation.process, []).append(operation)
@@ -141,25 +145,31 @@ def version_graph(register: Versions) -> VersionGraph:
 def _add_session_edges(
     graph: VersionGraph,
     session: Sequence[Operation],
-    before: Mapping[int, int | None],
-    after: Mapping[int, int | None],
+    sources: Mapping[int, int | None],
+    targets: Mapping[int, int | None],
     label: int,
 ) -> None:
-    """Order each operation's version in `before` ahead of the versions in `after` of the session's later operations.
+    """Add the edges of one guarantee for the operations of one process.
 
-    `joint` represents all versions so far. `earlier` excludes the last one, to avoid a path from that version to
-    itself. An operation with an unknown outcome may take effect late, so it does not constrain later operations.
+    `sources` and `targets` map operation indexes to versions. Each source precedes the targets of all later operations.
+    For read-your-writes, they are the versions written and read, so `write 1, write 2, read 3` gives:
+
+        1 → joint → joint → 3
+                2 ↗
+
+    An operation with an unknown outcome may take effect late, so it does not constrain later operations.
     """
-    earlier: int | None = None
+    previous_joint: int | None = None
     joint: int | None = None
-    last: int | None = None
+    last_version: int | None = None
     for operation in session:
-        older, newer = before[operation.index], after[operation.index]
-        source = earlier if newer == last else joint
-        if source is not None and newer is not None:
-            graph.edges[source].append((newer, label, operation))
-        if older is not None and older != last and operation.outcome == "ok":
-            earlier, last = joint, older
+        older, newer = sources[operation.index], targets[operation.index]
+        # Skip the newest joint if it would give a path from the last version to itself.
+        origin = previous_joint if newer == last_version else joint
+        if origin is not None and newer is not None:
+            graph.edges[origin].append((newer, label, operation))
+        if older is not None and older != last_version and operation.outcome == "ok":
+            previous_joint, last_version = joint, older
             joint = _joint_after(graph, joint, older, label, operation)
 
 

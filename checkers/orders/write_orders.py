@@ -1,9 +1,11 @@
-"""Orders the writes of one register to minimize the age of its reads, as defined in staleness.py.
+"""Orders the writes of one register so that its reads are as fresh as possible. staleness.py reports the result.
+
+A read's *age* is the number of writes between it and the write that it observed. If a and b are written concurrently
+and a later read returns a, its age is 1 under the order (a, b), and 0 under (b, a). `by_zone` finds an order of age 0
+and `no_older_than_one` one of age at most 1, if these exist. `by_end` and `by_need` are heuristics for greater ages.
 
 A value's *zone* lies between the first return and the last call among its write and its reads. It is a *forward zone*
 if the return comes first, in which case a linearizable register holds the value throughout.
-
-A read's *age* is the number of writes between it and the write that it observed: 1 in `write a, write b, read → a`.
 """
 
 from bisect import bisect_left
@@ -37,12 +39,12 @@ def age(writes: Sequence[Write], order: Order) -> int:
     positions = sorted(range(len(order)), key=lambda position: writes[order[position]].end)
     ends = [writes[order[position]].end for position in positions]
     last = list(accumulate(positions, max))
-    oldest = 0
+    max_age = 0
     for position, write in enumerate(order):
-        ended = bisect_left(ends, writes[write].seen)
-        if ended:
-            oldest = max(oldest, last[ended - 1] - position)
-    return oldest
+        ended_count = bisect_left(ends, writes[write].seen)
+        if ended_count:
+            max_age = max(max_age, last[ended_count - 1] - position)
+    return max_age
 
 
 def by_zone(writes: Sequence[Write]) -> Order:
@@ -64,23 +66,24 @@ def by_need(writes: Sequence[Write]) -> Order:
 
     When a write is placed, each remaining write whose value was read after it ended starts to wait.
     """
-    live = _UnplacedWrites(writes)
+    unplaced = _UnplacedWrites(writes)
     waiting: deque[int] = deque()
     placed: list[int] = []
     while len(placed) < len(writes):
         # The lists are in descending order, so `first()` is the latest. A waiting write is no longer in `by_seen`.
-        chosen = live.by_end.first()
+        chosen = unplaced.by_end.first()
         if waiting:
-            chosen = waiting[0] if live.can_be_last(waiting[0]) else live.by_call.first()
-        live.by_call.remove(chosen)
-        live.by_end.remove(chosen)
-        if chosen in live.by_seen:
-            live.by_seen.remove(chosen)
+            # Each write placed makes the waiting writes' reads older. The first may have to wait for later calls.
+            chosen = waiting[0] if unplaced.can_be_last(waiting[0]) else unplaced.by_call.first()
+        unplaced.by_call.remove(chosen)
+        unplaced.by_end.remove(chosen)
+        if chosen in unplaced.by_seen:
+            unplaced.by_seen.remove(chosen)
         else:
             waiting.remove(chosen)
         placed.append(chosen)
-        for write in list(live.seen_after(writes[chosen].end)):
-            live.by_seen.remove(write)
+        for write in list(unplaced.seen_after(writes[chosen].end)):
+            unplaced.by_seen.remove(write)
             waiting.append(write)
     return placed[::-1]
 
@@ -95,46 +98,50 @@ def no_older_than_one(writes: Sequence[Write]) -> Order | None:
     - With one, the next choice is forced.
     - With none, the placed writes no longer constrain the rest, so no backtracking is needed.
 
-    Candidates are tried in turn, with a step limit that doubles each round.
+    Candidates are tried in turn, with a chain length limit that doubles each round, so that a long failing chain does
+    not delay a short successful one.
     """
-    live = _UnplacedWrites(writes)
+    unplaced = _UnplacedWrites(writes)
     placed: list[int] = []
     while len(placed) < len(writes):
-        candidates, steps = live.candidates(), 1
+        candidates, max_length = unplaced.candidates(), 1
         chain: list[int] | None = None
         while candidates and chain is None:
             undecided = []
             for candidate in candidates:
-                done, chain = _chain(live, candidate, steps)
+                decided, chain = _chain(unplaced, candidate, max_length)
                 if chain is not None:
                     break
-                if not done:
+                if not decided:
                     undecided.append(candidate)
-            candidates, steps = undecided, 2 * steps
+            candidates, max_length = undecided, 2 * max_length
         if chain is None:
             return None
         placed += chain
     return placed[::-1]
 
 
-def _chain(live: "_UnplacedWrites", last: int, steps: int) -> tuple[bool, list[int] | None]:
-    """Place `last` and the writes that it forces, and remove them from `live`. Return (decided, chain).
+def _chain(unplaced: "_UnplacedWrites", last: int, max_length: int) -> tuple[bool, list[int] | None]:
+    """Place `last` and the writes that it forces, and remove them from `unplaced`. Return (decided, chain).
 
-    The chain is in reverse order. On a conflict or after `steps` steps, it is None and `live` is unchanged.
+    The chain is in reverse order. It is None, and `unplaced` is unchanged, on a conflict (decided) or if it would
+    exceed `max_length` (undecided).
     """
     chain: list[int] = []
     decided = True
-    following: int | None = last
-    while following is not None:
-        required = list(islice((each for each in live.seen_after(live.writes[following].end) if each != following), 2))
-        decided = len(chain) < steps
-        if not decided or len(required) == 2 or not live.can_be_last(following):
+    current: int | None = last
+    while current is not None:
+        required = list(
+            islice((each for each in unplaced.seen_after(unplaced.writes[current].end) if each != current), 2)
+        )
+        decided = len(chain) < max_length
+        if not decided or len(required) == 2 or not unplaced.can_be_last(current):
             for write in reversed(chain):
-                live.restore(write)
+                unplaced.restore(write)
             return decided, None
-        live.remove(following)
-        chain.append(following)
-        following = required[0] if required else None
+        unplaced.remove(current)
+        chain.append(current)
+        current = required[0] if required else None
     return True, chain
 
 
@@ -142,6 +149,7 @@ class _SortedList:
     """A doubly linked list of indexes, by descending key. Removals can be undone in reverse order."""
 
     def __init__(self, keys: Sequence[int]) -> None:
+        # The list is circular, with this extra index as its sentinel.
         self._head = len(keys)
         order = [*sorted(range(len(keys)), key=keys.__getitem__, reverse=True), self._head]
         self._after = [0] * len(order)

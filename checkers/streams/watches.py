@@ -8,6 +8,8 @@
     drain    the same, after the stream has had time to catch up; [] says that there are no more changes
 
 Revisions are whole numbers that grow with each change, not always by one. A read with a key follows only that key.
+
+For example, puts return the revisions 3, 5 and 8. A watch from 3 may deliver just 3 and 5, but not just 3 and 8.
 """
 
 from bisect import bisect_left, bisect_right
@@ -116,6 +118,8 @@ class _ChangeLog:
         self._seen: set[Change] = set()
         self._first_change_by_writer: dict[int, Change] = {}
         self.conflicts: list[ValueAnomaly] = []
+
+        # Add the acknowledged changes, and then the changes that only a stream showed.
         for each in possible:
             if each.f in ("put", "delete") and isinstance(each.output, int):
                 self._add(Change(each.output, each.key, each.input if each.f == "put" else None), each, each)
@@ -138,11 +142,13 @@ class _ChangeLog:
 
     def _false_compactions(self, read: Operation, start: int, reported: int) -> Iterator[ValueAnomaly]:
         """Check a response that says that all revisions before `reported` were compacted."""
-        allowed = (compaction.input for compaction in self._compactions if not read.precedes(compaction))
-        first_retained = max((revision for revision in allowed if isinstance(revision, int)), default=start)
-        later = self._revisions[bisect_right(self._revisions, first_retained) : bisect_left(self._revisions, reported)]
+        compacted_to = (compaction.input for compaction in self._compactions if not read.precedes(compaction))
+        first_retained = max((revision for revision in compacted_to if isinstance(revision, int)), default=start)
+        retained = self._revisions[
+            bisect_right(self._revisions, first_retained) : bisect_left(self._revisions, reported)
+        ]
         # The response is false if no compaction discarded `start`, or if it also covers a known later revision.
-        falsely_compacted = [start] if first_retained <= start else later[:1]
+        falsely_compacted = [start] if first_retained <= start else retained[:1]
         for revision in falsely_compacted:
             sentence = f"{jepsen_watches.client_name(read)} was told that revision {revision} was compacted"
             yield ValueAnomaly("false compaction", sentence, (read,))
@@ -165,6 +171,7 @@ class _ChangeLog:
         stop = None if is_end else bisect_right(self._revisions, max(delivered, default=start - 1))
         for revision in self._revisions[bisect_left(self._revisions, start) : stop]:
             change, witness = self._by_revision[revision]
+            # At the end of a stream, only changes that were acknowledged before the drain began must have arrived.
             is_due = not is_end or (witness.f not in READS and witness.precedes(read))
             if is_due and revision not in delivered and read.key in (None, change.key):
                 sentence = f"{jepsen_watches.client_name(read)} was never told that {change}"

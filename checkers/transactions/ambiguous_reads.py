@@ -36,6 +36,7 @@ class Cases:
         self.transactions = transactions
         # `transactions.key` has one entry per step.
         self.limit = max(1, min(MAX_CASES, MAX_STEPS // len(transactions.key)))
+        # Both are indexed by (reader, open read): its key number, and its candidate writers.
         self.keys = {(t, read): transactions.key[step] for t, step, read in transactions.open}
         self.writers = {each: self._likeliest(*each) for each in self.keys}
         self.complete = len(self.keys) <= self.limit and prod(map(len, self.writers.values())) <= self.limit
@@ -48,7 +49,7 @@ class Cases:
                 yield self._resolved(dict(zip(self.writers, writers, strict=True)))
             return
         for number in range(self.limit):
-            if self.changes.total() < number:  # nothing was left to change
+            if self.changes.total() < number:  # `avoid` changed no read after the last case, so it would repeat.
                 return
             yield self._resolved(
                 {read: candidates[self.changes[read] % len(candidates)] for read, candidates in self.writers.items()}
@@ -57,9 +58,12 @@ class Cases:
     def avoid(self, anomaly: Anomaly) -> None:
         """Advance one open read that is involved in the anomaly to its next candidate writer."""
         reasons = [*flattened(anomaly.reasons)]
-        readers = {anomaly.reader, *(t for reason in reasons for t in (reason.before, reason.after, reason.witness))}
+        involved = {anomaly.reader, *(t for reason in reasons for t in (reason.before, reason.after, reason.witness))}
         keys = {anomaly.key, *(reason.key for reason in reasons)}
-        reads = (each for each, k in self.keys.items() if each[0] in readers and self.transactions.key_named(k) in keys)
+        reads = (
+            each for each, k in self.keys.items() if each[0] in involved and self.transactions.key_named(k) in keys
+        )
+        # Advance the read that has changed least, unless it has been through all its candidates.
         if changeable := [read for read in reads if self.changes[read] < len(self.writers[read])]:
             self.changes[min(changeable, key=self.changes.__getitem__)] += 1
 
@@ -79,6 +83,7 @@ class Cases:
         return sorted(read.writers.keys() - {t}, key=distance)
 
     def _resolved(self, chosen: Mapping[tuple[int, AmbiguousRead], int]) -> Transactions:
+        """Return the transactions in which each open read returns the value of its `chosen` writer."""
         transactions = self.transactions
 
         @cache

@@ -1,11 +1,16 @@
-"""Decides all isolation levels of a set of transactions.
+"""Decides which isolation levels a set of transactions satisfies.
 
-Each level has a graph that must be acyclic. Strict serializability is decided first, because it implies all others.
+For example, if two transactions each miss the other's write, the serializable graph has a cycle. That violates all
+stronger levels too. The read committed graph omits missed writes (`overwrites`), so that level and all weaker ones
+hold.
 
-Reads of a list reveal the order of its writes; for registers, that order must be searched for. A *problem* is an
-anomaly in one step, such as an aborted read. An *open read* is one that several writes could explain. `t` is a
-transaction number, and `spent()` returns whether time is up. `"committed" in level` selects read uncommitted and the
-variants of read committed, which ignore anti-dependencies (`overwrites`).
+1. *Problems*, which are anomalies in a single read or write, violate their levels without any graph.
+2. The other levels are decided strongest first, because a level that holds settles all weaker ones.
+3. Most levels need an acyclic dependency graph. Reads of a list reveal the order of its writes; for registers, that
+   order must be searched for. The VISIBILITY levels (read atomic and causal) look for missed writes instead.
+
+An *open read* is one that several writes could explain. `t` is a transaction number, and `spent()` returns whether time
+is up. `"committed" in level` selects read uncommitted and the variants of read committed.
 """
 
 from array import array
@@ -68,6 +73,7 @@ class IsolationAnalysis:
         """For each violated visibility level, a path whose last transaction misses a write of the first."""
         self.tangles: dict[str, tuple[int, ...]] = {}
         """For each level that no write order satisfies, the transactions in conflict."""
+        # For each level violated by a cycle of inferred edges: the reader that implies each edge.
         self.implied: dict[str, Implied] = {}
         self.anomalies: dict[str, Anomaly] = {}
         self.ordered: set[str] = set()
@@ -93,8 +99,8 @@ class IsolationAnalysis:
 
     def directly_violated(self, level: str) -> list[str]:
         """Return the levels, among this one and the weaker ones, that have their own violation, weakest first."""
-        own = {level, *weaker(level)}
-        return [each for each in EVERY if each in own and self._has_own_violation(each)]
+        required = {level, *weaker(level)}
+        return [each for each in EVERY if each in required and self._has_own_violation(each)]
 
     def _has_own_violation(self, level: str) -> bool:
         return any(
@@ -129,14 +135,14 @@ class IsolationAnalysis:
 
     def further_violations(self, level: str) -> Iterator[tuple[str, Violation]]:
         """If problems violate the level, yield (level, violation) for each kind, and for a cycle that they hide."""
-        own = {level, *weaker(level)}
-        if own.isdisjoint(self.forbidden):
+        required = {level, *weaker(level)}
+        if required.isdisjoint(self.forbidden):
             return
         for kind, t, step in self.problems:
-            if WEAKEST_FORBIDDING_LEVEL[kind] in own:
+            if WEAKEST_FORBIDDING_LEVEL[kind] in required:
                 yield WEAKEST_FORBIDDING_LEVEL[kind], Violation((kind, t, step))
         for each in ("read-committed", "snapshot-isolation", "serializable"):
-            if each in own and self._late_commits(each) is None:
+            if each in required and self._late_commits(each) is None:
                 yield each, _cycle_violation(self.graph(each))
                 return
 
@@ -208,11 +214,12 @@ class IsolationAnalysis:
         while position < len(path):
             t = path[position]
             yield t
-            ends = range(len(path) - 1, position, -1) if respects_sessions(level) else ()
+            # Jump to the farthest transaction that follows `t` in its process or in real time, or else to the next.
+            farthest_first = range(len(path) - 1, position, -1) if respects_sessions(level) else ()
             position = next(
                 (
                     i
-                    for i in ends
+                    for i in farthest_first
                     if transactions.in_session(t, path[i]) or (timed and transactions.precedes(t, path[i]))
                 ),
                 position + 1,
@@ -243,25 +250,28 @@ class IsolationAnalysis:
 
     def _decide_visibility(self, level: str) -> None:
         """Decide whether each transaction sees all writes of the transactions that it sees."""
-        below = "read-committed" if level == "read-atomic" else "strong-session-read-committed"
-        self._decide(below)
-        if not self.holds[below]:
-            self._record_violated(below)
+        base_level = "read-committed" if level == "read-atomic" else "strong-session-read-committed"
+        self._decide(base_level)
+        if not self.holds[base_level]:
+            self._record_violated(base_level)
             return
         transactions, edges = self.transactions, self.edges
         previous = NO_TIMES if level == "read-atomic" else self._previous
-        order = chronological(self.graph(below), transactions.return_)
+        order = chronological(self.graph(base_level), transactions.return_)
         if self._are_registers:
             from .registers import implied_writes
 
+            # A reader that sees writer A but returns B's value implies A → B. `closed` makes seeing transitive.
             implied = implied_writes(self.registers, order, edges.reads, previous, self.spent, closed=level == "causal")
-            graph = self.graph(below)
+            graph = self.graph(base_level)
             graph = replace(graph, before=(*graph.before, Edges.of(implied)))
             if schedule(graph) is None:
                 self.implied[level] = implied
                 self.graphs[level] = graph
                 self._record_violated(level)
                 return
+
+        # Look for a transaction that sees another, but misses one of its writes.
         if path := missed(transactions, edges, order, previous, closed=level == "causal"):
             self.paths[level] = tuple(path)
             self._record_violated(level)
@@ -269,9 +279,10 @@ class IsolationAnalysis:
             self._record_valid(level)
 
     def _late_commits(self, level: str) -> "array[int] | None":
-        """Return the cached result of `schedule` for the level's graph.
+        """Return the commit nodes that the level's graph forces past their return, or None if the graph has a cycle.
 
-        A level that ignores real time can reuse the result of its real-time variant, because both have the same cycles.
+        An empty array means neither occurs. A level that ignores real time reuses the cached result of its real-time
+        variant, because both have the same cycles.
         """
         if level not in self._schedules:
             # With `coarse` times, the variant also has session edges (see `graph`), so its cycles differ.
@@ -315,11 +326,11 @@ class IsolationAnalysis:
     def _with_proof_paths(self, level: str, cycle: tuple[int, ...]) -> Violation:
         """Return the cycle as a violation, with the visibility path that justifies each implied edge."""
         implied = self.implied[level]
-        seen = (self.edges.reads,) if level == "read-atomic" else (self.edges.reads, self._sessions)
-        before: dict[int, list[int]] = {}
-        for edges in seen:
+        visibility_edges = (self.edges.reads,) if level == "read-atomic" else (self.edges.reads, self._sessions)
+        predecessors: dict[int, list[int]] = {}
+        for edges in visibility_edges:
             for source, target in zip(edges.source, edges.target, strict=True):
-                before.setdefault(target, []).append(source)
+                predecessors.setdefault(target, []).append(source)
         # The last set of edges has the implied ones.
         certain = {
             pair for each in self.graphs[level].before[:-1] for pair in zip(each.source, each.target, strict=True)
@@ -328,17 +339,17 @@ class IsolationAnalysis:
         for pair in zip(cycle, (*cycle[1:], cycle[0]), strict=True):
             if pair in certain:
                 continue
-            if pair[0] == implied[pair]:  # it read the initial value
-                path = self._visibility_path(level, before, pair[1], pair[0])
+            if pair[0] == implied[pair]:  # The edge starts at its own reader, which therefore read the initial value.
+                path = self._visibility_path(level, predecessors, pair[1], pair[0])
                 return _visibility_violation(path)
-            paths[pair] = self._visibility_path(level, before, pair[0], implied[pair])
+            paths[pair] = self._visibility_path(level, predecessors, pair[0], implied[pair])
         if len(paths) != 1:
             return Violation(cycle=cycle, missed=(False,) * len(cycle), proof_paths=paths)
         # With a single implied edge, the violation is simply that its reader missed a write.
         ((first, second), path), *_ = paths.items()
         begin = cycle.index(second)
-        rest = cycle[begin:] + cycle[:begin]
-        return replace(_visibility_violation(path), proof_paths={(path[-1], first): rest})
+        write_order_path = cycle[begin:] + cycle[:begin]
+        return replace(_visibility_violation(path), proof_paths={(path[-1], first): write_order_path})
 
     def _visibility_path(
         self, level: str, before: Mapping[int, Sequence[int]], begin: int, end: int
@@ -387,17 +398,17 @@ def _cycle_violation(graph: Graph) -> Violation:
     """Convert a cycle in the graph, or a path that contradicts real time, to a cycle of transactions."""
     late = schedule(graph)
     path = short_cycle(graph) if late is None else overtaking(graph, late)
-    steps = list(zip(path, (*path[1:], path[0]), strict=True))
+    path_edges = list(zip(path, (*path[1:], path[0]), strict=True))
     cycle: list[int] = []
-    unseen: list[bool] = []
-    for node, after in steps:
+    missed_next: list[bool] = []
+    for node, next_node in path_edges:
         t = graph.transaction(node)
         if t >= 0 and (not cycle or cycle[-1] != t):
             cycle.append(t)
-            unseen.append(False)
+            missed_next.append(False)
         if graph.split and t >= 0:
             # In a split graph, an edge from a start node is a missed write, unless it leads to its own commit.
-            unseen[-1] = node < graph.transactions and after != graph.nodes + t
+            missed_next[-1] = node < graph.transactions and next_node != graph.nodes + t
     if cycle[0] == cycle[-1]:  # the path began at a commit, and ends at the start of the same transaction
-        del cycle[-1], unseen[-1]
-    return Violation(cycle=tuple(cycle), missed=tuple(unseen) if graph.split or not graph.overwrites else ())
+        del cycle[-1], missed_next[-1]
+    return Violation(cycle=tuple(cycle), missed=tuple(missed_next) if graph.split or not graph.overwrites else ())

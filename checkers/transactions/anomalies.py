@@ -1,5 +1,8 @@
 """Names a violation, and gives the reason for each of its edges.
 
+For example, the checker finds only the cycle (3, 7). This module looks up that transaction 7 read x from 3 (`wr`) but
+missed its write of y (`rw`), and names the result "G-single (fractured read)".
+
 The names are Adya's, as Elle uses them: G0 (only writes), G1c (writes and reads), G-single (one missed write),
 G-nonadjacent (several, but never two in a row), G2-item (two in a row), G2 (two in a row, and a scan missed one).
 The suffixes `-process` and `-realtime` mean that the cycle needs the order of a process, or of real time.
@@ -44,7 +47,7 @@ PROCESS: Final = "process"
 REALTIME: Final = "realtime"
 
 NO_ORDER: Final = "no order"
-"""The anomaly name for a tangle that no single cycle explains."""
+"""The anomaly name for a *tangle*: transactions that no write order explains, although no single cycle shows it."""
 
 _SCAN_ANOMALIES: Final = {"write skew": "write skew through a range", "fractured read": "phantom", "": "phantom"}
 """The common names of cycles with a predicate anti-dependency, by the names that they have without one."""
@@ -126,19 +129,21 @@ def anomaly_of(transactions: Transactions, violation: Violation) -> Anomaly:
     if violation.problem is not None:
         return _problem_anomaly(transactions, *violation.problem)
     if violation.tangle:
-        used = {
+        # Add a reader of each whole list that the tangle uses, because it shows the order of the appends.
+        used_keys = {
             transactions.key[step]
             for t in violation.tangle
             for step in range(transactions.first[t], transactions.last[t])
         }
-        sizes = {
+        list_lengths = {
             k: transactions.versions[k + 1] - transactions.versions[k]
-            for k in sorted(used)
+            for k in sorted(used_keys)
             if transactions.ordered[k] == LIST
         }
-        first = _readers(transactions, {k: {size} for k, size in sizes.items() if size})
-        readers = tuple(dict.fromkeys(first[k] for k in sorted(first)))
+        reader_by_key = _readers(transactions, {k: {size} for k, size in list_lengths.items() if size})
+        readers = tuple(dict.fromkeys(reader_by_key[k] for k in sorted(reader_by_key)))
         return Anomaly(NO_ORDER, tangle=violation.tangle, level=violation.level, others=readers)
+
     cycle = violation.cycle
     missed = violation.missed or (None,) * len(cycle)
     pairs = zip(cycle, (*cycle[1:], cycle[0]), missed, strict=True)
@@ -148,15 +153,15 @@ def anomaly_of(transactions: Transactions, violation: Violation) -> Anomaly:
 
 def anomaly_in(transactions: Transactions, cycle: Sequence[Reason]) -> Anomaly:
     """Build the anomaly for a cycle, rotated to end with an `rw` edge if it has one."""
-    end = max((at for at, each in enumerate(cycle, 1) if each.kind == RW), default=0)
+    end = max((position for position, each in enumerate(cycle, 1) if each.kind == RW), default=0)
     reasons = _merge_process_edges((*cycle[end:], *cycle[:end]))
     involved = dict.fromkeys(each.before for each in flattened(reasons))
-    name, also = name_of(reasons)
+    name, common_name = name_of(reasons)
     if any(reason.kind == RW and is_absent_from_scans(transactions, reason.before, reason.key) for reason in reasons):
-        name, also = name.replace("G2-item", "G2"), _SCAN_ANOMALIES.get(also, also)
+        name, common_name = name.replace("G2-item", "G2"), _SCAN_ANOMALIES.get(common_name, common_name)
     return Anomaly(
         name,
-        also,
+        common_name,
         reasons,
         tuple((t, _observer_of(transactions, t)) for t in involved if transactions.outcome[t] != OK),
     )
@@ -195,9 +200,9 @@ def flattened(reasons: Sequence[Reason]) -> Iterator[Reason]:
 def shapes(cycle: Sequence[Reason]) -> list[list[str]]:
     """The kinds of edges in the cycle, and in each cycle that reversing an inferred order of writes would close."""
     inferred = (each for each in flattened(cycle) if each.via)
-    others = ([*(part.kind for part in each.via), RW if each.witness >= 0 else WW] for each in inferred)
-    rivals = ([*(part.kind for part in path), WW] for each in flattened(cycle) for path in each.rivals)
-    return [[each.kind for each in cycle], *others, *rivals]
+    reversed_write_cycles = ([*(part.kind for part in each.via), RW if each.witness >= 0 else WW] for each in inferred)
+    rival_cycles = ([*(part.kind for part in path), WW] for each in flattened(cycle) for path in each.rivals)
+    return [[each.kind for each in cycle], *reversed_write_cycles, *rival_cycles]
 
 
 def has_adjacent_misses(kinds: Sequence[str]) -> bool:
@@ -213,25 +218,25 @@ def last_written(transactions: Transactions, t: int, key: Value) -> Value:
 def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
     """Return the cycle's formal name and its common name, which may be ""."""
     kinds = [reason.kind for reason in reasons]
-    missed = kinds.count(RW)
-    used = {each.kind for each in flattened(reasons)}
-    if REALTIME in used:
+    rw_count = kinds.count(RW)
+    kinds_with_proofs = {each.kind for each in flattened(reasons)}
+    if REALTIME in kinds_with_proofs:
         suffix = "-realtime"
     else:
-        suffix = "-process" if PROCESS in used else ""
+        suffix = "-process" if PROCESS in kinds_with_proofs else ""
     # If the proof of an inferred edge needs two `rw` edges in a row, snapshot isolation allows the anomaly.
     if any(map(has_adjacent_misses, shapes(reasons)[1:])):
         return f"G2-item{suffix}", ""
-    if not missed and any(reason.via for reason in reasons):
+    if not rw_count and any(reason.via for reason in reasons):
         return f"cyclic versions{suffix}", ""
-    if not missed:
+    if not rw_count:
         name, common_name = ("G1c", "circular information flow") if WR in kinds else ("G0", "dirty write")
         return name + suffix, "" if suffix else common_name
     if has_adjacent_misses(kinds):
         if kinds == [RW, RW] and same(reasons[0].key, reasons[1].key):
             return f"G2-item{suffix}", "lost update"
-        return f"G2-item{suffix}", "write skew" if missed == len(kinds) else ""
-    if missed > 1:
+        return f"G2-item{suffix}", "write skew" if rw_count == len(kinds) else ""
+    if rw_count > 1:
         return f"G-nonadjacent{suffix}", "long fork" if sorted(kinds) == [RW, RW, WR, WR] else ""
     return f"G-single{suffix}", _name_of_single(reasons)
 
@@ -240,9 +245,9 @@ def _name_of_single(reasons: Sequence[Reason]) -> str:
     """Return the common name of a cycle with exactly one `rw` edge, or ""."""
     if len(reasons) != 2:
         return "causality violation" if {reason.kind for reason in reasons} <= {RW, WR, PROCESS} else ""
-    missed, other = sorted(reasons, key=lambda each: each.kind != RW)
+    rw_edge, other = sorted(reasons, key=lambda each: each.kind != RW)
     if other.kind == WW:
-        return "lost update" if other.key == missed.key else ""
+        return "lost update" if other.key == rw_edge.key else ""
     return "fractured read" if other.kind == WR else "stale read"
 
 
@@ -279,7 +284,7 @@ def _read_reason(transactions: Transactions, before: int, after: int) -> Reason 
 def _overwrite_reason(transactions: Transactions, before: int, after: int, missed: bool | None) -> Reason | None:
     """Find an `rw` or `ww` edge: `after` wrote a later version of a key than `before` read or wrote."""
     written = _last_writes(transactions, after)
-    replaced = _first_reads(transactions, after)
+    read_by_after = _first_reads(transactions, after)
     # An append that was never read has version 0, and follows all versions that were read.
     newest = {k: inf if 0 in versions else max(versions) for k, versions in written.items()}
     for step in range(transactions.first[before], transactions.last[before]):
@@ -296,7 +301,7 @@ def _overwrite_reason(transactions: Transactions, before: int, after: int, misse
             values = transactions.elements_of(k)
             old, new = values[version - 1], values[last - 1]
             return Reason(before, after, kind, transactions.key_named(k), old, new, versions=reported)
-        elif kind == RW and (not version or (k, version) in replaced):
+        elif kind == RW and (not version or (k, version) in read_by_after):
             # A register write is known to follow only the initial value and the value that its transaction read.
             return _versioned_reason(transactions, before, after, kind, k, version, last)
     return None
@@ -312,9 +317,10 @@ def _reported_versions(transactions: Transactions, k: int, earlier: int, later: 
 def _inferred_reason(transactions: Transactions, before: int, after: int, path: Sequence[int]) -> Reason:
     """Build the reason for an inferred edge from the path that proves it (see `Violation.proof_paths`)."""
     via = _merge_process_edges([reason_between(transactions, *pair, missed=False) for pair in pairwise(path)])
-    missed = path[-1] == after
-    reader, writer, other = (before, path[0], after) if missed else (path[-1], after, before)
-    written = _last_writes(transactions, other)
+    is_rw = path[-1] == after
+    # Find a key that `reader` read from `writer`, and that `other_writer` also wrote.
+    reader, writer, other_writer = (before, path[0], after) if is_rw else (path[-1], after, before)
+    written = _last_writes(transactions, other_writer)
     for step in range(transactions.first[reader], transactions.last[reader]):
         k, version = transactions.key[step], transactions.place[step]
         if (
@@ -325,7 +331,7 @@ def _inferred_reason(transactions: Transactions, before: int, after: int, path: 
         ):
             values = transactions.elements_of(k)
             observed, new = values[version - 1], values[written[k][-1] - 1]
-            if missed:
+            if is_rw:
                 return Reason(before, after, RW, transactions.key_named(k), observed, new, via=via)
             return Reason(before, after, WW, transactions.key_named(k), new, observed, reader, _as_visibility_path(via))
     raise AssertionError(path)
@@ -382,6 +388,7 @@ def _readers(transactions: Transactions, versions: Mapping[int, Set[int]]) -> di
     """For each key, the first transaction that has read one of its versions, or a longer list."""
     shortest = {k: min(key_versions) for k, key_versions in versions.items() if key_versions}
     readers: dict[int, int] = {}
+    # Visit only the steps on keys that are still in `shortest`.
     for step in compress(count(), map(shortest.__contains__, transactions.key)):
         k, version = transactions.key[step], transactions.place[step]
         if transactions.kind[step] == READ and (
@@ -406,11 +413,18 @@ def _problem_anomaly(transactions: Transactions, problem: Problem, t: int, step:
     if problem == Problem.DUPLICATE:
         elements = transactions.elements_of(step)
         first = {canonical(value): at for at, value in reversed([*enumerate(elements)])}
-        twice = next(value for at, value in enumerate(elements) if first[canonical(value)] < at)
+        duplicate = next(value for at, value in enumerate(elements) if first[canonical(value)] < at)
         reader = _reader(transactions, step, len(elements))
         return Anomaly(
-            NAMES[problem], problem=problem, reader=reader, key=transactions.key_named(step), value=twice, others=(t,)
+            NAMES[problem],
+            problem=problem,
+            reader=reader,
+            key=transactions.key_named(step),
+            value=duplicate,
+            others=(t,),
         )
+
+    # Find the offending value and the other transactions involved. `at` is the version of the step.
     k, at = transactions.key[step], transactions.place[step]
     key = transactions.key_named(k)
     elements = transactions.elements_of(k)
@@ -436,12 +450,12 @@ def _problem_anomaly(transactions: Transactions, problem: Problem, t: int, step:
     # A placeholder for a result that no write can explain, such as a row that one scan returned twice.
     if isinstance(value, Impossible):
         return Anomaly(value.anomaly, problem=problem, reader=t, key=key, value=value)
-    also = COMMON_NAMES.get(problem, "")
+    common_name = COMMON_NAMES.get(problem, "")
     if problem == Problem.INTERNAL and all(
         transactions.kind[s] == READ for s in range(transactions.first[t], step) if transactions.key[s] == k
     ):
-        also = "non-repeatable read"
+        common_name = "non-repeatable read"
         if any(f == LEFT_OUT and same(on, key) for f, on, *_ in transactions.steps_of(t)):
             # Predicate-many-preceders: a scan omitted a row that another read of the transaction found.
             return Anomaly("PMP", "phantom", problem=problem, reader=t, key=key, value=value)
-    return Anomaly(NAMES[problem], also, problem=problem, reader=t, key=key, value=value, others=others)
+    return Anomaly(NAMES[problem], common_name, problem=problem, reader=t, key=key, value=value, others=others)

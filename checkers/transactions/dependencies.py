@@ -114,17 +114,17 @@ class _DependencyFinder:
             if self.transactions.ordered[k] == UNORDERED:
                 continue
             has_dirty = False
-            before = -1
+            previous_writer = -1
             for index in range(first, last):
                 writer = writers[index]
                 if writer < 0 or not happened[writer]:
                     if writer != AMBIGUOUS and not has_dirty:
                         self.clean_length[k], has_dirty = index - first, True
                     continue
-                if before != writer and before >= 0:
-                    source.append(before)
+                if previous_writer != writer and previous_writer >= 0:
+                    source.append(previous_writer)
                     target.append(writer)
-                before = writer
+                previous_writer = writer
 
     def _check_own_writes(self) -> None:
         """Find intermediate versions and misordered appends, and order unread appends after each list's last writer."""
@@ -135,37 +135,37 @@ class _DependencyFinder:
         versions = transactions.versions
         # Per key: the transaction and version of the last write visited. An append is misplaced if it was read without,
         # or ahead of, an earlier append of its transaction.
-        writer, latest = [-1] * len(transactions.ordered), [0] * len(transactions.ordered)
+        writer, last_version = [-1] * len(transactions.ordered), [0] * len(transactions.ordered)
         for t, (first, last) in enumerate(zip(transactions.first, transactions.last, strict=True)):
             for step in range(first, last):
                 if kind[step] == READ:
                     continue
                 k, version = key[step], step_versions[step]
                 if writer[k] == t:
-                    before = latest[k]
-                    if before and happened[t]:
-                        self.is_intermediate[versions[k] + before - 1] = 1
+                    previous_version = last_version[k]
+                    if previous_version and happened[t]:
+                        self.is_intermediate[versions[k] + previous_version - 1] = 1
                     if (
                         version
-                        and (not before or version <= before)
+                        and (not previous_version or version <= previous_version)
                         and happened[t]
                         and transactions.ordered[k] != UNORDERED
                     ):
                         self.problems.extend((Problem.MISPLACED, t, step))
-                writer[k], latest[k] = t, version
+                writer[k], last_version[k] = t, version
                 if not version and happened[t]:
                     unread_writers = self.unread.setdefault(k, [])
                     if not unread_writers or unread_writers[-1] != t:
                         unread_writers.append(t)
         source, target = self.ww_edges
         for k, unread_writers in self.unread.items():
-            own = reversed(transactions.writers[versions[k] : versions[k + 1]])
-            end = next((writer for writer in own if writer >= 0 and happened[writer]), -1)
-            if end < 0:
+            newest_first = reversed(transactions.writers[versions[k] : versions[k + 1]])
+            last_read_writer = next((writer for writer in newest_first if writer >= 0 and happened[writer]), -1)
+            if last_read_writer < 0:
                 continue
             for t in unread_writers:
-                if t != end:
-                    source.append(end)
+                if t != last_read_writer:
+                    source.append(last_read_writer)
                     target.append(t)
 
     def _follow_reads(self) -> None:
@@ -177,17 +177,18 @@ class _DependencyFinder:
         writers, problems = transactions.writers, self.problems
         wr_source, wr_target = self.wr_edges
         rw_source, rw_target = self.rw_edges
-        keys = len(ordered)
+        key_count = len(ordered)
+
         # Per key, for the transaction in `used_by`: the version that it saw apart from its own writes (or -1), the
         # number of these writes, and their first and last version.
-        used_by, snapshot, own_count, own_first, own_last = ([-1] * keys for _ in range(5))
+        used_by, snapshot, own_count, own_first, own_last = ([-1] * key_count for _ in range(5))
         for t, (first, last) in enumerate(zip(transactions.first, transactions.last, strict=True)):
             if transactions.outcome[t] != OK:
                 continue
             # A transaction that uses each key once cannot contradict itself.
             keys_are_distinct = last - first == 1 or len({*key[first:last]}) == last - first
             for step in range(first, last):
-                k, at = key[step], step_versions[step]
+                k, version = key[step], step_versions[step]
                 if keys_are_distinct:
                     if kind[step] == WRITE:
                         continue
@@ -195,31 +196,40 @@ class _DependencyFinder:
                     used_by[k], snapshot[k], own_count[k] = t, -1, 0
                 if kind[step] == WRITE:
                     if not own_count[k]:
-                        own_first[k] = at
+                        own_first[k] = version
                     own_count[k] += 1
-                    own_last[k] = at
+                    own_last[k] = version
                     continue
-                if at < 0:
+                if version < 0:
                     continue
                 if not keys_are_distinct:  # The read must agree with the transaction's earlier steps.
-                    external = at
+                    seen_version = version
                     if own_count[k]:
-                        external = at - own_count[k] if ordered[k] == LIST else snapshot[k]
-                        if not at or own_last[k] != at or (ordered[k] == LIST and own_first[k] != external + 1):
+                        # It must end with all own appends, or return the last own write.
+                        seen_version = version - own_count[k] if ordered[k] == LIST else snapshot[k]
+                        if (
+                            not version
+                            or own_last[k] != version
+                            or (ordered[k] == LIST and own_first[k] != seen_version + 1)
+                        ):
                             problems.extend((Problem.INTERNAL, t, step))
-                    if snapshot[k] not in (-1, external):
+                    # Apart from own writes, all reads of a key must see the same version.
+                    if snapshot[k] not in (-1, seen_version):
                         problems.extend((Problem.INTERNAL, t, step))
-                    snapshot[k] = external
-                next_index = versions[k] + at
-                if at:  # The version's writer gives a `wr` edge or a problem.
+                    snapshot[k] = seen_version
+
+                # `writers[next_index - 1]` wrote the version that was read, and `writers[next_index]` the next one.
+                next_index = versions[k] + version
+                if version:  # The version's writer gives a `wr` edge or a problem.
                     writer = writers[next_index - 1]
-                    if at > clean_length[k] or (
+                    # The read shows a value that no committed transaction wrote.
+                    if version > clean_length[k] or (
                         ordered[k] != LIST and writer != AMBIGUOUS and not (writer >= 0 and happened[writer])
                     ):
-                        self._find_dirty(t, step, k, at)
+                        self._find_dirty(t, step, k, version)
                     if writer == t:
                         if not any(
-                            kind[s] == WRITE and key[s] == k and step_versions[s] == at for s in range(first, step)
+                            kind[s] == WRITE and key[s] == k and step_versions[s] == version for s in range(first, step)
                         ):
                             problems.extend((Problem.FUTURE, t, step))
                     elif writer >= 0 and happened[writer]:
@@ -247,7 +257,7 @@ class _DependencyFinder:
         if any(writer >= 0 and writer != t and not self.happened[writer] for writer in writers):
             self.problems.extend((Problem.ABORTED, t, step))
 
-    def _link(self, readers: list[int], writers: list[int], nodes: int) -> int:
+    def _link(self, readers: list[int], writers: list[int], node_count: int) -> int:
         """Add `rw` edges from all readers to all writers, and return the new node count.
 
         To keep the edge count linear, they pass through a transaction that is in both groups, or through a new hub.
@@ -256,13 +266,14 @@ class _DependencyFinder:
         if len(writers) == 1 or len(readers) <= 1:
             pairs = [(reader, writer) for reader in readers for writer in writers if reader != writer]
         else:
-            both = min(set(readers).intersection(writers), default=nodes)
-            pairs = [(reader, both) for reader in readers if reader != both]
-            pairs += [(both, writer) for writer in writers if writer != both]
-            nodes += both == nodes
+            # The next free node number, `node_count`, becomes the hub if one is needed.
+            via = min(set(readers).intersection(writers), default=node_count)
+            pairs = [(reader, via) for reader in readers if reader != via]
+            pairs += [(via, writer) for writer in writers if writer != via]
+            node_count += via == node_count
         source += [reader for reader, _ in pairs]
         target += [writer for _, writer in pairs]
-        return nodes
+        return node_count
 
 
 def _sorted(problems: "array[int]") -> "array[int]":
@@ -276,6 +287,8 @@ def _happened(transactions: Transactions) -> "array[int]":
     happened = array("B", [outcome == OK for outcome in transactions.outcome])
     if INFO not in transactions.outcome:
         return happened
+
+    # A list has versions only for elements that were read. For a register, the reads must be looked up.
     for k, (first, last) in enumerate(pairwise(transactions.versions)):
         if transactions.ordered[k] != LIST:
             continue

@@ -1,14 +1,16 @@
-"""Rewrites deletes, scans and conditional writes as reads and writes of registers.
+"""Rewrites deletes, scans and conditional writes as reads and writes of registers, which the checker understands.
 
-A delete writes a unique tombstone. A read of an absent key may have observed the initial state or any delete. A key
-that a predicate excluded may also hold any value that fails the predicate. Conversely, an `exists` step may have
-observed any value that satisfies its predicate.
+For example, x is initially 1, A deletes it, and B's scan does not return it. The delete becomes a write of a unique
+tombstone, and the scan a read of that tombstone. If C also deletes x, either delete explains the scan. It then becomes
+an *open read* (`AmbiguousRead`), for which the checker must choose a writer.
 
-If exactly one write explains a read, the read gets that write's value. If several do, it becomes an open read, for
-which the checker must choose a writer.
+    observation                                    is explained by
+    the key is absent (None)                       a delete, or an initial state without the key
+    a scan's predicate excluded it (`Unmatched`)   the same, or a value that fails the predicate
+    an `exists` step found it (`_Matched`)         a value that satisfies the predicate
 
 A step is (f, key, value), optionally followed by the database's version. `t` is a transaction number, and `rows[t]` its
-operation's number for messages. `Unmatched` is the value of a key that a scan's predicate excluded.
+operation's number for messages.
 """
 
 from collections import Counter, defaultdict
@@ -66,24 +68,31 @@ class Expansion:
         self.outcomes = outcomes
         self.phantoms = phantoms
         self.omitted = ""
+
+        # 1. Turn deletes and conditional writes into plain writes, and make every written value unique.
         plain = [[*_unconditional(*each)] for each in zip(until_spent(steps, spent), outcomes, rows, strict=True)]
         self.lists = {step[1] for each in plain for step in each if step[0] == APPEND}
         self.repeated = self._repeated(plain)
         self.writes: dict[Value, list[tuple[int, Any]]] = defaultdict(list)
         """All writes of each register, with their transactions."""
         self._number_writes(plain)
+
+        # 2. Find the keys whose reads need resolving.
         keys = self._keys(plain)
         initialized_keys = {key for key in keys if self._initial_value(key) is not None}
         self.ambiguous_keys = {key for key, _ in self.repeated} | initialized_keys
         """The keys for which a read may not identify its writer."""
         self.keys_with_duplicates = {key for key, value in self.repeated if value is not None}
+        # A cache of the possible writers for each (key, observation).
         self.open: dict[tuple[Value, Hashable], AmbiguousRead] = {}
-        self.inserted = {key for own in plain for key in _written_blindly(own)}
+        self.inserted = {key for own_steps in plain for key in _written_blindly(own_steps)}
+
+        # 3. Turn scans and `exists` steps into reads, and match the reads with writes.
         scans = Scans(keys, phantoms=phantoms)
         self.steps = []
-        for t, own in enumerate(until_spent(plain, spent)):
+        for t, own_steps in enumerate(until_spent(plain, spent)):
             expanded: list[Any] = []
-            for step in own:
+            for step in own_steps:
                 if step[0] == SCAN:
                     expanded += scans.reads(step[1], step[2], rows[t])
                 elif step[0] == EXISTS:
@@ -192,10 +201,11 @@ class Expansion:
         """Resolve a read of a key that the transaction uses at several `positions`, preferably by its own steps."""
         _, key, result = steps[index][:3]
         written, read = self._own_values(steps, positions, index)
-        fitting = [value for value in written[::-1] or read if self._explains(value, result)]
-        if fitting and type(result) is _Matched and not (written or self.phantoms):
+        # Own writes take priority, latest first. Without any, the read should repeat the transaction's other reads.
+        explaining = [value for value in written[::-1] or read if self._explains(value, result)]
+        if explaining and type(result) is _Matched and not (written or self.phantoms):
             return self._external_value(t, key, result)  # Under read committed, an update finds the latest row.
-        value = fitting[0] if fitting else self._external_value(t, key, result)
+        value = explaining[0] if explaining else self._external_value(t, key, result)
         return replace(value, is_internal=True) if type(value) is AmbiguousRead and (written or read) else value
 
     def _is_ambiguous(self, read: Any) -> bool:
@@ -227,8 +237,10 @@ class Expansion:
         """Return the value of the only other transaction that explains a read, or an open read if there are several."""
         read = self.open.get((key, canonical(observed)))
         if read is None:
-            last = {INITIAL: self._initial_value(key)} | {w: v for w, v in self.writes[key] if self.outcomes[w] != FAIL}
-            writers = {writer: value for writer, value in last.items() if self._explains(value, observed)}
+            final_values = {INITIAL: self._initial_value(key)} | {
+                w: v for w, v in self.writes[key] if self.outcomes[w] != FAIL
+            }
+            writers = {writer: value for writer, value in final_values.items() if self._explains(value, observed)}
             read = AmbiguousRead(
                 None if type(observed) in _PLACEHOLDERS else observed, writers, exists=type(observed) is _Matched
             )
@@ -254,9 +266,9 @@ def _written_blindly(steps: Sequence[Any]) -> Iterator[Value]:
             yield step[1]
 
 
-def _unconditional(steps: Sequence[Any], outcome: int, row: int) -> Iterator[Any]:
+def _unconditional(steps: Sequence[Any], outcome: int, operation: int) -> Iterator[Any]:
     """Convert deletes and conditional writes to plain writes, and drop reads that have no result."""
-    rows = None
+    scan_result = None
     for step in steps:
         if type(step[1]) is not int and step[0] != SCAN:  # A dictionary would merge 1, 1.0 and true.
             step = (step[0], key_of(step[1]), *step[2:])
@@ -264,23 +276,23 @@ def _unconditional(steps: Sequence[Any], outcome: int, row: int) -> Iterator[Any
         if f == SCAN:
             if len(step) == 4:  # its bounds are not in a list
                 key, value = step[1:3], step[3]
-            rows = value or ()
+            scan_result = value or ()
             if outcome == OK:
                 yield f, key, value
         elif f == IF_EMPTY:
-            if rows is None or sum(each[0] != SCAN and each[0] not in READS for each in steps) > 1:
-                raise OperationError(f"operation {row}: {f} must follow a scan, and be the only write", row)
+            if scan_result is None or sum(each[0] != SCAN and each[0] not in READS for each in steps) > 1:
+                raise OperationError(f"operation {operation}: {f} must follow a scan, and be the only write", operation)
             # `w-if-empty` writes only if the preceding scan returned no rows. Without a response, it may have written.
-            if outcome != OK or not rows:
+            if outcome != OK or not scan_result:
                 yield "w", key, value
         elif f == EXISTS:
             yield step
         elif f == DELETE and value not in (None, False, True):
             raise OperationError(
-                f"operation {row}: a delete has the result {format_model_value(value)[:80]}: use true, "
+                f"operation {operation}: a delete has the result {format_model_value(value)[:80]}: use true, "
                 "false or null, and record "
                 "a value that it returned as a read before it",
-                row,
+                operation,
             )
         elif f == DELETE:  # A delete that removed nothing is a read.
             yield ("r", key, None) if value in (False, 0) and outcome == OK else ("w", key, None, *step[3:])

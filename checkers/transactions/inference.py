@@ -1,16 +1,18 @@
-"""Explains a tangle as a single cycle whose inferred edges carry their own proofs.
+"""Finds a readable proof, a single cycle, for transactions that violate an isolation level under every write order.
 
-These rules are applied until the graph has a cycle. For transactions A and B that write the same key:
+The search in polygraph.py identifies only the set of these transactions, the *tangle*. This module infers edges among
+them until there is a cycle. For transactions A and B that write the same key:
 
 1. A's write precedes B's if A started before B committed.
 2. A's write precedes B's if A committed before a reader of B's value started.
-3. An open read precedes a write that does not explain it, if each of its rivals is older than that write or too late
-   for the read.
+3. A read that several writes could explain (an *open read* and its *rivals*) precedes any other write W of the key, if
+   each rival is older than W or too late for the read.
 
-A *tangle* is a set of transactions that violates a level under every write order. An *open read* is one that several
-writes, its *rivals*, could explain. Transaction t starts at node t and commits at node `t + commit`; the offset is 0
-except under snapshot isolation. A write order (k, a, b) says that a wrote key k before b. `graph.call` is empty if the
-level ignores real time.
+For example, A writes x and y. B reads A's y, and writes x and z. R reads B's z, but A's x. The edge A → B orders the
+writes of x by rule 1, so R missed B's write. The new edge R → B closes a cycle with B → R.
+
+Transaction t starts at node t and commits at node `t + commit`; the offset is 0 except under snapshot isolation. A
+write order (k, a, b) says that a wrote key k before b. `graph.call` is empty if the level ignores real time.
 """
 
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -39,6 +41,8 @@ def inferred_cycle(
         cycles = [_path(tree, node, node) for node, tree in trees.items() if node in tree]
         if cycles:
             return min(map(inference.reasons, cycles), key=_size)
+
+        # Use rule 2 only if rule 1 gives nothing. Rule 3 adds its edges itself.
         rules = list(inference.by_writers(trees)) or list(inference.by_readers(trees))
         if not inference.by_open_reads(trees) and not rules:
             return ()
@@ -64,6 +68,7 @@ class _Miss(Struct, frozen=True):
     """The real-time precedences that rule out the remaining rivals."""
 
 
+# `trees[a][b]` is the node before b on a shortest path from a, so `b in trees[a]` means that a reaches b.
 _Trees: TypeAlias = dict[int, dict[int, int]]
 
 
@@ -76,6 +81,8 @@ class _Inference:
             node: {} for t in tangle for node in (t, t + self.commit)
         }
         """The successors of each node, with the rule behind the edge; None for a certain edge."""
+
+        # Copy the known edges within the tangle, and add real-time and process order.
         certain = successors(graph)
         transactions = registers.transactions
         for node, edges in self.after.items():
@@ -86,6 +93,8 @@ class _Inference:
         for a, b in permutations(tangle, 2):
             if (graph.call and transactions.precedes(a, b)) or (sessions and transactions.in_session(a, b)):
                 self.after[a + self.commit][b] = None
+
+        # List the candidates for the rules.
         keys = sorted({k for t in tangle for k in registers.keys[t]})
         writers = {k: [t for t in registers.writers.get(k, ()) if t in self.after] for k in keys}
         self.undecided_orders = dict.fromkeys((k, a, b) for k in keys for a, b in permutations(writers[k], 2))
@@ -154,6 +163,7 @@ class _Inference:
                 self.after[source].setdefault(target, rule)
 
     def reasons(self, path: Sequence[int]) -> tuple[Reason, ...]:
+        """Return the reason for each edge of a path, except edges from a transaction's start to its own commit."""
         edges = [(a, b) for a, b in pairwise(path) if self.graph.transaction(a) != self.graph.transaction(b)]
         for edge in edges:
             if edge not in self.explained:
@@ -171,14 +181,16 @@ class _Inference:
             key = transactions.key_named(rule.key)
             rivals = (*map(self.reasons, rule.paths), *((Reason(*pair, REALTIME),) for pair in rule.by_time))
             return Reason(before, after, RW, key, later=last_written(transactions, after, key), rivals=rivals)
-        k, first, _ = rule.order
-        key, via = transactions.key_named(k), self.reasons(rule.path)
-        old = last_written(transactions, first, key)
+
+        # A write order adds a `ww` edge from its first writer, and an `rw` edge from each reader of that writer.
+        k, first_writer, _ = rule.order
+        key, proof = transactions.key_named(k), self.reasons(rule.path)
+        old = last_written(transactions, first_writer, key)
         new = last_written(transactions, after, key)
-        writes = Reason(first, after, WW, key, old, new, rule.reader, via)
-        if before == first:
-            return writes
-        return Reason(before, after, RW, key, old, new, via=via if rule.reader < 0 else (writes,))
+        ww_reason = Reason(first_writer, after, WW, key, old, new, rule.reader, proof)
+        if before == first_writer:
+            return ww_reason
+        return Reason(before, after, RW, key, old, new, via=proof if rule.reader < 0 else (ww_reason,))
 
 
 def _path(parents: dict[int, int], root: int, end: int) -> list[int]:

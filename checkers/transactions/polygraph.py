@@ -1,19 +1,23 @@
 """Searches for an order of register writes that keeps the dependency graph acyclic.
 
-For any two writers of a key, either A and its readers precede B, or B and its readers precede A. A graph with such
-choices is a *polygraph*, and deciding it is NP-complete (Papadimitriou, "The serializability of concurrent database
-updates", 1979). Real histories are easy, because commit order is close to response order.
+A history does not show in which order a register was written. Suppose that A and B write x, and R reads A's value.
+Either A wrote first, which adds the edges A → B and R → B, or B did, which adds B → A. If R also read B's value of y,
+the edge B → R rules out the first choice. A graph with such choices is a *polygraph*. Deciding it is NP-complete
+(Papadimitriou, "The serializability of concurrent database updates", 1979), but real histories are easy, because commit
+order is close to response order.
 
-The search maintains a topological order, and makes a choice only where that order contradicts a read. If both orders of
-two writers close a cycle, it reverses the latest guess behind these cycles and keeps all unrelated guesses (dynamic
-backtracking, Ginsberg 1993).
+1. Sort the graph topologically, close to response order.
+2. Find the places where this order contradicts a read. If there are none, the search has succeeded.
+3. At each, guess the order of the two writes and add its edges, which updates the topological order.
+4. If that closes a cycle, reverse the latest guess behind the cycle, and keep all unrelated guesses (dynamic
+   backtracking, Ginsberg 1993). A cycle that needs no guess proves a violation. Otherwise return to step 2.
 
-An open read is *unexplained* if the last writer before it is not one of its rivals. Then either the read moves before
-that writer, or a rival moves between the two. Each move is a guess of a single edge.
+An *open read* is one that several writes, its *rivals*, could explain. If the last writer before it is not a rival,
+step 3 guesses a single edge, which moves the read before that writer or a rival between the two.
 
-An *open read* is one that several writes, its *rivals*, could explain. A `WriteOrder` (k, a, b) says that transaction a
-wrote key k before b. Transaction t starts at node t and commits at node `t + commit`; the offset is 0 except under
-snapshot isolation. `graph.call` is empty if the level ignores real time.
+A `WriteOrder` (k, a, b) says that transaction a wrote key k before b. Transaction t starts at node t and commits at
+node `t + commit`; the offset is 0 except under snapshot isolation. `graph.call` is empty if the level ignores real
+time.
 """
 
 from bisect import bisect_left
@@ -61,6 +65,7 @@ class _Proof:
     premises: "list[_Proof]" = field(default_factory=list)
 
     def parts(self) -> "list[_Proof]":
+        """Return this proof and all its direct and indirect premises."""
         parts, seen = [self], {self}
         for part in parts:  # The loop extends the list.
             parts += [each for each in dict.fromkeys(part.premises) if each not in seen]
@@ -83,12 +88,13 @@ class _Search:
         self.registers = registers
         self.graph = graph
         self.commit = graph.commit
-        after = successors(graph)
+        successor_lists = successors(graph)
         if graph.call:
-            add_time(graph, after)
-        self.order = TopologicalOrder(after, (t + self.commit for t in registers.by_time))
+            add_time(graph, successor_lists)
+        self.order = TopologicalOrder(successor_lists, (t + self.commit for t in registers.by_time))
         self.changed = set(registers.writers)
         """The keys whose readers or writers have moved since they were checked."""
+        # The write orders in force, each with its proof and the edges that it added.
         self.chosen: dict[WriteOrder, tuple[_Proof, list[tuple[int, int]]]] = {}
         self.proofs: dict[tuple[int, int], list[_Proof]] = defaultdict(list)
         """For each edge that is not certain, the proofs of the write orders that added it."""
@@ -112,6 +118,7 @@ class _Search:
 
     def order_writes(self, order: WriteOrder) -> _Proof | None:
         """Choose this order of two writes or its reverse. Returns a proof if no order of all writes is left."""
+        # Prefer the direction that is closer to the current topological order. If it already fits, guess nothing.
         order = min(order, _reversed(order), key=self._distance)
         if self._distance(order) < 0:
             return None
@@ -153,33 +160,35 @@ class _Search:
             if t not in read.near and not (is_timed and (precedes(t, read.writer) or precedes(read.reader, t))):
                 yield t
 
-    def _moves(self, read: _Unexplained, writers: Iterable[int]) -> list[WriteOrder] | None:
+    def _moves(self, read: _Unexplained, rivals: Iterable[int]) -> list[WriteOrder] | None:
         """Return the alternative edges that could explain the read, or None if the order has changed in its favor."""
         position = self.order.position
         reader = read.reader
-        last = read.writer + self.commit
+        last_commit = read.writer + self.commit
 
         def before(a: int, b: int) -> bool:
             return (position[a], a) < (position[b], b)
 
-        if read.writer != INITIAL and before(reader, last):
+        if read.writer != INITIAL and before(reader, last_commit):
             return None
-        moves = [] if read.writer == INITIAL else [(EDGE, reader, last)]
-        commits = (t + self.commit for t in writers if t not in (INITIAL, reader))
-        for node in commits:
-            if before(reader, node):
-                moves.append((EDGE, node, reader))
-            elif read.writer != INITIAL and before(node, last):
-                moves.append((EDGE, last, node))
+        # Move the reader before the last writer, a later rival before the reader, or an earlier rival after the last
+        # writer. A rival that is already between the two needs no move.
+        moves = [] if read.writer == INITIAL else [(EDGE, reader, last_commit)]
+        commits = (t + self.commit for t in rivals if t not in (INITIAL, reader))
+        for rival_commit in commits:
+            if before(reader, rival_commit):
+                moves.append((EDGE, rival_commit, reader))
+            elif read.writer != INITIAL and before(rival_commit, last_commit):
+                moves.append((EDGE, last_commit, rival_commit))
             else:
                 return None
         return moves
 
-    def _guess(self, order: WriteOrder) -> tuple[int, _Proof | None]:
+    def _guess(self, write_order: WriteOrder) -> tuple[int, _Proof | None]:
         """Make a guess. Return its number, and the proof of its conflict if it closes a cycle."""
         guess = next(self.guess_numbers)
         self.dependents[guess] = []
-        return guess, self._choose(order, _Proof(frozenset((guess,))))
+        return guess, self._choose(write_order, _Proof(frozenset((guess,))))
 
     def _backtrack(self, conflict: _Proof | None) -> _Proof | None:
         """Reverse guesses until the conflict is resolved. Return a conflict that depends on no guess, or None."""
@@ -199,32 +208,32 @@ class _Search:
     def _edges(self, order: WriteOrder) -> Iterator[tuple[int, int]]:
         return iter([order[1:]]) if order[0] == EDGE else self.registers.edges(order, self.commit)
 
-    def _distance(self, order: WriteOrder) -> int:
+    def _distance(self, write_order: WriteOrder) -> int:
         """How far the worst edge of a write order points backwards; negative if all point forwards."""
         position = self.order.position
-        k, first, second = order
+        k, first, second = write_order
         if k == EDGE:
             return position[first] - position[second]
         worst = position[first + self.commit] - position[second]
-        committed = position[second + self.commit]
+        second_commit = position[second + self.commit]
         for reader in self.registers.readers.get((k, first), ()):
-            if position[reader] - committed > worst and reader != second:
-                worst = position[reader] - committed
+            if position[reader] - second_commit > worst and reader != second:
+                worst = position[reader] - second_commit
         return worst
 
-    def _choose(self, order: WriteOrder, proof: _Proof) -> _Proof | None:
+    def _choose(self, write_order: WriteOrder, proof: _Proof) -> _Proof | None:
         """Add the edges of a write order. If one would close a cycle, stop and return the proof of this conflict."""
         added: list[tuple[int, int]] = []
-        proof.path = [*order[1:]]
-        self.chosen[order] = proof, added
+        proof.path = [*write_order[1:]]
+        self.chosen[write_order] = proof, added
         for guess in proof.guesses:
-            self.dependents[guess].append(order)
-        for edge in self._edges(order):
+            self.dependents[guess].append(write_order)
+        for edge in self._edges(write_order):
             if edge[1] in self.order.after[edge[0]] and not self.proofs.get(edge):
-                continue  # it is certain
+                continue  # The graph had this edge from the start.
             if path := self.order.add(*edge):
                 premises = [proof, *(self.proofs[each][0] for each in pairwise(path) if self.proofs.get(each))]
-                self._retract(order)
+                self._retract(write_order)
                 return _Proof(frozenset().union(*(premise.guesses for premise in premises)), path, premises)
             added.append(edge)
             self.proofs[edge].append(proof)
@@ -232,8 +241,8 @@ class _Search:
                 self.changed.update(self.registers.keys[t])
         return None
 
-    def _retract(self, order: WriteOrder) -> None:
-        proof, edges = self.chosen.pop(order)
+    def _retract(self, write_order: WriteOrder) -> None:
+        proof, edges = self.chosen.pop(write_order)
         for edge in edges:
             self.order.remove(*edge)
             self.proofs[edge].remove(proof)

@@ -1,5 +1,9 @@
 """The precedence graph of transactions, with its orders and cycles. _native/precedence.hpp is the equivalent in C++.
 
+A cycle violates an isolation level. For a real-time level, so does a path back in time. For example, with A → B,
+A called at 5 and B returned at 3, B cannot commit before 5: `schedule` reports it as late, and `overtaking` finds the
+path [A, B]. All times here are positions in the history's event order.
+
 `before` edges are write-write, write-read and session dependencies, and `overwrites` edges are anti-dependencies. A
 *hub* is an auxiliary node that joins many readers to many writers. Hubs are numbered after the transactions.
 """
@@ -50,8 +54,8 @@ class Graph(Struct, frozen=True):
 
 def successors(graph: Graph) -> list[list[int]]:
     """Return the adjacency list of each node."""
-    own, nodes = graph.transactions, graph.nodes
-    size = nodes + own if graph.split else nodes
+    transaction_count, nodes = graph.transactions, graph.nodes
+    size = nodes + transaction_count if graph.split else nodes
     after: list[list[int]] = [[] for _ in range(size)]
     if not graph.split:
         for edges in (*graph.before, graph.overwrites):
@@ -62,8 +66,8 @@ def successors(graph: Graph) -> list[list[int]]:
         for source, target in zip(edges.source, edges.target, strict=True):
             after[nodes + source].append(target)
     for source, target in zip(graph.overwrites.source, graph.overwrites.target, strict=True):
-        after[source].append(nodes + target if target < own else target)
-    for start in range(own):
+        after[source].append(nodes + target if target < transaction_count else target)
+    for start in range(transaction_count):
         after[start].append(nodes + start)
     return after
 
@@ -99,6 +103,8 @@ def schedule(graph: Graph) -> "array[int] | None":
     for others in after:
         for other in others:
             in_degree[other] += 1
+
+    # Kahn's algorithm: a node is ready once all its predecessors are. Nodes on a cycle never become ready.
     ready = [node for node, remaining in enumerate(in_degree) if not remaining]
     if not graph.call:
         for node in ready:  # The loop extends the list.
@@ -109,20 +115,22 @@ def schedule(graph: Graph) -> "array[int] | None":
                     ready.append(other)
         return array("i") if len(ready) == len(after) else None
     # A node's earliest time is the latest call among itself and its ancestors. Only start nodes have a call.
-    time = [*graph.call, *([-1] * (len(after) - graph.transactions))]
+    earliest = [*graph.call, *([-1] * (len(after) - graph.transactions))]
     for node in ready:
-        now = time[node]
+        now = earliest[node]
         for other in after[node]:
-            if time[other] < now:
-                time[other] = now
+            if earliest[other] < now:
+                earliest[other] = now
             remaining = in_degree[other] - 1
             in_degree[other] = remaining
             if not remaining:
                 ready.append(other)
     if len(ready) < len(after):
         return None
-    first = graph.commit
-    return array("i", [node for node, limit in enumerate(graph.return_, first) if time[node] > limit])
+    first_commit = graph.commit
+    return array(
+        "i", [node for node, returned_at in enumerate(graph.return_, first_commit) if earliest[node] > returned_at]
+    )
 
 
 def cycle(graph: Graph) -> "array[int]":
@@ -147,20 +155,20 @@ def overtaking(graph: Graph, late: Sequence[int]) -> "array[int]":
         """Search backwards, breadth first, for a transaction that was called after `end` returned."""
         nonlocal steps
         returned_at = graph.return_[end - graph.commit]
-        following = {end: end}
+        next_on_path = {end: end}
         layer, depth = [end], 1
         while layer and (not best or depth + 1 < len(best)):
             reached = []
             for node in layer:
                 for other in predecessors[node]:
                     steps += 1
-                    if other in following:
+                    if other in next_on_path:
                         continue
-                    following[other] = node
+                    next_on_path[other] = node
                     if other < graph.transactions and graph.call[other] > returned_at:
                         path = [other]
                         while path[-1] != end:
-                            path.append(following[path[-1]])
+                            path.append(next_on_path[path[-1]])
                         return path
                     reached.append(other)
             layer, depth = reached, depth + 1
@@ -175,22 +183,24 @@ def overtaking(graph: Graph, late: Sequence[int]) -> "array[int]":
 
 def chronological(graph: Graph, return_: Sequence[int]) -> "array[int]":
     """Sort the transactions topologically by the acyclic `before` edges, staying close to return order."""
-    earlier: list[list[int]] = [[] for _ in range(graph.transactions)]
+    predecessors: list[list[int]] = [[] for _ in range(graph.transactions)]
     for edges in graph.before:
         for source, target in zip(edges.source, edges.target, strict=True):
-            earlier[target].append(source)
+            predecessors[target].append(source)
+
+    # Depth-first search along incoming edges: emit each transaction after its predecessors.
     order = array("i")
-    seen = bytearray(graph.transactions)  # 0: unvisited, 1: waiting for its predecessors, 2: in the order.
+    status = bytearray(graph.transactions)  # 0: unvisited, 1: waiting for its predecessors, 2: in the order.
     for root in sorted(range(graph.transactions), key=return_.__getitem__):
         stack = [root]
         while stack:
             node = stack[-1]
-            if seen[node] == 0:
-                seen[node] = 1
-                stack += [other for other in earlier[node] if not seen[other]]
+            if status[node] == 0:
+                status[node] = 1
+                stack += [other for other in predecessors[node] if not status[other]]
             else:
                 stack.pop()
-                if seen[node] == 1:
-                    seen[node] = 2
+                if status[node] == 1:
+                    status[node] = 2
                     order.append(node)
     return order

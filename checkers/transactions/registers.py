@@ -1,8 +1,10 @@
-"""Readers and writers of registers, and the dependencies that follow although the order of writes is not recorded.
+"""Indexes the readers and writers of registers, and derives dependencies without knowing the order of writes.
+
+For example, R and W both read x = 1, and W then writes x = 2. W replaced the value that R read, so R → W is a `certain`
+`rw` edge. If W had not read x, that edge would hold only under the write order "1, then 2" (see `edges`).
 
 `t` is a transaction number, and `k` a key number. A step's version (`place`) counts from 1: it is 0 for the initial
-state or an unread append, and -1 if unknown. An *open read* is one that several writes could explain. An `rw` edge
-leads from a reader to a transaction that overwrote the value.
+state or an unread append, and -1 if unknown. An *open read* is one that several writes could explain.
 """
 
 from array import array
@@ -58,8 +60,8 @@ class Registers:
             self.open[transactions.key[step]].append((t, read.writers))
             self.keys[t].append(transactions.key[step])
         # Without registers (UNORDERED keys), only the writers of unread appends need an order.
-        rivals = sorted({t for group in found.unread for t in group})
-        relevant = range(len(transactions)) if UNORDERED in transactions.ordered else rivals
+        unread_appenders = sorted({t for group in found.unread for t in group})
+        relevant = range(len(transactions)) if UNORDERED in transactions.ordered else unread_appenders
         for t in relevant:
             if found.happened[t]:
                 self._index_steps(t, slice(transactions.first[t], transactions.last[t]))
@@ -110,30 +112,30 @@ class Registers:
             return []
         orders = []
         for k, writers in self.writers.items():
-            groups = defaultdict(list)
+            by_revision = defaultdict(list)
             for t, version in writers.items():
                 if (k, version) in self.transactions.revisions:
-                    groups[rank(self.transactions.revisions[k, version])].append(t)
-            for earlier, later in pairwise(sorted(groups)):
-                orders += [(k, a, b) for a, b in product(groups[earlier], groups[later])]
+                    by_revision[rank(self.transactions.revisions[k, version])].append(t)
+            for earlier, later in pairwise(sorted(by_revision)):
+                orders += [(k, a, b) for a, b in product(by_revision[earlier], by_revision[later])]
         return orders
 
     @cached_property
     def certain(self) -> Edges:
         """The certain `rw` edges: the value read is initial, was also read by the writer, or has a lower version."""
-        later: dict[int, list[int]] = defaultdict(list)
+        overwriters: dict[int, list[int]] = defaultdict(list)
         for k, a, b in self.reported:
             for t in self.readers.get((k, a), ()):
-                later[t].append(b)
+                overwriters[t].append(b)
         for (k, writer), readers in self.readers.items():
             writers = self.writers.get(k, ())
             replacing = writers if writer == INITIAL else [t for t in readers if t in writers]
             if replacing:
                 for t in readers:
-                    later[t] += replacing
+                    overwriters[t] += replacing
         edges = Edges(array("i"), array("i"))
-        for t in sorted(later):
-            targets = sorted({*later[t]} - {t})
+        for t in sorted(overwriters):
+            targets = sorted({*overwriters[t]} - {t})
             edges.source.extend([t] * len(targets))
             edges.target.extend(targets)
         return edges
@@ -154,39 +156,42 @@ def implied_writes(
     from (`reads`), the earlier transactions of its session (`previous`), and if `closed` everything that these saw.
     `order` is a topological order. Raise TooLongError once `spent()`.
     """
-    before: dict[int, list[int]] = defaultdict(list)
+    read_from: dict[int, list[int]] = defaultdict(list)
     for source, target in zip(reads.source, reads.target, strict=True):
-        before[target].append(source)
-    of_reader: dict[int, list[Read]] = defaultdict(list)
+        read_from[target].append(source)
+    reads_by_reader: dict[int, list[Read]] = defaultdict(list)
     for read in registers.reads:
-        of_reader[read.reader].append(read)
+        reads_by_reader[read.reader].append(read)
+
+    # Sets of transactions are bit masks. To bound their size, each pass gives bits to only one slice of `order`.
     implied: Implied = {}
     for begin in range(0, len(order), WRITERS_PER_PASS):
         bits = {t: 1 << offset for offset, t in enumerate(order[begin : begin + WRITERS_PER_PASS])}
         if spent():
             raise TooLongError
-        writers: dict[int, int] = defaultdict(int)
+        writer_masks: dict[int, int] = defaultdict(int)
         for t, bit in bits.items():
             for k in registers.keys[t]:
                 if t in registers.writers.get(k, ()):
-                    writers[k] |= bit
+                    writer_masks[k] |= bit
         # Bit masks over this pass's writers: those that each transaction sees, and those earlier in its session.
         past: dict[int, int] = {}
-        sessions: dict[int, int] = {}
+        session_past: dict[int, int] = {}
         for t in order[begin:]:
             sees = 0
-            for other in before.get(t, ()):
+            for other in read_from.get(t, ()):
                 sees |= bits.get(other, 0) | (past.get(other, 0) if closed else 0)
             if previous and (other := previous[t]) >= 0:
-                sessions[t] = bits.get(other, 0) | sessions.get(other, 0)
-                sees |= sessions[t] | (past.get(other, 0) if closed else 0)
+                session_past[t] = bits.get(other, 0) | session_past.get(other, 0)
+                sees |= session_past[t] | (past.get(other, 0) if closed else 0)
             past[t] = sees
             if not sees:
                 continue
-            for read in of_reader.get(t, ()):
+            for read in reads_by_reader.get(t, ()):
                 # The visible writers of the key that are not already known to precede the one that was read.
-                missed = sees & writers[read.key] & ~(bits.get(read.writer, 0) | past.get(read.writer, 0))
+                missed = sees & writer_masks[read.key] & ~(bits.get(read.writer, 0) | past.get(read.writer, 0))
                 while missed:
+                    # The highest bit is the latest of these writers.
                     writer = order[begin + missed.bit_length() - 1]
                     implied.setdefault((writer, read.writer) if read.writer != INITIAL else (t, writer), t)
                     missed &= ~(bits[writer] | past[writer])  # The writer's own past is ordered by transitivity.

@@ -1,9 +1,12 @@
-"""Converts the steps of `txn` operations in a history to columns.
+"""Converts a history's `txn` operations to `Transactions`: the integer arrays (columns) that the checker works on.
 
-A step is (f, key, value), optionally followed by the database's version. `_Reader` normalizes the steps, and `Assembly`
-numbers their keys and versions. `t` is a transaction number, and `rows[t]` its row in `history.columns`, whose names,
-inputs and outputs are indexes into `columns.values`. An *open read* is one that several writes could explain. `omitted`
-is the reason why some steps were left out; if it is set, no level can be shown to hold.
+A transaction is a list of steps (f, key, value), each optionally followed by the database's version. For example,
+`["r", "x", [5, 8]]` is stored as a read of version 2 of the key number for x. `_Reader` normalizes the steps, and
+`Assembly` assigns the numbers. Steps that do not identify a writer are left out. `omitted` then has the reason, and no
+isolation level can be shown to hold.
+
+`t` is a transaction number, and `rows[t]` its row in `history.columns`, whose names, inputs and outputs are indexes
+into `columns.values`. An *open read* is one that several writes could explain.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
@@ -97,13 +100,16 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
     from splitbrain.histories.transactions.assembly import Assembly
 
     columns = history.columns
-    txn = {number for number in set(columns.f) if columns.values[number] == "txn"}
+    # Select the transactions. If there are none, keep all rows: their responses may have the steps.
+    txn_name_ids = {number for number in set(columns.f) if columns.values[number] == "txn"}
     rows: Sequence[int] = range(len(columns))
-    if not txn.issuperset(columns.f):
+    if not txn_name_ids.issuperset(columns.f):
         rows = [
-            row for row, f in enumerate(columns.f) if f in txn or are_steps(columns.values[columns.input[row]])
+            row for row, f in enumerate(columns.f) if f in txn_name_ids or are_steps(columns.values[columns.input[row]])
         ] or rows
     reader = _Reader(columns, rows, history.initial, spent, phantoms=phantoms, expanded=expanded)
+
+    # Register all transactions, and then add their steps. With `coarse` times, equal timestamps are concurrent.
     assembly = Assembly(reader.registers)
     calls, returns = _positions_by_time(columns) if history.coarse else (columns.call, columns.return_)
     for row in rows:
@@ -138,7 +144,10 @@ def operations_at(history: History, rows: Iterable[int]) -> tuple[Operation, ...
 
 
 def orders_only(transactions: Transactions) -> Transactions:
-    """The transactions with only the longest read of each list, without appends that are not known to be committed."""
+    """Reduce the list reads to the order of committed appends, which is all that read uncommitted restricts.
+
+    Only the longest read of each list remains, without the elements that are not known to be committed.
+    """
     dirty: set[Hashable] = set()
     longest: dict[Hashable, tuple[Value, ...]] = {}
     lists = {canonical(transactions.key_named(k)) for k, kind in enumerate(transactions.ordered) if kind == LIST}
@@ -247,13 +256,13 @@ class _Reader:
 
     def _classify(self, rows: Sequence[int]) -> None:
         """Fill `registers`, `repeated` and `opaque` from the writes."""
-        kinds: dict[Hashable, bool] = {}
+        is_list_by_key: dict[Hashable, bool] = {}
         written: set[tuple[Hashable, Hashable]] = set()
         for row, steps in zip(rows, self.steps, strict=True):
             writes = (step for step in steps if step[0] not in READS)
             for f, key, value, *_ in writes:
                 key_id = canonical(key)
-                if kinds.setdefault(key_id, f == APPEND) != (f == APPEND):
+                if is_list_by_key.setdefault(key_id, f == APPEND) != (f == APPEND):
                     self.opaque.setdefault(
                         key_id, f"key {format_model_value(key)} is both a list and a register (operation {row})"
                     )
@@ -272,15 +281,15 @@ class _Reader:
                         self.opaque.setdefault(key_id, why)
                     self.repeated.setdefault((key_id, canonical(value)), why)
                 written.add((key_id, canonical(value)))
-        self.registers = {key_id for key_id, is_list in kinds.items() if not is_list}
+        self.registers = {key_id for key_id, is_list in is_list_by_key.items() if not is_list}
 
     def _recorded(self, row: int) -> Sequence[Step]:
         """Return a transaction's normalized steps, with the read results if they are known."""
         columns = self.columns
         request = columns.values[columns.input[row]]
         response = columns.values[columns.output[row]]
-        known = columns.outcome[row] == OK and response is not None
-        steps = response if known else request
+        has_response = columns.outcome[row] == OK and response is not None
+        steps = response if has_response else request
         if not are_steps(steps):
             raise OperationError(
                 f'operation {row}: a transaction must be a list of steps like ["r", "x", null] and ["append", "x", 1], '
@@ -289,12 +298,12 @@ class _Reader:
             )
         normalized = self._normalized(steps)
         if columns.outcome[row] != OK or (
-            known and (not are_steps(request) or len(cast("Any", request)) <= len(normalized))
+            has_response and (not are_steps(request) or len(cast("Any", request)) <= len(normalized))
         ):
             return normalized
         # The response omits steps. If it has all reads, take the other steps from the request.
         requested = self._normalized(request)
-        reads = [step for step in normalized if known and step[0] in QUERIES]
+        reads = [step for step in normalized if has_response and step[0] in QUERIES]
         if [step[1] for step in reads] == [step[1] for step in requested if step[0] in QUERIES]:
             results = iter(reads)
             return [next(results) if step[0] in QUERIES else step for step in requested]
@@ -311,22 +320,25 @@ class _Reader:
 
     def _relative_value(self, key: Value, value: Value) -> Value:
         """Express the value relative to an initially empty key. A list loses its initial prefix."""
-        first = self.initial if self.initial_of is None else self.initial_of.get(str(key))
-        if first in (None, ()):
+        initial = self.initial if self.initial_of is None else self.initial_of.get(str(key))
+        if initial in (None, ()):
             return value
-        if canonical(value) == canonical(first):
+        if canonical(value) == canonical(initial):
             return None
-        if not isinstance(first, tuple) or canonical(key) not in self.lists:
+        if not isinstance(initial, tuple) or canonical(key) not in self.lists:
             return NULL if value in (None, ()) else value
         # A list that lacks its initial prefix gets NULL as an element, which no transaction wrote: a violation.
         elements = value if isinstance(value, tuple) else ()
-        return elements[len(first) :] if canonical(elements[: len(first)]) == canonical(first) else (NULL, *elements)
+        return (
+            elements[len(initial) :] if canonical(elements[: len(initial)]) == canonical(initial) else (NULL, *elements)
+        )
 
     def canonical_steps(self, t: int) -> Iterator[Sequence[object]]:
         """The steps that identify their writers, with keys and values in canonical form."""
         is_unique = not self.opaque and not self.repeated
         for step in self.steps[t]:
             f, key, value = step = step[:3]
+            # Fast path: a register step that is already canonical.
             if is_unique and type(key) in _PLAIN and type(value) in _PLAIN and key in self.registers:
                 yield step
                 continue
@@ -337,6 +349,7 @@ class _Reader:
             elif f not in READS:
                 yield f, key_id, canonical(value)
             elif key_id not in self.registers and result is not None:
+                # A read of a list.
                 yield f, key_id, [*map(canonical, result if isinstance(result, tuple) else (result,))]
             elif why := self.repeated.get((key_id, canonical(result))):
                 self.omitted = self.omitted or why

@@ -1,8 +1,12 @@
-"""The verdict on each isolation level of a history, with confirmed anomalies.
+"""Gives each isolation level a verdict, such as "snapshot isolation holds; serializable is violated (write skew)".
 
-analysis.py finds violations, and verification.py confirms them. An *open read* is one that several writes could
-explain. `transactions.omitted` is the reason why some steps were left out, which turns a pass into unknown.
-`transactions.items` is set if there are scans, and returns the transactions without their reads of absent keys.
+analysis.py finds violations, and each counts only if verification.py confirms it. A pass becomes unknown if steps were
+left out, for the reason in `transactions.omitted`. Three cases need a further analysis:
+
+- The `ITEM_LEVELS` (monotonic atomic view and repeatable read) allow phantoms. If there are scans, they are checked on
+  `transactions.items()`, in which a scan reads only the rows that it returned.
+- Read uncommitted is checked again without the appends that may have been rolled back.
+- If a level depends on *open reads*, which several writes could explain, the possible writers are tried in turn.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -127,20 +131,21 @@ def judge(
     requested = {*map(level_named, levels)}
     if given.items and "serializable" in requested:
         requested.add(REPEATABLE)
-    others = requested - ITEM_LEVELS
+    base_levels = requested - ITEM_LEVELS
     if requested & ITEM_LEVELS:  # Their verdicts build on these two.
-        others |= {"read-committed", "serializable"}
-    result = _check_levels(given, sorted(others, key=EVERY.index), "" if needed in ITEM_LEVELS else needed, spent)
+        base_levels |= {"read-committed", "serializable"}
+    result = _check_levels(given, sorted(base_levels, key=EVERY.index), "" if needed in ITEM_LEVELS else needed, spent)
     for level in sorted(requested & ITEM_LEVELS, key=EVERY.index):
         result = _with_item_level(result, level, spent, is_needed=level == needed)
+
     uncommitted = result.levels.get(UNCOMMITTED)
     # `odd` has flat (problem, transaction, step) triples. INCOMPATIBLE: neither of two reads is a prefix of the other.
     if uncommitted is None or (uncommitted.validity is Validity.VALID and Problem.INCOMPATIBLE not in given.odd[::3]):
         return result
     # Read uncommitted restricts only the order of writes, so lists may show appends that are rolled back later.
-    clean = _check_levels(orders_only(given), (UNCOMMITTED,), "", spent)
-    further = clean.further if needed == UNCOMMITTED else result.further
-    return IsolationVerdict(given, {**result.levels, **clean.levels}, further)
+    rechecked = _check_levels(orders_only(given), (UNCOMMITTED,), "", spent)
+    further = rechecked.further if needed == UNCOMMITTED else result.further
+    return IsolationVerdict(given, {**result.levels, **rechecked.levels}, further)
 
 
 def _with_item_level(
@@ -149,27 +154,28 @@ def _with_item_level(
     """Add the verdict on a level in `ITEM_LEVELS`. Apart from read committed, scans count only for returned rows."""
     transactions = result.transactions
     # Serializability implies both of these levels.
-    own = result.levels["serializable"]
+    verdict = result.levels["serializable"]
     further = result.further
     if (
-        own.validity is not Validity.VALID
+        verdict.validity is not Validity.VALID
         and transactions.items
         and len(transactions) > SMALL_HISTORY_TRANSACTIONS
         and spent()
     ):
-        own = LevelVerdict(level, Validity.UNKNOWN, "the time ran out")
-    elif own.validity is not Validity.VALID:
+        verdict = LevelVerdict(level, Validity.UNKNOWN, "the time ran out")
+    elif verdict.validity is not Validity.VALID:
         checked_level = "serializable" if level == REPEATABLE else level
-        of_items = _check_levels(
+        item_result = _check_levels(
             transactions.items() if transactions.items else transactions,
             (checked_level,),
             checked_level if is_needed else "",
             spent,
         )
-        own, committed = of_items.levels[checked_level], result.levels["read-committed"]
-        own = own if own.anomaly or committed.validity is Validity.VALID else committed
-        further = of_items.further if is_needed else further
-    return IsolationVerdict(transactions, {**result.levels, level: replace(own, level=level)}, further)
+        verdict, committed = item_result.levels[checked_level], result.levels["read-committed"]
+        # The level also requires read committed for all reads, including those of absent keys.
+        verdict = verdict if verdict.anomaly or committed.validity is Validity.VALID else committed
+        further = item_result.further if is_needed else further
+    return IsolationVerdict(transactions, {**result.levels, level: replace(verdict, level=level)}, further)
 
 
 def _check_levels(
@@ -200,6 +206,7 @@ def _check_levels(
     verdicts = {level: verdict(level) for level in levels}
     if undecided := [level for level in levels if verdicts[level].reason == TOO_MANY_CASES]:
         for level, each in _by_cases(transactions, undecided, spent).items():
+            # An anomaly also violates the stronger levels that have none yet.
             implied = [name for name in levels if each.anomaly and level in weaker(name) and not verdicts[name].anomaly]
             verdicts |= {name: replace(each, level=name) for name in (level, *implied)}
     further = (_confirmed(analysis, *each) for each in analysis.further_violations(needed or levels[-1]) if not spent())
@@ -218,14 +225,15 @@ def _by_cases(transactions: Transactions, levels: Sequence[str], spent: Callable
             return decided
         for level, each in _check_levels(case, [*violations], "", spent).levels.items():
             violations[level].append(each.anomaly)
+            # One case without a violation settles the level, even if omitted steps make its verdict unknown.
             if each.validity is Validity.VALID or (transactions.omitted and each.reason == transactions.omitted):
                 decided[level] = each
                 del violations[level]
         if not violations:
             break
         # Steer the next case away from the latest anomaly of the weakest undecided level.
-        if weakest_left := next(iter(violations.values()))[-1]:
-            cases.avoid(weakest_left)
+        if latest_anomaly := next(iter(violations.values()))[-1]:
+            cases.avoid(latest_anomaly)
     for level, (first, *others) in violations.items():
         if cases.complete and first and all(others):
             decided[level] = LevelVerdict(level, Validity.INVALID, anomaly=replace(first, cases=1 + len(others)))
