@@ -1,11 +1,16 @@
-"""Confirms anomalies from the recorded steps alone, without the columns and graphs that found them.
+"""Double-checks an isolation anomaly before it is reported, so that a bug in the search cannot cause a false alarm.
 
-An anomaly is a *problem* with one step, a cycle of `Reason` edges, or a *tangle*: transactions that violate the level
-under every write order. On a `wr` edge, `after` read the `value` that `before` wrote. On `ww`, `after` wrote `later`
-after that `value`. On `rw`, `before` read the key and missed `later`.
+The check uses the transactions' recorded steps, not the graphs that found the anomaly. For example, in this write skew,
+each transaction must precede the other, because it missed the other's write:
+
+    T1: read x = null, write y = 1      Reason(before=T1, after=T2, kind="rw", key="x", later=2)
+    T2: read y = null, write x = 2      Reason(before=T2, after=T1, kind="rw", key="y", later=1)
+
+`is_confirmed` finds each edge's read and write in the steps, and checks that the level forbids such a cycle.
 
 `t` is a transaction number. A step is `(f, key, value)`, optionally followed by the database's version of the value. A
-read is *open* (`AmbiguousRead`) if several writes would explain it. Their writers are its *rivals*.
+key is a list (appended to) or a register (overwritten). A read is *open* if several writes, its *rivals*, could explain
+it. `canonical` converts keys and values for comparison.
 """
 
 from collections import Counter
@@ -28,9 +33,11 @@ from .versions import rank
 def is_confirmed(
     transactions: Transactions, anomaly: Anomaly, level: str, spent: Callable[[], bool] = lambda: False
 ) -> bool:
-    """Whether the recorded steps show every part of the anomaly, and the level forbids such a cycle.
+    """Return whether the recorded steps prove the anomaly, which has one of three forms.
 
-    Only a tangle needs a search. That search gives up once `spent()` is true.
+    - `problem`: a result that is wrong in any order, such as a read of an aborted write.
+    - `tangle`: transactions that violate the level in every write order. This search gives up once `spent()` is true.
+    - `reasons`: the edges of a dependency cycle.
     """
     if anomaly.problem is not None:
         return _RecordedSteps(transactions).proves_problem(anomaly)
@@ -38,14 +45,14 @@ def is_confirmed(
         return _Tangle(transactions, anomaly).has_no_order(spent)
     reasons = anomaly.reasons
     steps = _RecordedSteps(transactions)
-    ends = [each.after for each in reasons[-1:] + reasons[:-1]]  # Each edge must start where the previous one ends.
-    seen = dict(anomaly.seen)  # indeterminate transaction -> a reader of its writes
+    ends = [edge.after for edge in reasons[-1:] + reasons[:-1]]  # Each edge must start where the previous one ends.
+    reader_by_writer = dict(anomaly.seen)  # A writer with an unknown outcome counts only if its write was read.
     return (
         len(reasons) > 1
         and ends == [reason.before for reason in reasons]
-        # Besides the cycle itself, `shapes` has the cycles that justify its inferred write orders.
+        # An edge may have its own proof, a path of edges. `shapes` and `flattened` include those paths.
         and all(_forbids(level, kinds) for kinds in shapes(reasons))
-        and all(steps.happened(each.before, seen) for each in flattened(reasons))
+        and all(steps.happened(edge.before, reader_by_writer) for edge in flattened(reasons))
         and all(map(steps.proves, reasons))
         and (level != MONOTONIC or steps.saw_first(reasons))
     )
@@ -65,6 +72,8 @@ def _forbids(level: str, kinds: Sequence[str]) -> bool:
 
 
 class _RecordedSteps:
+    """Looks up what transactions read and wrote, and checks single edges and problems against that."""
+
     def __init__(self, transactions: Transactions) -> None:
         self.transactions = transactions
         self._by_key: dict[int, dict[object, list[Step]]] = {}
@@ -135,7 +144,12 @@ class _RecordedSteps:
         return any(not {*self.written(t, key)}.isdisjoint(chain(*self.results(seen[t], key))) for key in keys)
 
     def proves(self, reason: Reason) -> bool:
-        """Return whether the recorded steps prove the edge."""
+        """Return whether the recorded steps prove that transaction `before` precedes `after`.
+
+        - `wr`: `after` read the `value` that `before` wrote.
+        - `rw`: `before` read the key, and missed the value `later`, which `after` wrote.
+        - `ww`: `before` wrote `value`, and then `after` wrote `later`.
+        """
         before, after, key = reason.before, reason.after, reason.key
         if reason.kind == PROCESS:
             return self.transactions.in_session(before, after)
@@ -144,18 +158,21 @@ class _RecordedSteps:
         value, later = canonical(reason.value), canonical(reason.later)
         if reason.kind == WR:
             return value in self.written(before, key) and any(value in result for result in self.results(after, key))
+
         if later not in self.written(after, key):
             return False
-        if reason.rivals:
+        if reason.rivals:  # an `rw` edge from an open read
             return any(self._rules_out(reason, read) for read in self.open_reads(before, key))
-        if reason.versions:
+        if reason.versions:  # The database's version numbers order the two values.
             used = [value] in self.results(before, key) if reason.kind == RW else value in self.written(before, key)
             return used and self.is_older(key, value, later)
         if reason.kind == RW and canonical(key) not in self.registers:
             return any(later not in result for result in self.results(before, key))
         if reason.kind == RW:
             return self._has_missed(reason)
-        # Only `ww` remains. `via` is a path that implies the order, and `witness` a reader that saw it, or -1.
+
+        # Only `ww` remains. Its proof is a path (`via`) to `after`, a path to a reader (`witness`) that still read
+        # `later`, or a list in which the witness saw the order. `witness` is -1 if there is none.
         if reason.via and reason.witness < 0:
             return value in self.written(before, key) and self._is_proven_path(reason.via, before, after)
         if reason.via:
@@ -169,9 +186,11 @@ class _RecordedSteps:
         value = [] if reason.value is None else [canonical(reason.value)]
         if value not in self.results(reason.before, reason.key):
             return False
-        first = next((f for f, *_ in self.on_key(reason.after, reason.key)), "")
-        if not value or (first in READS and value in self.results(reason.after, reason.key)):
+        writer_first_f = next((f for f, *_ in self.on_key(reason.after, reason.key)), "")
+        if not value or (writer_first_f in READS and value in self.results(reason.after, reason.key)):
             return True  # It read the initial value, or a value that the writer read and replaced.
+
+        # Otherwise, `via` must prove that the value was written before the missed one.
         writer = reason.via[0].before if reason.via else -1
         return (
             writer >= 0
@@ -180,21 +199,23 @@ class _RecordedSteps:
         )
 
     def saw_first(self, cycle: Sequence[Reason]) -> bool:
-        """Whether each transaction that missed a write had seen its writer in an earlier step."""
+        """Whether each reader missed a write only after it had seen the writer, which monotonic atomic view forbids."""
 
         def reads_of(t: int, key: Value) -> list[tuple[int, list[object]]]:
             steps = enumerate(self.transactions.steps_of(t))
             return [(index, self.elements(key, s[2])) for index, s in steps if s[0] in READS and same(s[1], key)]
 
-        for before, each in zip((cycle[-1], *cycle), cycle, strict=False):
-            if each.kind == RW or each.via:
-                seen = each.via[0] if each.via else before
-                first = min(
-                    index for index, result in reads_of(seen.after, seen.key) if canonical(seen.value) in result
+        for previous_edge, edge in zip((cycle[-1], *cycle), cycle, strict=False):
+            if edge.kind == RW or edge.via:
+                wr_edge = edge.via[0] if edge.via else previous_edge
+                seen_at_step = min(
+                    index
+                    for index, result in reads_of(wr_edge.after, wr_edge.key)
+                    if canonical(wr_edge.value) in result
                 )
-                later = [result for index, result in reads_of(seen.after, each.key) if index > first]
+                later_reads = [result for index, result in reads_of(wr_edge.after, edge.key) if index > seen_at_step]
                 # A later read must lack `later` for a plain `rw` edge, and return it for an inferred order (`via`).
-                if not any((canonical(each.later) in result) == bool(each.via) for result in later):
+                if not any((canonical(edge.later) in result) == bool(edge.via) for result in later_reads):
                     return False
         return True
 
@@ -210,12 +231,12 @@ class _RecordedSteps:
         return path[-1] == end and path[:-1] == [reason.before for reason in reasons] and all(map(self.proves, reasons))
 
     def proves_problem(self, anomaly: Anomaly) -> bool:
-        """Return whether the recorded steps have the problem that the anomaly claims."""
+        """Return whether the reader's result has the claimed problem. `others[0]` is the other transaction involved."""
         key = anomaly.key
         value = canonical(anomaly.value)
         reader = anomaly.reader
         reads = self.results(reader, key)
-        if anomaly.problem == Problem.UNWRITTEN:
+        if anomaly.problem == Problem.UNWRITTEN:  # No transaction wrote the value.
             transactions = self.transactions
             keys = {*transactions.key[transactions.first[reader] : transactions.last[reader]]}
             possible_writers = {transactions.owner(step) for step, k in enumerate(transactions.key) if k in keys}
@@ -224,17 +245,17 @@ class _RecordedSteps:
             )
         if anomaly.problem == Problem.DUPLICATE:
             return any(result.count(value) > 1 for result in reads)
-        if anomaly.problem == Problem.INCOMPATIBLE:
+        if anomaly.problem == Problem.INCOMPATIBLE:  # Of two reads of a list, neither is a prefix of the other.
             others = {*map(tuple, self.results(anomaly.others[0], key))}
             return any(a[: len(b)] != b[: len(a)] for a in {*map(tuple, reads)} for b in others)
         if anomaly.problem == Problem.ABORTED:
             writer = anomaly.others[0]
             seen = any(value in result for result in reads)
             return seen and self.transactions.outcome[writer] == FAIL and value in self.written(writer, key)
-        if anomaly.problem == Problem.INTERMEDIATE:
+        if anomaly.problem == Problem.INTERMEDIATE:  # The read ends at a write that was not its writer's last.
             own = self.written(anomaly.others[0], key)
             return value in own[:-1] and any(result and result[-1] == value for result in reads)
-        if anomaly.problem == Problem.MISPLACED:
+        if anomaly.problem == Problem.MISPLACED:  # Here, `reader` made appends that the other saw out of order.
             own = self.written(reader, key)
             is_own = {*own}.__contains__
             observed_orders = [[*filter(is_own, result)] for result in self.results(anomaly.others[0], key)]
@@ -245,25 +266,27 @@ class _RecordedSteps:
         """Return whether a read contradicts the transaction's earlier steps, or returns one of its later writes."""
         if any(each.is_internal for each in self.open_reads(t, key)):
             return True
-        later = Counter(self.written(t, key))  # its writes that are still to come
-        known: list[object] | None = None  # the elements that must precede `own`, once a step has determined them
-        own: list[object] = []  # its writes so far, with which each read must end
+        # Each read must return `known_prefix + own_writes`. After `read [1]` and `append 2`, that is [1] + [2]. The
+        # prefix is unknown until the first read, and a register write resets both parts.
+        future_writes = Counter(self.written(t, key))
+        known_prefix: list[object] | None = None
+        own_writes: list[object] = []
         reads = iter(self.results(t, key))
         for f, _, value, *_ in self.on_key(t, key):
             if f not in READS:
-                own = own if f == "append" else []
-                own.append(canonical(value))
-                later[own[-1]] -= 1
-                known = known if f == "append" else []
+                own_writes = own_writes if f == "append" else []
+                own_writes.append(canonical(value))
+                future_writes[own_writes[-1]] -= 1
+                known_prefix = known_prefix if f == "append" else []
             if f not in READS or isinstance(value, AmbiguousRead):
                 continue
             result = next(reads)
-            if any(later[each] for each in result):
+            if any(future_writes[each] for each in result):
                 return True
-            outside = result[: len(result) - len(own)] if own else result
-            if result[len(outside) :] != own or (known is not None and outside != known):
+            prefix = result[: len(result) - len(own_writes)] if own_writes else result
+            if result[len(prefix) :] != own_writes or (known_prefix is not None and prefix != known_prefix):
                 return True
-            known = outside
+            known_prefix = prefix
         return False
 
 
@@ -273,7 +296,11 @@ def _in_order(elements: Sequence[object], value: object, later: object) -> bool:
 
 
 class _Tangle:
-    """The constraints that the recorded steps put on the starts and commits of a few transactions."""
+    """Proves that no order of a few transactions' starts and commits explains their reads.
+
+    `start` and `commit` map transactions to graph nodes, and the edge (a, b) means that a comes first. All `certain`
+    edges hold. Each of the `choices` has alternative lists of edges, of which one must hold.
+    """
 
     def __init__(self, transactions: Transactions, anomaly: Anomaly) -> None:
         self.steps = _RecordedSteps(transactions)
@@ -283,10 +310,10 @@ class _Tangle:
         offset = len(self.start) if anomaly.level.endswith("snapshot-isolation") else 0
         self.commit = {t: node + offset for t, node in self.start.items()}
         self.certain = [(node, node + offset) for node in range(offset)]
-        self.choices: list[Choice] = []  # Each has alternative sets of edges, of which one must hold.
+        self.choices: list[Choice] = []
 
     def has_no_order(self, spent: Callable[[], bool]) -> bool:
-        """Whether the constraints contradict each other."""
+        """Return whether every combination of alternatives has a cycle."""
         transactions, level = self.steps.transactions, self.anomaly.level
         for a, b in permutations(self.start, 2):
             by_session = respects_sessions(level) and transactions.in_session(a, b)
@@ -299,6 +326,7 @@ class _Tangle:
         return is_refuted(max(self.commit.values()) + 1, self.certain, [*choices], spent)
 
     def _constrain(self, key: Value) -> None:
+        """Add the edges and choices that follow from one key. Only each transaction's last write to it counts."""
         steps, start, commit = self.steps, self.start, self.commit
         is_list = canonical(key) not in steps.registers
         writes = {t: own[-1] for t in start if (own := steps.written(t, key))}
@@ -310,23 +338,28 @@ class _Tangle:
             readers = (t for t, result in reads if not is_list and result == [writes[a]] and t != b)
             return [(commit[a], start[b]), *((start[t], commit[b]) for t in readers)]
 
+        # 1. A reader starts after the commits that it saw, and before those that it provably missed.
         for t, result in reads:
             for writer in sorted(writes.keys() - {t}):
                 if writes[writer] in result:
                     self.certain.append((commit[writer], start[t]))
                 elif (
                     is_list
-                    or not result
-                    or result in steps.results(writer, key)
+                    or not result  # It read the initial value.
+                    or result in steps.results(writer, key)  # It read the value that the writer replaced.
                     or steps.is_older(key, result[0], writes[writer])
                 ):
                     self.certain.append((start[t], commit[writer]))
+
+        # 2. Two writes occur in one order or the other. Versions or an observed list may determine which.
         for a, b in permutations(writes, 2):
             if steps.is_older(key, writes[a], writes[b]) or any(
                 _in_order(each, writes[a], writes[b]) for each in orders
             ):
                 self.certain += ordered(a, b)
         self.choices += [(ordered(a, b), ordered(b, a)) for a, b in combinations(writes, 2)]
+
+        # 3. An open read cannot directly follow a write, or the initial state, that does not explain it.
         for t in start:
             for read in steps.open_reads(t, key):
                 for writer in sorted({INITIAL, *writes} - {t, *read.writers}):

@@ -1,14 +1,19 @@
-"""Decides read atomic and causal consistency on lists: a reader must not miss a write of a transaction that it sees.
-
-A transaction sees the writers of all elements that it read. Under causal consistency it also sees everything that they
-saw, and the earlier transactions of its process. Only writers that precede the reader in a topological order can be
-seen, and an order close to real time leaves few of them to check.
+"""Checks read atomic and causal consistency on lists: a reader must not miss a write of a transaction that it sees.
 
 For example, T1 appends to x and y. If T2 reads T1's element in x but an empty y, the violation is the path (T1, T2).
 
-Transaction `t` has the steps `first[t]:last[t]`. A step's `place` is the list length that it read (-1 if unusable), or
-the position from 1 of the element that it appended (0 if never read). `writers[versions[k] + i]` appended element i of
-key `k`, and is negative if unknown. The native equivalent is `_native/visibility.hpp`.
+A transaction *sees* the writers of all elements that it read and, at levels with sessions, the earlier transactions of
+its process. Under causal consistency, it also sees everything that those saw. For each reader:
+
+1. List the *suspects*: the writers that it missed, although they precede it in a topological order. It cannot see
+   later ones, and an order close to real time leaves few suspects.
+2. Search backwards through the transactions that it sees. Reaching a suspect is a violation.
+
+`Transactions` is columnar. The native equivalent of this module is `_native/visibility.hpp`.
+
+    first[t]:last[t]            the steps (reads and appends) of transaction t
+    place[step]                 the length read (-1 if unusable), or the appended position from 1 (0 if never read)
+    writers[versions[k] + i]    the transaction that appended element i of key k, or negative if unknown
 """
 
 from collections.abc import Sequence
@@ -19,7 +24,7 @@ from .dependencies import Dependencies
 from .limits import TooLongError
 
 MAX_STEPS = 200_000_000
-"""The number of versions to visit before giving up with an unknown verdict."""
+"""The number of list elements to visit before giving up with an unknown verdict."""
 
 
 class Visibility:
@@ -42,7 +47,7 @@ class Visibility:
         self.happened = found.happened  # whether each transaction is known to have committed
         self.previous = previous
         self.closed = closed
-        self.rank = [-1] * len(transactions)
+        self.rank = [-1] * len(transactions)  # each transaction's position in `order`
         for rank, t in enumerate(order):
             self.rank[t] = rank
         self.unread: dict[int, list[int]] = {}  # key -> the writers of elements that no read returned
@@ -50,7 +55,7 @@ class Visibility:
             for step in range(first, last):
                 if transactions.kind[step] == WRITE and not transactions.place[step] and found.happened[t]:
                     self.unread.setdefault(transactions.key[step], []).append(t)
-        self.steps = 0  # versions visited, for `MAX_STEPS`
+        self.steps = 0  # search effort (list elements visited), not transaction steps
 
     def missed(self) -> tuple[int, ...]:
         """Return a path in which each transaction sees the previous one, but the last misses a write of the first.
@@ -65,7 +70,7 @@ class Visibility:
         return ()
 
     def _later_writers(self, t: int) -> set[int]:
-        """Return the transactions that precede `t` in the order, but wrote a version that `t` missed."""
+        """Return the suspects: the transactions that rank before `t`, but appended beyond the length that it read."""
         transactions, rank = self.transactions, self.rank
         suspects = set()
         for step in range(transactions.first[t], transactions.last[t]):
@@ -84,19 +89,19 @@ class Visibility:
     def _path(self, t: int, suspects: set[int]) -> tuple[int, ...]:
         """Return the visibility path from a suspect to `t`, or () if `t` sees no suspect."""
         min_rank = min(self.rank[suspect] for suspect in suspects)
-        following = {t: t}  # Breadth-first search from `t`: transaction -> the one that sees it.
+        seen_by = {t: t}  # Breadth-first search from `t`: transaction -> the one that sees it.
         layer = [t]
         while layer:
             reached = []
             for node in layer:
                 for other in self._directly_visible(node, min_rank):
-                    if other in following:
+                    if other in seen_by:
                         continue
-                    following[other] = node
+                    seen_by[other] = node
                     if other in suspects:
                         path = [other]
                         while path[-1] != t:
-                            path.append(following[path[-1]])
+                            path.append(seen_by[path[-1]])
                         return tuple(path)
                     reached.append(other)
             layer = reached if self.closed else []

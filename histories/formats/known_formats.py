@@ -1,10 +1,15 @@
-"""The fixed field mappings of the known formats, and their native fast path.
+"""Loads files whose field names are known in advance, which avoids the slow inference of a field mapping.
 
-A file is *plain* if it uses only the syntax that the native reader supports. Other files are read in Python.
+    paired    {"client": 0, "op": "write", "in": 5, "call": 10, "return": 20}
+    events    {"process": 0, "type": "invoke", "f": "write", "value": 5, "t": 10}; `elle` has `time` instead of `t`
+    jepsen    {:process 0, :type :invoke, :f :write, :value 5, :time 10}
 
-`paired` has one JSON line per operation. `events`, `elle` (both JSON) and `jepsen` (EDN) have invocations and
-completions. Columns hold indices into `columns.values`, where 0 is null, and outcome 0 is `ok`. `history.reading` is
-the field mapping, and its meaning `none` lists the fields that the format does not define.
+`read_natively` is the fast path for *plain* files, which use only the syntax that the C++ reader supports. `history_of`
+converts records that Python has parsed. `is_complete` decides whether the result can be used: an extra field such as
+`status` may change the verdict, so that file needs inference after all.
+
+Columns hold indices into `columns.values`, where 0 is null, and outcome 0 is `ok`. `history.reading` is the field
+mapping, and its `fields["none"]` lists the extra fields.
 """
 
 from array import array
@@ -46,7 +51,7 @@ _FIELDS: Final = {
 _JEPSEN_CLIENT_FIELDS: Final = ("final?", "final", "exception", "poll-ms", "seek-to-beginning?", "rebalance-log")
 """Fields that only steer or describe Jepsen's clients. Its history.txt does not have them."""
 _NODE, _FIELD = 2, 8
-"""Bit flags for where a string occurs in the file: see `Place` in foreign.hpp."""
+"""Bit flags for a value that occurs as a node, or as the name of an extra field. They match `Place` in foreign.hpp."""
 
 
 def fixed_mapping(format: str, records: int, unused: Iterable[str] = ()) -> FieldMapping:
@@ -107,8 +112,8 @@ def _may_have_results_in_errors(columns: Columns) -> bool:
     if all(map(is_silent_on_key, errors)):
         return False
     # If no successful read returns null, the recorder may report missing keys as errors.
-    ends = zip(columns.f, columns.outcome, columns.output, strict=True)
-    return any(map(hints_at_missing, errors)) or not any(f in reads and not outcome and not v for f, outcome, v in ends)
+    rows = zip(columns.f, columns.outcome, columns.output, strict=True)
+    return any(map(hints_at_missing, errors)) or not any(f in reads and not outcome and not v for f, outcome, v in rows)
 
 
 def _inputs(columns: Columns, kinds: Container[str]) -> dict[str, list[Any]]:
@@ -169,8 +174,9 @@ def _begins_with_named_field(data: bytes) -> bool:
 
 
 def _from_json_lines(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
-    # See `_NativeJepsen`. `unconnected` counts `connect-error` lines. `coarse` is set if no total order of events can
-    # express the equal timestamps.
+    """Convert the native result for a `paired` or `events` file. Return None if Python must read it instead."""
+    # `usage_flags` is nonzero for each value that is a name, a node or an error. `unconnected` counts `connect-error`
+    # lines. `coarse` is set if no total order can express the equal timestamps. For the rest, see `_NativeJepsen`.
     raw, usage_flags, after_unknown, while_open, unconnected, coarse, continued = native_result
     columns = _normalized(plain.to_columns(raw), after_unknown)
     nemesis_lines = plain.other_lines(data, raw)
@@ -178,14 +184,14 @@ def _from_json_lines(native_result: Any, data: bytes, format: str) -> tuple[Hist
     names_are_strings = all(isinstance(value, str | None) or flags == _NODE for flags, value in flagged_values)
     if not names_are_strings or "" in columns.functions:
         return None
-    events = 2 * len(columns) - (0 if columns.outcomes == {0} else columns.completed.count(NO_TIME))
+    event_count = 2 * len(columns) - (0 if columns.outcomes == {0} else columns.completed.count(NO_TIME))
     # Large times may be Unix times in another unit.
-    columns, unit = _in_nanoseconds(columns, events) if columns.invoked[0] >= SECOND else (columns, 1)
+    columns, unit_ns = _in_nanoseconds(columns, event_count) if columns.invoked[0] >= SECOND else (columns, 1)
     splits = ProcessSplits(after_unknown, while_open)
     warnings = [*splits.warnings(), *connect_error_warnings(unconnected)]
-    labels = Labels("numbers", unit, clients=_continued_processes(continued))
+    labels = Labels("numbers", unit_ns, clients=_continued_processes(continued))
     unused = [str(value) for flags, value in flagged_values if flags & _FIELD]
-    if nemesis_lines:  # the fields of the nemesis do not count
+    if nemesis_lines:  # Drop the extra fields that occur only in nemesis lines.
         nemesis_text = b"".join(nemesis_lines)
         quoted = {name: f'"{name}"'.encode() for name in unused}
         unused = [name for name in unused if data.count(quoted[name]) != nemesis_text.count(quoted[name])]
@@ -196,29 +202,29 @@ def _from_json_lines(native_result: Any, data: bytes, format: str) -> tuple[Hist
         return None if is_all_pending else (history, fixed_mapping(format, len(columns), unused))
     from .jepsen import nemesis, value_conventions
 
-    lines = [_fault(line, line.get("t"), unit) for line in map(msgspec.json.decode, nemesis_lines)]
+    lines = [_fault(line, line.get("t"), unit_ns) for line in map(msgspec.json.decode, nemesis_lines)]
     raw_history = History.from_columns(columns, nemesis.faults(lines, once=True), warnings)
     history = value_conventions.apply_conventions(raw_history, (), True)
     history = history.with_labels(labels).with_source(process_splits=splits)
-    return history, fixed_mapping(format, events + len(lines) + unconnected, unused)
+    return history, fixed_mapping(format, event_count + len(lines) + unconnected, unused)
 
 
 def _continued_processes(column: bytes) -> tuple[tuple[int, int], ...]:
-    """Each fresh process, with the process of the file that it continues."""
+    """Decode (new process number, process number in the file) pairs, for operations that moved to a new process."""
     numbers = array("q", column)
     return tuple(zip(numbers[::2], numbers[1::2], strict=True))
 
 
-def _fault(line: Record, time: Any, unit: int = 1) -> tuple[str, Any, int]:
+def _fault(line: Record, time: Any, unit_ns: int = 1) -> tuple[str, Any, int]:
     """Return a nemesis line's name, value and time. Raises one of `NOT_PLAIN` if the time is not an integer."""
-    return str(line.get("f") or line["type"]), line.get("value"), msgspec.convert(time, int) * unit
+    return str(line.get("f") or line["type"]), line.get("value"), msgspec.convert(time, int) * unit_ns
 
 
-def _in_nanoseconds(columns: Columns, events: int) -> tuple[Columns, int]:
+def _in_nanoseconds(columns: Columns, event_count: int) -> tuple[Columns, int]:
     """Convert times to nanoseconds, and also return their original unit. The first time must be the earliest."""
     from .parsers.times import unit_between
 
-    unit = UNITS[unit_between(columns.invoked[0], max(columns.invoked[-1], max(columns.completed)), events)]
+    unit = UNITS[unit_between(columns.invoked[0], max(columns.invoked[-1], max(columns.completed)), event_count)]
     times = {name: getattr(columns, name) for name in ("invoked", "completed") if unit > 1}
     scaled = {name: array("q", [t if t == NO_TIME else t * unit for t in column]) for name, column in times.items()}
     return replace(columns, **scaled), unit
@@ -230,7 +236,10 @@ class _NativeJepsen(NamedTuple):
     columns: Any
     after_unknown: Sequence[int]
     while_open: Sequence[int]
-    """The operations that were moved to new processes for these two reasons, as in `ProcessSplits`."""
+    """An operation moves to a new process if its predecessor has an unknown outcome, or is still open.
+
+    Each field has the number of such moves and, if there are any, the line and the client of the first.
+    """
     stated: Any
     """For each operation, whether its response was in an `:output` field."""
     unparsed_spans: bytes
@@ -242,34 +251,35 @@ class _NativeJepsen(NamedTuple):
 
 
 def _from_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
+    """Convert the native result for a `jepsen` or `elle` file. Return None if Python must read it instead."""
     from .jepsen import nemesis, value_conventions
     from .parsers import edn, forms
 
-    read = _NativeJepsen(*native_result)
-    columns = plain.to_columns(read.columns)
+    result = _NativeJepsen(*native_result)
+    columns = plain.to_columns(result.columns)
     values = [*columns.values]
-    spans = array("q", read.unparsed_spans)
+    spans = array("q", result.unparsed_spans)
     texts = [data[begin:end].decode() for begin, end in zip(spans[1::3], spans[2::3], strict=True)]
-    # These values cannot be expressed in JSON.
+    # Fill in the values that native code left to the EDN parser, because JSON cannot express them.
     for number, form in zip(spans[::3], edn.read("", 1, "\n".join(texts)), strict=True):
         values[number] = to_value(forms.value_of(form))
-    columns = _normalized(replace(columns, values=values), read.after_unknown)
-    has_times = read.flags & 1
-    has_keys = read.flags & 2
-    if format == "elle" and has_times and min(columns.invoked) >= SECOND:  # they may be since 1970, in any unit
+    columns = _normalized(replace(columns, values=values), result.after_unknown)
+    has_times = result.flags & 1
+    has_keys = result.flags & 2
+    if format == "elle" and has_times and min(columns.invoked) >= SECOND:  # These may be Unix times in another unit.
         return None
-    spans = array("q", read.columns[-2])  # (start offset, end offset, event position) of each nemesis line
-    lines = []
+    spans = array("q", result.columns[-2])  # (start offset, end offset, event position) of each nemesis line
+    nemesis_lines = []
     for begin, end, position in zip(spans[::3], spans[1::3], spans[2::3], strict=True):
-        named = {f":{n}": v for n, v in msgspec.json.decode(data[begin:end]).items()} if format == "elle" else None
-        line = forms.record_of(named or edn.read("", 1, data[begin:end].decode())[0])
-        lines.append(_fault(line, line.get("time") if has_times else position))
-    records = 2 * len(columns) - columns.completed.count(NO_TIME) + len(lines)
-    splits = ProcessSplits(read.after_unknown, read.while_open)
-    raw_history = History.from_columns(columns, nemesis.faults(lines), splits.warnings())
-    unused = (name.lstrip(":") for name in read.other_fields.split())
-    labels = Labels("nanoseconds" if has_times else "positions", clients=_continued_processes(read.continued))
-    history = value_conventions.apply_conventions(raw_history, read.stated, bool(has_keys))
+        from_json = {f":{n}": v for n, v in msgspec.json.decode(data[begin:end]).items()} if format == "elle" else None
+        line = forms.record_of(from_json or edn.read("", 1, data[begin:end].decode())[0])
+        nemesis_lines.append(_fault(line, line.get("time") if has_times else position))
+    records = 2 * len(columns) - columns.completed.count(NO_TIME) + len(nemesis_lines)
+    splits = ProcessSplits(result.after_unknown, result.while_open)
+    raw_history = History.from_columns(columns, nemesis.faults(nemesis_lines), splits.warnings())
+    unused = (name.lstrip(":") for name in result.other_fields.split())
+    labels = Labels("nanoseconds" if has_times else "positions", clients=_continued_processes(result.continued))
+    history = value_conventions.apply_conventions(raw_history, result.stated, bool(has_keys))
     history = history.with_labels(labels).with_source(process_splits=splits)
     return history, fixed_mapping(format, records, unused)
 
@@ -279,7 +289,7 @@ def _normalized(columns: Columns, after_unknown: Sequence[int]) -> Columns:
     if (
         not len(columns)
         or 0 in distinct(columns.f)
-        # Native code has renumbered this many operations' processes, but a lock holder must keep its number.
+        # Native code moved some operations to new processes, but a lock holder must keep its process.
         or (after_unknown[0] and any(map(is_lock_operation, columns.functions)))
     ):
         raise HistoryError("the native reader does not support unnamed operations or lock holders")

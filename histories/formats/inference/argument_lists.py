@@ -1,8 +1,13 @@
-"""Finds a field with all arguments by the lengths of its lists: `[]` for a read, `["x", 3]` for a write.
+"""Finds a field that lists all of an operation's arguments, and splits it into the key and the inputs.
 
-The list's elements then become fields, as in `--fields key=args.0,input=args.1`. `key_count` is the number of leading
-elements that form the key: 0, 1, or 2 for a Redis hash and its field. A list that a read returns whole is *read back*,
-which suggests one written value instead of arguments.
+    read  args=["x"]
+    write args=["x", 3]        becomes  --fields key=args.0,input=args.1
+
+The evidence is the lists' lengths: after the key, a read has no argument, a write has one, and a cas has two. If a read
+returned the whole of `["x", 3]` (it is *read back*), the list is more likely a single written value.
+
+`key_count` is the number of leading elements that form the key: 0, 1, or 2 for a Redis hash and its field.
+`sample.free()` lists the fields without a role, and `field.inputs(kinds)` has a field's distinct values in invocations.
 """
 
 from typing import Any, Final
@@ -35,12 +40,15 @@ def list_of_arguments(sample: Sample) -> None:
         return
     candidates = [field for field in sample.free() if _may_be_arguments(sample, field)]
     for field in candidates:
+        # First, look for a key count with which every list has exactly the right length.
         are_hashes = all(stems(f)[0] in REDIS_HASH_COMMANDS for f in sample.functions)
         key_counts = (0, 1, 2) if are_hashes else (0, 1)
         for key_count in key_counts:
             if _has_exact_arguments(sample, field, key_count):
                 _assign_elements(sample, field, key_count)
                 return
+
+        # Otherwise, a field named like `args` may have trailing options. One part of the key may be in its own field.
         key_count = 2 if are_hashes else 1
         if _other_keys(sample, field):
             key_count -= 1
@@ -62,9 +70,13 @@ def guess_keys_in_arguments(preview: FilePreview) -> bool:
 def _may_be_arguments(sample: Sample, field: Field) -> bool:
     """Whether the field has lists. Without reads, their lengths prove little, so it needs a name such as `args`."""
     kinds = sample.present_kinds
-    is_unclear = kinds.isdisjoint(READ_OPS) and (kinds <= WRITE_OPS or sample.table.format != "records")
-    is_other = dict in sample.table.types[field.name] or field.suggests("output", "key", "error")
-    return tuple in types(field.in_invocations) and not is_other and (field.stem in ARGUMENT_LISTS or not is_unclear)
+    needs_known_name = kinds.isdisjoint(READ_OPS) and (kinds <= WRITE_OPS or sample.table.format != "records")
+    has_other_role = dict in sample.table.types[field.name] or field.suggests("output", "key", "error")
+    return (
+        tuple in types(field.in_invocations)
+        and not has_other_role
+        and (field.stem in ARGUMENT_LISTS or not needs_known_name)
+    )
 
 
 def _has_exact_arguments(sample: Sample, field: Field, key_count: int) -> bool:
@@ -72,11 +84,12 @@ def _has_exact_arguments(sample: Sample, field: Field, key_count: int) -> bool:
     written = field.inputs(WRITE_OPS)
     read_back = (written & other.responses(READ_OPS) for other in sample.free())
     lists_are_read_back = "add" not in sample.present_kinds and any(read_back)
-    is_named = field.suggests("input") or (field.suggests("value") and sample.builder.invocations)
-    may_omit_list = is_named and (key_count or (field.stem in ARGUMENT_LISTS and not lists_are_read_back))
+    is_named_like_input = field.suggests("input") or (field.suggests("value") and sample.builder.invocations)
+    allows_shorthand = is_named_like_input and (key_count or (field.stem in ARGUMENT_LISTS and not lists_are_read_back))
     cells = zip(field.in_invocations, sample.kinds, strict=True)
     return all(
-        _fits(_as_argument_list(field, cell, kind) if may_omit_list else cell, kind, key_count) for cell, kind in cells
+        _fits(_as_argument_list(field, cell, kind) if allows_shorthand else cell, kind, key_count)
+        for cell, kind in cells
     )
 
 
@@ -95,44 +108,47 @@ def _ask_about_extra_arguments(sample: Sample, field: Field, key_count: int) -> 
     Ask about others, such as `PX 30000`, which may change the semantics.
     """
     builder = sample.builder
-    rest = dict[str, set[str]]()
+    extras = dict[str, set[str]]()
     for cell, kind in zip(field.in_invocations, sample.kinds, strict=True):
         for index in range(key_count + max(_ARGUMENT_COUNTS[kind]), len(cell or ())):
-            rest.setdefault(f"{field.name}.{index}", set()).add(str(cell[index]))
-    flags = [name for name, values in rest.items() if {*map(str.lower, values)} == {"nx"}]
-    builder.assign("ifabsent", *builder.free(flags))
-    if others := [name for name in sorted(rest) if name not in builder.fields_for("ifabsent", "ifmatch", "none")]:
-        builder.assign("none", *others)
-        subject = f"what `{min(rest[others[0]])}` in `{field.name}` is"
-        builder.ask(subject, {"irrelevant": field_option("none", *others)}, UNUSED_ARGUMENT)
+            extras.setdefault(f"{field.name}.{index}", set()).add(str(cell[index]))
+    nx_fields = [name for name, values in extras.items() if {*map(str.lower, values)} == {"nx"}]
+    builder.assign("ifabsent", *builder.free(nx_fields))
+    if unexplained := [
+        name for name in sorted(extras) if name not in builder.fields_for("ifabsent", "ifmatch", "none")
+    ]:
+        builder.assign("none", *unexplained)
+        subject = f"what `{min(extras[unexplained[0]])}` in `{field.name}` is"
+        builder.ask(subject, {"irrelevant": field_option("none", *unexplained)}, UNUSED_ARGUMENT)
 
 
 def _other_keys(sample: Sample, field: Field) -> list[str]:
-    """The field called `key`, unless the lists begin with the same key."""
-    firsts = [*map(str, sample.field(f"{field.name}.0").in_invocations)]
+    """Return the name of a separate `key` field in a list, or [] if there is none or it only repeats element 0."""
+    first_elements = [*map(str, sample.field(f"{field.name}.0").in_invocations)]
     keys = (*sample.free("key"), *map(sample.field, sample.builder.fields_for("key")))
-    names = [key.name for key in keys if key.stem in ("key", "k") and [*map(str, key.in_invocations)] != firsts]
+    names = [key.name for key in keys if key.stem in ("key", "k") and [*map(str, key.in_invocations)] != first_elements]
     return names[:1]
 
 
 def _assign_elements(sample: Sample, field: Field, key_count: int) -> None:
     """Map the list's elements to the key and the inputs."""
     builder = sample.builder
-    first = f"{field.name}.{key_count}"
-    second = f"{field.name}.{key_count + 1}"
+    first_argument = f"{field.name}.{key_count}"
+    second_argument = f"{field.name}.{key_count + 1}"
     # `inc [3]` may add 3, or increment counter 3.
     if not key_count and sample.present_kinds <= COUNTER_OPS and all(field.in_invocations):
         builder.ask(
-            f"what `{first}` is", {f"the {meaning}": field_option(meaning, first) for meaning in ("input", "key")}
+            f"what `{first_argument}` is",
+            {f"the {meaning}": field_option(meaning, first_argument) for meaning in ("input", "key")},
         )
     if key_count:
         builder.assign("key", *_other_keys(sample, field), *(f"{field.name}.{index}" for index in range(key_count)))
-    builder.assign("input", first)
+    builder.assign("input", first_argument)
     sample.leaves = [name for name in sample.leaves if name != field.name]  # Hide the list from later rules.
-    if field.responses(READ_OPS) - field.inputs(READ_OPS):
+    if field.responses(READ_OPS) - field.inputs(READ_OPS):  # Completions reuse the field for the value read.
         builder.assign("output", field.name)
     if any(len(arguments) >= 2 + key_count for arguments in field.inputs(PARTS)):  # as in `cas ["x", 1, 2]`
-        builder.choose_fields("", [{"expected": first, "new": second}])
+        builder.choose_fields("", [{"expected": first_argument, "new": second_argument}])
 
 
 def _fits(arguments: Any, kind: str, key_count: int) -> bool:
@@ -145,7 +161,7 @@ def _fits(arguments: Any, kind: str, key_count: int) -> bool:
 
 
 def _as_argument_list(field: Field, cell: Any, kind: str) -> Any:
-    """The arguments as a list. An operation without an input may have null, a key alone, or `[key, null]`."""
+    """Expand the shorthands of an operation without an input: null is `[]`, and `"x"` or `["x", null]` is `["x"]`."""
     if type(cell) is tuple:
         return cell[:1] if cell[1:] == (None,) and kind in READ_OPS and field.suggests("input") else cell
     is_key = type(cell) is str or (type(cell) is int and kind not in COUNTER_OPS)

@@ -1,10 +1,13 @@
-"""Infers which fields hold the conditions of writes, and the tags that these compare.
+"""Finds the fields of conditional writes, as in object stores such as S3.
 
-A field is a condition only if its name says so, as `if_match` and `nx` do.
+    put body=a if_none_match=* etag=t1      writes only if the key is missing
+    put body=b if_match=t1     etag=t2      writes only if the object is still at t1
 
-A *tag* identifies a version of an object, like an ETag. The field with the meaning `tag` has the returned tags,
-`ifmatch` has the tag that a write expects, and `ifabsent` marks writes that need a missing key. `choose_fields` applies
-its first choice and records the others as an ambiguity; "" means no field.
+This gives `--fields ifabsent=if_none_match,ifmatch=if_match,tag=etag`. A *tag* identifies a version of an object. A
+field is a condition only if its name says so.
+
+`sample.free("ifmatch")` lists the unassigned fields named like that role, and `sample.field_for("ifmatch")` is the
+assigned one. `choose_fields` applies its first choice and records the others as alternatives; "" means no field.
 """
 
 from typing import Any, Final
@@ -25,6 +28,7 @@ _PER_OBJECT_TAGS: Final = ("etag", "generation", "versionid", "modrevision", "re
 
 def infer_conditions(sample: Sample) -> None:
     """`put if_match=t1`: assign the meanings `ifabsent`, `ifmatch` and `tag`."""
+    # `versionfound` is assigned for the `versioned` model, which checks the versions of puts itself.
     if not sample.builder.fields_for("versionfound") and not sample.present_kinds.isdisjoint(_UPDATES):
         for rule in RULES:
             rule(sample)
@@ -58,10 +62,10 @@ def _tags_that_conditions_name(sample: Sample) -> None:
         return
     named = _named_tags(sample)
     expected_tags = _tags_in(sample.field_for("ifmatch").inputs())
-    sharing = [field for field in named or sample.free() if expected_tags & _tags_in(field.responses())]
+    candidates = [field for field in named or sample.free() if expected_tags & _tags_in(field.responses())]
     if not named:
-        sharing += filter(_updates_return_tags, map(sample.field, sample.builder.fields_for("output")))
-    choices = _tag_choices(sharing or named, are_named=bool(named))
+        candidates += filter(_updates_return_tags, map(sample.field, sample.builder.fields_for("output")))
+    choices = _tag_choices(candidates or named, are_named=bool(named))
     sample.builder.choose_fields("which field holds the tags", [{"tag": name} for name in choices])
 
 
@@ -95,7 +99,7 @@ def _zero_for_a_missing_key(sample: Sample) -> None:
     if 0 not in _tags_in(conditions.inputs(PUTS | {"put-if"})) or sample.builder.fields_for("ifabsent"):
         return
     rows = zip(sample.kinds, sample.field_for("tag").in_completions, sample.proofs(), strict=True)
-    # A proof is a value that a read returned. If one has tag 0, then 0 is a real version.
+    # `proofs()` has the values that reads found. If one has tag 0, then 0 is a real version.
     found_value_at_zero = {proof is not None for kind, tag, proof in rows if kind in READ_OPS and tag_of(tag) == 0}
     if True in found_value_at_zero:
         choices = [""]
@@ -121,7 +125,7 @@ def _condition_that_is_no_tag(sample: Sample) -> None:
         if user_meaning := builder.user_meaning("ifmatch", token, anywhere=False):
             builder.conditions[token] = user_meaning
         elif is_negative or token.lower() == "any":
-            builder.conditions[token] = "null"
+            builder.conditions[token] = "null"  # By default, the write has no condition.
             meanings = {"any version": "null"}
             meanings |= {"only if absent": "absent"} if is_negative and not has_creates else {}
             choices = {label: {("answers", f"ifmatch:{token}"): meaning} for label, meaning in meanings.items()}
@@ -143,8 +147,8 @@ def _tags_without_expected_tags(sample: Sample) -> None:
         return
     has_conditions = builder.fields_for("ifabsent") or "create" in kinds
     named = _named_tags(sample)
-    if sure := [field for field in named if field.stem in _PER_OBJECT_TAGS and has_conditions]:
-        choices = _tag_choices(sure, are_named=True)
+    if certain_fields := [field for field in named if field.stem in _PER_OBJECT_TAGS and has_conditions]:
+        choices = _tag_choices(certain_fields, are_named=True)
     else:
         choices = _tag_choices([field for field in named if _reads_show_tags_of_writes(sample, field)], are_named=False)
     builder.choose_fields("which field holds the tags", [{"tag": name} for name in choices])
@@ -211,10 +215,10 @@ def _only_empty_contents(sample: Sample) -> None:
 def _tagged_reads_and_writes(sample: Sample) -> None:
     """`write etag=t1` and `read etag=t1` are a put and a get of an object, since a register has no tags."""
     builder = sample.builder
-    ours = {"read": "get", "write": "put"}
+    renames = {"read": "get", "write": "put"}
     if builder.fields_for("tag") and not builder.fields_for("ifmatch"):
         builder.names |= {
-            f: builder.options.get(("f", f), ours[kind]) for f, kind in builder.names.items() if kind in ours
+            f: builder.options.get(("f", f), renames[kind]) for f, kind in builder.names.items() if kind in renames
         }
 
 

@@ -1,7 +1,11 @@
-"""Asks whether the numbers that updates return are counts, as in Redis. They may also be status codes or ids.
+"""Detects update responses that may be counts, so that they can be checked.
 
-By default, a number only reports success (`--answers 'SADD:<all>=ok'`). With `<all>=count`, it is checked too, which
-can only add violations. `f` is a recorded operation name, and its kind is the name that models use.
+Redis's `SADD a → 1` says that `a` was new, so two such responses for one element reveal a bug. In another store, 1 may
+be a status code. By default, a number therefore only reports success (`--answers 'SADD:<all>=ok'`), and `<all>=count`
+is recorded as an alternative. That can only add violations (`only_adds`).
+
+`f` is a recorded operation name (`SADD`), `stems(f)[0]` its normal form (`sadd`), and its kind the models' name
+(`add`). `index.responses[f]` holds the distinct responses that no rule has explained yet.
 """
 
 from typing import Final
@@ -30,62 +34,62 @@ def counts_in_responses(index: ResponseIndex, f: str) -> None:
 
     meaning = builder.user_meaning(f, ALL, anywhere=False)
     subject = f"what the responses to {f} mean"
-    key = ("answers", f"{option_token(f)}:{ALL}")
+    wildcard = ("answers", f"{option_token(f)}:{ALL}")
     numbers = {response for response in index.responses[f] if isinstance(response, int)}
     may_count = meaning is None and _may_count(index, f, numbers)
     if may_count and not any(builder.user_meaning(f, option_token(number)) for number in numbers):
-        choices = {"only success": {key: "ok"}, _COUNT_LABELS[kind]: {key: COUNT}}
+        choices = {"only success": {wildcard: "ok"}, _COUNT_LABELS[kind]: {wildcard: COUNT}}
         builder.ambiguities[subject] = Ambiguity(subject, choices, only_adds=True)
         meaning = "ok"
     # For a missing key, memcached returns a different word.
     elif meaning is None and kind == "delete" and index.responses[f] == {"DELETED"}:
         deleted_key = ("answers", f"{option_token(f)}:DELETED")
-        choices = {"only success": {key: "ok"}, _COUNT_LABELS[kind]: {key: COUNT, deleted_key: "1"}}
+        choices = {"only success": {wildcard: "ok"}, _COUNT_LABELS[kind]: {wildcard: COUNT, deleted_key: "1"}}
         builder.ambiguities[subject] = Ambiguity(subject, choices, only_adds=True)
 
     if meaning in ("ok", COUNT):
         builder.responses.setdefault(f, {})[ALL] = meaning
         if meaning == COUNT or stems(f)[0] in _REDIS_COMMANDS or kind in ("append", "delete"):
-            index.responses[f] -= numbers  # none of them reports a failure
+            index.responses[f] -= numbers  # Keep later rules from reading 0 as a failure.
 
 
-def _may_count(responses: ResponseIndex, f: str, numbers: set[int]) -> bool:
+def _may_count(index: ResponseIndex, f: str, numbers: set[int]) -> bool:
     """Whether the numbers are plausible counts. In a store with version tags, they may be versions instead."""
-    kind = responses.names[f]
-    if not numbers or not responses.kinds.isdisjoint(("put-if", "delete-if")) or responses.builder.fields_for("tag"):
+    kind = index.names[f]
+    if not numbers or not index.kinds.isdisjoint(("put-if", "delete-if")) or index.builder.fields_for("tag"):
         return False
     if kind == "delete":
-        return _may_count_deleted(responses, f, numbers)
+        return _may_count_deleted(index, f, numbers)
     if stems(f)[0] in _REDIS_COMMANDS:
         return True
 
-    echoes_inputs = all(argument == response for argument, response in responses.pairs(f) if type(response) is int)
+    echoes_inputs = all(argument == response for argument, response in index.pairs(f) if type(response) is int)
     if echoes_inputs and int in types(numbers):
         return False
     if kind == "add":
         return numbers <= {0, 1} and (1 in numbers or types(numbers) == {bool})
 
-    # A table cell of digits is parsed as a number.
-    may_be_text = kind == "append" and not responses.has_lists and responses.are_numbers
+    # In a CSV file, `append 2 → 12` may return the new text, which was parsed as a number.
+    may_be_text = kind == "append" and not index.has_lists and index.are_numbers
     if kind in ("put", "write") or bool in types(numbers) or may_be_text:
         return False
     # A queue cannot have more elements than the history has operations, but a string can be longer.
-    lengths = [number for number in numbers if number > 0 and (kind == "append" or number <= len(responses.columns))]
+    lengths = [number for number in numbers if number > 0 and (kind == "append" or number <= len(index.columns))]
     return 2 * len(lengths) >= len(numbers)
 
 
-def _may_count_deleted(responses: ResponseIndex, f: str, numbers: set[int]) -> bool:
+def _may_count_deleted(index: ResponseIndex, f: str, numbers: set[int]) -> bool:
     """Return whether deletes may return counts. `deletes.py` handles 0 and 1 in a plain store, with a faster model."""
-    is_plain = responses.kinds <= {"read", "get", "write", "put", "create", "delete"}
+    is_plain = index.kinds <= {"read", "get", "write", "put", "create", "delete"}
     if is_plain and (numbers == {0, 1} or [*map(repr, numbers)] == ["False"]):
         return False
     # A response that writes return too is only an acknowledgement. `repr` keeps 1 and True apart.
-    confirmations = {
+    write_responses = {
         repr(response)
-        for name in responses.names_of(WRITE_OPS - {"create", "append"})
-        for response in responses.responses[name]
+        for name in index.names_of(WRITE_OPS - {"create", "append"})
+        for response in index.responses[name]
     }
-    are_informative = numbers <= {0, 1} and 1 in numbers and not confirmations.issuperset(map(repr, numbers))
-    is_of_redis = stems(f)[0] in _REDIS_COMMANDS and types(numbers) == {int}
-    has_placeholders = "0" in confirmations and stems(f)[0] != "hdel"  # Go records 0 for every operation.
-    return are_informative or (is_of_redis and not has_placeholders)
+    are_informative = numbers <= {0, 1} and 1 in numbers and not write_responses.issuperset(map(repr, numbers))
+    is_redis_count = stems(f)[0] in _REDIS_COMMANDS and types(numbers) == {int}
+    has_placeholders = "0" in write_responses and stems(f)[0] != "hdel"  # Go records 0 for every operation.
+    return are_informative or (is_redis_count and not has_placeholders)

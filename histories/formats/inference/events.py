@@ -1,6 +1,14 @@
-"""Infers the layout of an event log: which records are invocations, how they pair up, and their order.
+"""Recognizes a log with separate records for invocations and completions.
 
-For example, `phase=call thread=1` and `phase=done thread=1` have the type field `phase`, and pair up by `thread`.
+    phase=call thread=1 op=read t=5
+    phase=done thread=1 op=read t=9        becomes  --fields type=phase,client=thread,time=t
+
+Each unassigned (*free*) field is tried as the event type, in three steps:
+
+1. `_TypeField` decides which of its values mark invocations (`call`).
+2. `Pairing` looks for a field that matches completions to those invocations (`thread`).
+3. If there is one, `_find_order` finds the fields that order the events (`t`).
+
 `layout.py` searches twice: first `by_word`, for known words such as `call`, and then for any field that pairs up.
 """
 
@@ -24,7 +32,7 @@ SAMPLE_RECORDS: Final = 1000
 
 
 class EventSearch(IntervalSearch):
-    """Searches for an event layout. Time units are inferred as for intervals."""
+    """Searches for the fields of an event log. It inherits `columns`, `candidates`, `times` and `infer_units`."""
 
     def find_events(self, f: Sequence[str | None], *, by_word: bool) -> bool:
         """Find the event type field, and the fields that pair and order events. Return whether this succeeded.
@@ -33,7 +41,7 @@ class EventSearch(IntervalSearch):
         """
         builder = self.builder
         free = self.builder.free(self.columns)
-        clients = self.table.first_filled(self.candidates("client", bool)[:1])
+        clients = self.table.first_filled(self.candidates("client", bool)[:1])  # `bool`: the name alone decides.
         first_operation = f.index(next(filter(None, f)))
         rows = [row for row in range(first_operation, len(clients)) if clients[row] != NEMESIS]
 
@@ -69,8 +77,8 @@ class EventSearch(IntervalSearch):
         best = (by_name or [f"{call}+{end}" for call, end in product(calls, ends)])[:1]
 
         others = [field for field in free if field not in best and candidate_meanings(field).keys() <= {"time"}]
-        rivals = [field for field in others if _is_alternative_order(clients, times(field))]
-        choices = [*best, *rivals] if best else [*rivals, ""]  # "" selects line order.
+        other_clocks = [field for field in others if _is_alternative_order(clients, times(field))]
+        choices = [*best, *other_clocks] if best else [*other_clocks, ""]  # "" selects line order.
         builder.choose_fields("which field is the time", [{"time": field} for field in choices])
         self.infer_units(rows, clients)
 
@@ -84,6 +92,7 @@ def _is_alternative_order(clients: Sequence[Any], timestamps: list[Any]) -> bool
         if timestamp < latest.get(client, timestamp):
             return False
         latest[client] = timestamp
+    # A lower threshold would accept coarser clocks, but also more fields that are not clocks.
     return len({*timestamps}) > 0.7 * len(timestamps)
 
 
@@ -95,7 +104,10 @@ class _InvocationTypes(NamedTuple):
 
 
 class _TypeField:
-    """A candidate for the event type field, merged with same-named fields in other maps."""
+    """A candidate for the event type field. Fields such as `request.type` and `response.type` are merged.
+
+    `values` has its distinct values in file order. `is_sure` means that the user or its name identifies it as the type.
+    """
 
     def __init__(self, search: IntervalSearch, field: str, rows: Sequence[int], *, by_word: bool) -> None:
         self.builder = search.builder
@@ -112,14 +124,14 @@ class _TypeField:
         self.is_sure = self.builder.is_user_specified("type") or (by_word and self.is_named)
 
     def invocation_types(self) -> _InvocationTypes | None:
-        """The types of invocations; None if the field has no types."""
+        """Return the values that mark invocations, or None if there are none, or too many or few values for a type."""
         if len(self.values) > 20 or (len(self.values) <= 1 and stem(self.field) not in ("type", "event")):
             return None
         found = first_result(INVOCATION_RULES, self)
         return found if found and found.words else None
 
     def event_rows(self, opening: _InvocationTypes, f: Sequence[str | None]) -> list[int] | None:
-        """Return the rows of the first events, or None if `opening` is uncertain and some operation has no type."""
+        """Return the first events' rows, or None if the invocation types are a guess and an operation has no type."""
         if not opening.is_sure and any(f[row] and self.column[row] is None for row in self.rows):
             return None
         typed = [row for row in self.rows[:SAMPLE_RECORDS] if self.column[row] in self.values]

@@ -1,11 +1,16 @@
-"""Infers the start and end fields of records that describe whole operations, and their time units.
+"""Finds when each operation started and ended, in a file with one record per operation.
 
-A record may have two times (`start=5 end=9`), or a time and a duration (`timestamp=5 latency=4`). Names suggest the
-candidates. The main test of a candidate field or unit is that a client runs one operation at a time.
+A record has two times (`start=5 end=9`), or a time and a duration:
 
-Rules return choices such as `{"call": "start", "return": "end"}`. The first is applied, and the others form an
-ambiguity. `timed` is a list of (client, time, duration), and `clock` says whether that time is the `call` or the
-`return`. `normalize_name(field)[1]` is the unit in a name such as `start_ms`, or "".
+    client=0 start_s=0.5 latency=80
+    client=0 start_s=0.6 latency=70
+
+1. `RULES` choose the fields by their names and values: `{"call": "start_s", "duration": "latency"}`.
+2. `UNIT_RULES` choose a missing unit. In seconds, these operations would overlap. In microseconds, the client would
+   almost always be idle. So `latency` is in milliseconds.
+
+Both steps assume that a client runs one operation at a time. The first choice is applied, and the others are recorded
+as alternatives. `candidate_meanings(field)` has a name's possible roles, and `normalize_name(field)[1]` its unit.
 """
 
 import re
@@ -88,13 +93,13 @@ class IntervalSearch:
 
         `fields` names a call or return time, then a duration.
         """
-        (clock, time_field), (_, duration_field) = fields.items()
-        timed = self._timings(fields.values(), rows, clients)
-        unit = normalize_name(time_field)[1] or unit_of([time for _, time, _ in timed])
-        units = {clock: unit, "duration": normalize_name(duration_field)[1] or unit} | self.builder.units
+        (role, time_field), (_, duration_field) = fields.items()
+        timings = self._timings(fields.values(), rows, clients)
+        unit = normalize_name(time_field)[1] or unit_of([time for _, time, _ in timings])
+        units = {role: unit, "duration": normalize_name(duration_field)[1] or unit} | self.builder.units
         return (
-            not timed
-            or _mean_concurrency(timed, units, clock, tolerance=0, slack=_rounding_slack_ns(timed, units, clock))
+            not timings
+            or _mean_concurrency(timings, units, role, tolerance=0, slack=_rounding_slack_ns(timings, units, role))
             is not None
         )
 
@@ -107,39 +112,48 @@ class IntervalSearch:
             if builder.fields_for(meaning)
         }
         stated = {meaning: builder.units.get(meaning) or normalize_name(field)[1] for meaning, field in fields.items()}
-        clocks = [meaning for meaning in fields if meaning != "duration"]
-        stated_clock_unit = next(filter(None, map(stated.get, clocks)), "")
-        usual = stated_clock_unit or self._unit_by_size([fields[clock] for clock in clocks])
-        builder.units = {meaning: unit or usual for meaning, unit in stated.items()}
-        if "duration" in fields and len(clocks) == 1:
-            self._ask_about_units(self._timings(fields.values(), rows, clients), clocks[0], stated)
+        time_roles = [meaning for meaning in fields if meaning != "duration"]
+        stated_clock_unit = next(filter(None, map(stated.get, time_roles)), "")
+        default_unit = stated_clock_unit or self._unit_by_size([fields[role] for role in time_roles])
+        builder.units = {meaning: unit or default_unit for meaning, unit in stated.items()}
+        if "duration" in fields and len(time_roles) == 1:
+            self._ask_about_units(self._timings(fields.values(), rows, clients), time_roles[0], stated)
 
     def _unit_by_size(self, fields: Sequence[str]) -> str:
+        """Guess the unit from the magnitude of the timestamps."""
         rows = zip(*map(self.table.column, fields), strict=True)
         times = [time for row in rows for time in row if time and not is_missing_time(time)]
         return unit_of(times, self.table.count_times(fields))
 
-    def _ask_about_units(self, timed: Sequence[tuple[Any, ...]], clock: str, stated: dict[str, str]) -> None:
-        """Choose the unit of the time or the duration if it is not stated, and ask about the plausible alternatives."""
-        if len(timed) <= 1:
+    def _ask_about_units(
+        self, timings: Sequence[tuple[Any, ...]], time_role: str, stated_units: dict[str, str]
+    ) -> None:
+        """Choose the unit of the time or the duration if it is not stated, and ask about the plausible alternatives.
+
+        `time_role` is `call` or `return`. `stated_units` maps it and `duration` to an explicit unit, or "".
+        """
+        if len(timings) <= 1:
             return
         builder = self.builder
-        _, time, duration = timed[0]
+        _, time, duration = timings[0]
         # Only one of the two units is varied. A duration such as "5ms" states its own.
-        ambiguous = clock if stated["duration"] or isinstance(duration, str) else "duration"
-        usual = builder.units[ambiguous]
-        if stated[ambiguous] or (ambiguous == clock and is_since_1970(time, usual)):
+        varied_role = time_role if stated_units["duration"] or isinstance(duration, str) else "duration"
+        default_unit = builder.units[varied_role]
+        if stated_units[varied_role] or (varied_role == time_role and is_since_1970(time, default_unit)):
             return
 
-        loads = {unit: _mean_concurrency(timed, builder.units | {ambiguous: unit}, clock) for unit in (usual, *UNITS)}
+        loads = {
+            unit: _mean_concurrency(timings, builder.units | {varied_role: unit}, time_role)
+            for unit in (default_unit, *UNITS)
+        }
         possible = {unit: load for unit, load in loads.items() if load is not None}
-        facts = _Units(usual, possible, time if ambiguous == clock else None)
-        likely = first_result(UNIT_RULES, facts) or [usual]
+        facts = _Units(default_unit, possible, time if varied_role == time_role else None)
+        likely = first_result(UNIT_RULES, facts) or [default_unit]
         likely += [unit for rule in FURTHER_UNIT_RULES for unit in rule(facts) if unit not in likely]
 
-        name = builder.fields_for(ambiguous)[0]
-        builder.units[ambiguous] = likely[0]
-        builder.ask(f"the unit of `{name}`", {unit: field_option(ambiguous, name, unit=unit) for unit in likely})
+        name = builder.fields_for(varied_role)[0]
+        builder.units[varied_role] = likely[0]
+        builder.ask(f"the unit of `{name}`", {unit: field_option(varied_role, name, unit=unit) for unit in likely})
 
 
 class _TimeFields:
@@ -152,10 +166,10 @@ class _TimeFields:
         self.by_name = by_name
         self.values = cache(lambda field: values_at(search.table.column(field), rows))
         self.times = cache(lambda field: search.times(field, rows))
-        varied = search.candidates(
+        client_fields = search.candidates(
             "client", lambda field: len({*self.values(field)}) > 1 or stem(field) in STANDARD_NAMES
         )
-        self.clients = values_at(search.table.first_filled(varied[:1]), rows)
+        self.clients = values_at(search.table.first_filled(client_fields[:1]), rows)
         self.calls = search.candidates("call", self.may_be_call)
         self.ends = search.candidates("return", lambda field: not self._holds_status_codes(field))
 
@@ -239,12 +253,14 @@ def _unnamed_clocks(fields: _TimeFields) -> Choices:
     """`a` and `b`: any two clocks that form an interval. If a duration is recorded too, they must agree with it."""
     if fields.builder.fields_for("duration"):
         return None
-    recorded = fields_suggesting("duration", fields.durations)
-    clocks = [field for field in fields.clocks if not (recorded and "time" in candidate_meanings(field))]
+    named_durations = fields_suggesting("duration", fields.durations)
+    clocks = [field for field in fields.clocks if not (named_durations and "time" in candidate_meanings(field))]
     pairs = fields.intervals(fields.calls or filter(fields.may_be_call, clocks), fields.sure_ends or clocks)
-    if recorded:
+    if named_durations:
         pairs = [
-            (a, b) for a, b in pairs if _matches_durations(fields.times(a), fields.times(b), fields.values(recorded[0]))
+            (call, end)
+            for call, end in pairs
+            if _matches_durations(fields.times(call), fields.times(end), fields.values(named_durations[0]))
         ]
     return _as_choices(pairs)
 
@@ -266,13 +282,14 @@ def _time_and_duration(fields: _TimeFields) -> Choices:
     stamps = [field for field in stamps if fields.may_be_call(field) and len({*fields.values(field)}) >= min_distinct]
 
     returns = fields.sure_ends or [*filter(fields.may_be_call, fields.ends)]
+    # An anchor is the recorded end of the interval, as (role, field). The duration gives the other end.
     anchors = [("call", field) for field in fields.calls[:1]] or [("return", field) for field in returns[:1]]
     if not anchors or not _has_one_meaning(anchors[0][1]):  # `request` may be a counter
         anchors += product(("call", "return"), stamps)
 
     choices = [
-        {end: field, "duration": duration}
-        for end, field in anchors
+        {role: field, "duration": duration}
+        for role, field in anchors
         for duration in fields.durations
         if duration != field
     ]
@@ -313,11 +330,12 @@ class _Units(NamedTuple):
     concurrency: dict[str, float]
     """For each possible unit, how many operations would be open on average."""
     first_time: Any
-    """None if the unit is that of the duration."""
+    """The first timestamp, or None if the duration's unit is the one being chosen."""
 
 
 def _units_that_keep_clients_busy(units: _Units) -> list[str] | None:
     """`time=0.5 latency=80`: in milliseconds, clients work most of the time; in microseconds they would only wait."""
+    # The cutoff lies between a busy client's load (about 1) and its load in a unit that is 1,000 times too small.
     busy = [unit for unit, load in units.concurrency.items() if load > 1 / 50]
     if units.usual in busy:
         return [units.usual]
@@ -356,40 +374,42 @@ def _matches_durations(calls: Sequence[Any], ends: Sequence[Any], durations: Seq
     rows = [row for row in zip(calls, ends, durations, strict=True) if all(map(is_time, row))]
     ratios = sorted((end - call) / max(duration_ns(duration, 1000), 1) for call, end, duration in rows)
     outliers = len(ratios) // 10  # at each end
-    return bool(ratios) and 0 < ratios[-1 - outliers] < 1.5 * ratios[outliers]
+    return bool(ratios) and 0 < ratios[-1 - outliers] < 1.5 * ratios[outliers]  # The rest may differ by up to 50%.
 
 
-def _rounding_slack_ns(timed: Sequence[Any], units: dict[str, str], clock: str) -> int:
+def _rounding_slack_ns(timings: Sequence[Any], units: dict[str, str], time_role: str) -> int:
     """Return the summed resolutions of times and durations in nanoseconds, or 0 if they may be handwritten."""
-    _, times, durations = zip(*timed, strict=True)
-    if len(timed) < MIN_MEASURED_OPERATIONS and not is_since_1970(times[0], units[clock]):
+    _, times, durations = zip(*timings, strict=True)
+    if len(timings) < MIN_MEASURED_OPERATIONS and not is_since_1970(times[0], units[time_role]):
         return 0
     try:
-        both = (times, units[clock]), (durations, units["duration"])
+        both = (times, units[time_role]), (durations, units["duration"])
         return sum(resolution(values, UNITS[unit], MILLISECOND) for values, unit in both)
     except HistoryError:
         return 0
 
 
 def _mean_concurrency(
-    timed: Sequence[Any], units: dict[str, str], clock: str, tolerance: float = 1 / 2, slack: int = 0
+    timings: Sequence[Any], units: dict[str, str], time_role: str, tolerance: float = 1 / 2, slack: int = 0
 ) -> float | None:
     """Return the average number of pending operations under these units, or None if the units are implausible.
 
-    They are implausible if `overlap` exceeds `tolerance`, or if every duration is over 20 times the span of the
-    timestamps. Each duration is first reduced by `slack` nanoseconds.
+    `timings` has (client, time, duration), and `time_role` says whether that time is the `call` or the `return`. Each
+    duration is first reduced by `slack` nanoseconds. The units are implausible if `overlap` exceeds `tolerance`, or if
+    every duration is over 20 times the span of the timestamps.
     """
     try:
-        durations = [max(duration_ns(duration, UNITS[units["duration"]]) - slack, 0) for _, _, duration in timed]
-        timestamps = [nanoseconds(time, UNITS[units[clock]]) for _, time, _ in timed]
+        durations = [max(duration_ns(duration, UNITS[units["duration"]]) - slack, 0) for _, _, duration in timings]
+        timestamps = [nanoseconds(time, UNITS[units[time_role]]) for _, time, _ in timings]
     except HistoryError:
         return None
     calls = [
-        time - duration if clock == "return" else time for time, duration in zip(timestamps, durations, strict=True)
+        time - duration if time_role == "return" else time for time, duration in zip(timestamps, durations, strict=True)
     ]
-    ends = [call + duration // 2 for call, duration in zip(calls, durations, strict=True)]  # half, because of rounding
+    # Count only the first half of each operation, so that rounding errors do not look like overlaps.
+    ends = [call + duration // 2 for call, duration in zip(calls, durations, strict=True)]
     total_time = max(max(timestamps) - min(timestamps), 1)
     is_possible = (
-        overlap((client for client, _, _ in timed), calls, ends) <= tolerance and min(durations) <= 20 * total_time
+        overlap((client for client, _, _ in timings), calls, ends) <= tolerance and min(durations) <= 20 * total_time
     )
     return sum(durations) / total_time if is_possible else None

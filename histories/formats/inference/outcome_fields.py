@@ -1,8 +1,14 @@
-"""Infers which fields with recognized names hold the outcomes of operations.
+"""Finds the fields that say whether an operation succeeded, among those with recognized names.
 
-Three meanings are flags: `found` (a read found its key), `swapped` (a condition held) and `unknown` (a timeout).
-`outcome` is a status, `error` is empty on success, and `remark` is free text that may mention a failure.
-`sample.free(meaning)` lists the unassigned fields with a fitting name. `TESTING_OPS` are cas and conditional writes.
+The name alone is not enough: `result=ok` is a status, but `result=5` is a response, and `state=leader` is neither.
+`RESULT_RULES` and `STATUS_RULES` decide by the values. Each returns True for an outcome, False for anything else, and
+None if it does not apply. The possible roles are:
+
+    outcome   a status                               found     a flag: the read found its key
+    error     empty on success                       swapped   a flag: the condition held
+    remark    free text that may mention a failure   unknown   a flag: the operation timed out
+
+`sample.free(role)` lists the unassigned fields with a fitting name. `TESTING_OPS` are cas and conditional writes.
 """
 
 from typing import Final
@@ -59,7 +65,7 @@ def refusals_in_a_flag(sample: Sample) -> None:
     if refused & TESTING_OPS and not refused & {"write", "put"}:  # Plain writes have no condition to fail.
         subject = f"what false in `{flag.name}` means"
         choices = {
-            "a failure": field_option("swapped"),
+            "a failure": field_option("swapped"),  # No field is `swapped`.
             "the condition did not hold": field_option("swapped", flag.name),
         }
         builder.ambiguities[subject] = Ambiguity(subject, choices, only_adds=True)
@@ -76,7 +82,8 @@ def _omits_refusals(sample: Sample, field: Field) -> bool:
 
 
 def _assign_flag(sample: Sample, meaning: str) -> None:
-    # With `found=ok`, the field still says whether writes succeeded.
+    """Assign `found`, `swapped` or `unknown` to the first boolean field with a fitting name."""
+    # If the user passed `--fields found=ok`, the field `ok` is also the outcome: it says whether writes succeeded.
     outcome_fields = fields_suggesting("outcome", sample.builder.fields_for(meaning))
     outcome_fields = [field for field in outcome_fields if not _omits_refusals(sample, sample.field(field))]
     sample.builder.assign("outcome", *(field for field in outcome_fields if "output" not in candidate_meanings(field)))
@@ -102,7 +109,7 @@ class _Candidate:
         self.field = field
         self.values = field.responses()
         self.read_values = field.responses(READ_OPS)
-        self.known_meanings = {*map(known_meaning, self.values)}
+        self.known_meanings = {*map(known_meaning, self.values)}  # None stands for an unknown word.
         self.others = [other for other in sample.free() if other is not field]
         self.rivals = [other for other in self.others if other.suggests("output", "value")]
         """The other fields that may hold the responses."""

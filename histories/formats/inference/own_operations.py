@@ -1,4 +1,7 @@
-"""Rules for the operations of a custom model. They never depend on an operation's name, or change a value.
+"""Finds the input and output fields of a file that is checked with a custom ("own") model.
+
+For example, `op=deposit arg=5 result=12` gives `--fields input=arg,output=result`. Only the model knows what `deposit`
+does, so these rules never interpret an operation's name or change a value.
 
 The rules assign meanings to *free* (unassigned) fields. `value` is a field that may hold both inputs and outputs, and
 `none` is an ignored one. `choose_fields` applies its first choice, and records the others as an ambiguity. In a choice,
@@ -43,20 +46,20 @@ def infer_own_responses(builder: MappingBuilder, history: History) -> None:
     """Leave responses unchanged unless the user maps them, and ask about responses such as `timeout`."""
     builder.assign_kinds(history.columns.functions)
     responses = ResponseViews(history, builder.build())
-    lost: list[tuple[str, str]] = []
+    timeouts: list[tuple[str, str]] = []  # such as ("answers", "deposit:timeout")
     for f in builder.names:
         outputs = responses.distinct(responses.cells_of(f, responses.columns.output))
         if all(flag != "answers" for flag, _ in builder.options):  # Without `--answers`, only timeouts matter.
             outputs = {*filter(is_lost, outputs - responses.written)}
         scalars = {option_token(value): value for value in outputs if type(value) is not tuple}
-        for token, value in sorted({ALL: None, **scalars}.items()):
+        for token, value in sorted({ALL: None, **scalars}.items()):  # `ALL` is the wildcard `<all>`.
             if user_meaning := builder.user_meaning(f, token):
                 builder.responses.setdefault(f, {})[token] = user_meaning
             elif type(value) is str and value not in responses.written and not value.isdecimal() and is_lost(value):
-                lost.append(("answers", f"{option_token(f)}:{token}"))
-    if lost:
-        subject = f"what `{lost[0][1]}` means"
-        choices = {"a response": dict.fromkeys(lost, "value"), "outcome unknown": dict.fromkeys(lost, "info")}
+                timeouts.append(("answers", f"{option_token(f)}:{token}"))
+    if timeouts:
+        subject = f"what `{timeouts[0][1]}` means"
+        choices = {"a response": dict.fromkeys(timeouts, "value"), "outcome unknown": dict.fromkeys(timeouts, "info")}
         # An unknown outcome can only remove violations (`only_excuses`), so a valid verdict needs no second check.
         builder.ambiguities[subject] = Ambiguity(subject, choices, only_excuses=True)
 
@@ -141,20 +144,22 @@ def _other_fields(sample: Sample) -> None:
     builder = sample.builder
     for field in sample.free():
         operations = _operations_with(sample, field)
-        is_everywhere = operations == {*sample.functions}
-        is_remark = (
-            is_metadata(field) and (is_everywhere or field.stem in IGNORABLE_FIELDS) and field.stem not in _ARGUMENTS
+        all_operations_have_it = operations == {*sample.functions}
+        is_irrelevant = (
+            is_metadata(field)
+            and (all_operations_have_it or field.stem in IGNORABLE_FIELDS)
+            and field.stem not in _ARGUMENTS
         )
-        if not operations or is_remark:
+        if not operations or is_irrelevant:
             continue
         meanings = _open_meanings(sample, operations)
-        is_argument = not is_everywhere or len(operations) == 1 or field.stem in _ARGUMENTS
+        is_argument = not all_operations_have_it or len(operations) == 1 or field.stem in _ARGUMENTS
         is_argument |= field.suggests("input", "output", "value")
         if not meanings and not is_argument:
             continue
-        unsupported = None if meanings else _EXTRA_FIELD
-        # The first meaning is the default. A field that all operations have is ignored by default.
-        meanings = ["none", *meanings] if is_everywhere and "output" in meanings else [*meanings, "none"]
+        unsupported = None if meanings else _EXTRA_FIELD  # No role is left for a possible argument.
+        # The first meaning is the default. A possible output that all operations have is ignored by default.
+        meanings = ["none", *meanings] if all_operations_have_it and "output" in meanings else [*meanings, "none"]
         choices = {
             "irrelevant" if meaning == "none" else f"the {meaning}": field_option(
                 meaning, *builder.fields_for(meaning), field.name

@@ -1,7 +1,11 @@
-"""Finds fields that may change what operations mean: conditions of writes, and the ids of transactions.
+"""Detects leftover fields that are unsafe to ignore, because they may change what operations mean.
 
-`unknown_fields.py` calls this before it ignores a field. A suspected meaning cannot be checked automatically, so the
-user gets its advice. The `guess_*` functions cheaply predict from a file's bytes whether a rule would apply.
+- A write condition: `write value=5 guard=4`, where no read has a `guard`.
+- A transaction id: a client has `batch=a` on two operations in a row, and then `batch=b` on the next two.
+
+`unknown_fields.py` calls `unsupported_meaning` before it ignores a field. Such a suspicion cannot be checked
+automatically, so the result is advice for the user. The `guess_*` functions cheaply predict from a file's bytes whether
+a rule would apply.
 """
 
 import re
@@ -50,27 +54,28 @@ def is_metadata(field: Field) -> bool:
 
 def _only_writes_have(sample: Sample, field: Field) -> bool:
     """Return whether some update has a value in the field, while other operations have none or a placeholder."""
-    changes = sample.present_kinds & MUTATING_OPS - _LOCKING
+    update_kinds = sample.present_kinds & MUTATING_OPS - _LOCKING
     # In an event log (`invocations`), a condition must be in the invocation.
-    own = field.inputs(changes) | (set() if sample.builder.invocations else field.responses(changes))
-    others = field.inputs(sample.present_kinds - changes)
-    if not own - others or field.name == "logged" or _is_request_id(field, changes):
+    in_updates = field.inputs(update_kinds) | (set() if sample.builder.invocations else field.responses(update_kinds))
+    in_others = field.inputs(sample.present_kinds - update_kinds)
+    if not in_updates - in_others or field.name == "logged" or _is_request_id(field, update_kinds):
         return False
-    if field.stem in _ANNOTATIONS and not any(re.search(_CONDITION_WORDS, str(value)) for value in own):
+    if field.stem in _ANNOTATIONS and not any(re.search(_CONDITION_WORDS, str(value)) for value in in_updates):
         return False
-    rows = zip(sample.field_for("key").values_for(changes), field.values_for(changes), strict=True)
+    rows = zip(sample.field_for("key").values_for(update_kinds), field.values_for(update_kinds), strict=True)
     writes = [(key, value) for key, value in rows if value is not None]
-    if field.suggests("version", "expected") and len({*writes}) < len(writes):  # each write makes a new version
+    # Each write creates a new version, so a version that repeats on one key suggests an expected version.
+    if field.suggests("version", "expected") and len({*writes}) < len(writes):
         return True
-    if sample.present_kinds == changes:  # nothing to compare with
-        return not is_metadata(field) and not changes.isdisjoint(("write", "put", "insert"))
-    return not others or (field.is_exclusive_to(changes) and not is_metadata(field))
+    if sample.present_kinds == update_kinds:  # The file has only updates, so the field's name must decide.
+        return not is_metadata(field) and not update_kinds.isdisjoint(("write", "put", "insert"))
+    return not in_others or (field.is_exclusive_to(update_kinds) and not is_metadata(field))
 
 
-def _is_request_id(field: Field, changes: set[str]) -> bool:
+def _is_request_id(field: Field, update_kinds: set[str]) -> bool:
     """Return whether the field is a unique id such as `request_id`. A repeated id may mark a deduplicated retry."""
     is_named = field.suggests("id") or field.stem in ("traceid", "spanid", "idempotencykey", "msgid", "messageid")
-    ids = [value for value in field.values_for(changes) if value is not None]
+    ids = [value for value in field.values_for(update_kinds) if value is not None]
     return is_named and field.stem != "id" and len({*ids}) == len(ids)
 
 
@@ -98,7 +103,11 @@ def _may_identify_transactions(sample: Sample, field: Field) -> bool:
 
 
 class _Runs:
-    """The runs of consecutive operations of a client that have one value in a field."""
+    """Splits each client's operations into *runs*: consecutive operations with the same value in the field.
+
+    If client 1 has the values a, a, b, then `owners` is [(1, a), (1, b)] and `sizes` is [2, 1]. `timed` has every
+    operation's (client, value), in invocation order.
+    """
 
     def __init__(self, sample: Sample, field: Field) -> None:
         self.sample = sample
@@ -109,10 +118,10 @@ class _Runs:
         self.timed = [(client, value) for _, client, value in sorted(rows, key=lambda row: row[0] or 0)]
         self.by_client: defaultdict[Any, list[Any]] = defaultdict(list)
         for client, value in self.timed:
-            self.by_client[client or value].append(value)  # without clients, the statements of transactions interleave
+            # Without a client, group by value, since transactions interleave.
+            self.by_client[client or value].append(value)
         runs = [(c, value, len([*run])) for c, values in self.by_client.items() for value, run in groupby(values)]
         self.owners = [(client, value) for client, value, _ in runs if value not in (None, ())]
-        """The client and the value of each run."""
         self.sizes = [size for _, value, size in runs if value not in (None, ())]
 
     @property
@@ -136,8 +145,10 @@ def _values_of_one_client_each(runs: _Runs) -> bool:
     """`batch=a` twice, then `batch=b` twice. Under a known name such as `trace`, a client needs several runs."""
     field = runs.field
     has_several = len(runs.owners) > len(dict(runs.owners))  # Some client has more than one run.
-    is_of_test = field.is_context or field.suggests("node", "remark", "time") or len(runs.by_client) == 1
-    return runs.are_short and not runs.are_shared and (not is_metadata(field) or (has_several and not is_of_test))
+    may_describe_test = field.is_context or field.suggests("node", "remark", "time") or len(runs.by_client) == 1
+    return (
+        runs.are_short and not runs.are_shared and (not is_metadata(field) or (has_several and not may_describe_test))
+    )
 
 
 def _numbers_that_each_client_counts(runs: _Runs) -> bool:
@@ -147,8 +158,8 @@ def _numbers_that_each_client_counts(runs: _Runs) -> bool:
         return False
     # A phase has one unbroken run per value, across all clients.
     is_phase = len([*groupby(value for _, value in runs.timed)]) == len({*field.in_invocations})
-    is_of_keys = sample.determines(sample.builder.fields_for("key"), field.name)
-    return not is_phase and not is_of_keys and 2 * sum(size > 1 for size in runs.sizes) >= len(runs.sizes)
+    follows_from_key = sample.determines(sample.builder.fields_for("key"), field.name)
+    return not is_phase and not follows_from_key and 2 * sum(size > 1 for size in runs.sizes) >= len(runs.sizes)
 
 
 TRANSACTION_RULES: Final = (_named_like_transactions, _values_of_one_client_each, _numbers_that_each_client_counts)

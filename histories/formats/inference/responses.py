@@ -1,9 +1,14 @@
-"""Infers which responses are status tokens rather than values, and the operation kinds that responses reveal.
+"""Decides which responses are status words (*tokens*) rather than data.
 
-For example, `read → nil` means null, and `write → timeout` means `info`. The meaning `value` leaves a response as it
-is. `index.decide(f, token, meanings)` applies the user's meaning or the first one, and records the others as an
-ambiguity. The token `ALL` stands for all responses of `f`, and `ECHO` for those that equal the input. With
-`anywhere=False`, the user's option counts only if it names the operation, as in `read:nil=null`.
+    write 5 → 5          echoes its input (the token `ECHO`), and means `ok`
+    write 6 → timeout    means `info`: the outcome is unknown
+    read → nil           means `null`
+    read → 5             means `value`: it stays as it is
+
+`index.responses[f]` has the distinct responses to the recorded operation name `f`, and `index.names[f]` is the models'
+name for it. `index.decide(f, token, meanings)` applies the user's meaning or the first one, and records the others as
+alternatives. The token `ALL` stands for all responses to `f`. With `anywhere=False`, the user's option counts only if
+it names the operation, as in `--answers read:nil=null`.
 """
 
 import re
@@ -72,10 +77,14 @@ def infer_responses(builder: MappingBuilder, history: History) -> None:
     if builder.is_set:
         _decide_set_responses(index)
         return
+
+    # Resolve names such as `pop`, and validate the inputs.
     rename_by_context(index)
     _require_inputs(index)
     _require_pairs(index)
     _ask_about_options(index)
+
+    # Explain responses in bulk where possible, and then decide the remaining ones individually.
     for step in (*WHOLE_OPERATION_RULES, rename_by_responses, _decide_tokens, *INPUT_RULES):
         for f in index.responses:
             step(index, f)
@@ -104,8 +113,8 @@ def _require_inputs(index: ResponseIndex) -> None:
     builder = index.builder
     has_only_tags = bool(builder.fields_for("tag")) and index.read_responses <= {None}
     writes = [] if builder.is_user_specified("input") or has_only_tags else index.names_of(WRITE_OPS)
-    is_lost = writes and not any(any(index.cells_of(f, index.columns.input, ok=False)) for f in writes)
-    if is_lost and all(known_meaning(response) for f in writes for response in index.responses[f]):
+    all_inputs_null = writes and not any(any(index.cells_of(f, index.columns.input, ok=False)) for f in writes)
+    if all_inputs_null and all(known_meaning(response) for f in writes for response in index.responses[f]):
         why = "every write writes null: specify the value field, as in --fields input=NAME"
         unused = ", ".join(builder.fields_for("none"))
         raise HistoryError(f"{why} (unmapped fields: {unused})" if unused else why)
@@ -125,8 +134,14 @@ def _ask_about_options(index: ResponseIndex) -> None:
     if index.has_lists or builder.is_jepsen or builder.is_user_specified(meaning):
         return
     for f in index.names_of({"write", "put"}):
-        seconds = (argument[1] for argument in index.inputs(f) if type(argument) is tuple and len(argument) > 1)
-        options = {argument for argument in seconds if type(argument) is str and argument.lower() in _REDIS_SET_OPTIONS}
+        second_arguments = (
+            argument[1] for argument in index.inputs(f) if type(argument) is tuple and len(argument) > 1
+        )
+        options = {
+            argument
+            for argument in second_arguments
+            if type(argument) is str and argument.lower() in _REDIS_SET_OPTIONS
+        }
         if options:
             choices = {"a part of the value": field_option(meaning, *builder.fields_for(meaning))}
             builder.ask(f"what `{min(options)}` in the input of {f} is", choices, _OPTION)
@@ -140,14 +155,14 @@ def _echoes(index: ResponseIndex, f: str) -> None:
     if not may_echo or types(responses - {None}) <= {bool} or all(map(is_blank, responses)):
         return
     pairs = index.pairs(f)
-    others = {response for argument, response in pairs if argument != response}
+    non_echoes = {response for argument, response in pairs if argument != response}
     has_echo = any(argument == response and not is_blank(argument) for argument, response in pairs)
     if not has_echo:
         return
-    if kind != "cas" and not all(type(response) is bool or known_text_meaning(response) for response in others):
+    if kind != "cas" and not all(type(response) is bool or known_text_meaning(response) for response in non_echoes):
         return
     if index.decide(f, ECHO, ["value", "ok"] if index.updates_counter(f) else ["ok"]) == "ok":
-        index.responses[f] = others | (responses & {None})
+        index.responses[f] = non_echoes | (responses & {None})
 
 
 def _other_spelling(index: ResponseIndex, f: str) -> None:
@@ -157,9 +172,9 @@ def _other_spelling(index: ResponseIndex, f: str) -> None:
     if encoded:
         recurs = sum(index.values[cell] in encoded for cell in index.cells_of(f, index.columns.output)) > 1
         # A single such response may be a bug in the system.
-        is_clear = recurs or index.has_counter or "b'" in str(encoded)
-        is_clear &= not index.builder.is_jepsen  # Jepsen's checkers distinguish "5" from 5.
-        if index.decide(f, ALL, ["decoded"] if is_clear else ["value", "decoded"]) == "decoded":
+        is_surely_encoded = recurs or index.has_counter or "b'" in str(encoded)
+        is_surely_encoded &= not index.builder.is_jepsen  # Jepsen's checkers distinguish "5" from 5.
+        if index.decide(f, ALL, ["decoded"] if is_surely_encoded else ["value", "decoded"]) == "decoded":
             index.responses[f] = {*map(index.decoded, index.responses[f])}
             return
     elif any(_mentions_written(index, text) for text in unexplained):
@@ -176,13 +191,13 @@ def _unexplained_responses(index: ResponseIndex, f: str) -> list[Any]:
     if not returns_values or not index.kinds & MUTATING_OPS or "transfer" in index.kinds:
         return []
     if index.has_counter:
-        are_plain = types(index.responses[f] - {None}) <= {int}
+        are_explained = types(index.responses[f] - {None}) <= {int}
     else:
         lists = (
             response for response in index.read_responses if type(response) is tuple and index.kinds & {"add", "drain"}
         )
-        are_plain = not all(map(index.written.isdisjoint, chain([index.read_responses], lists)))
-    return [] if are_plain else sorted(filter(None, index.responses[f]), key=repr)[:50]
+        are_explained = not all(map(index.written.isdisjoint, chain([index.read_responses], lists)))
+    return [] if are_explained else sorted(filter(None, index.responses[f]), key=repr)[:50]
 
 
 def _mentions_written(index: ResponseIndex, response: Any) -> bool:
@@ -214,6 +229,7 @@ def _text_before_append(index: ResponseIndex, f: str) -> None:
     ]
     old_text_count = sum(not response.endswith(suffix) for suffix, response in pairs)
     if 2 * old_text_count >= len(pairs) > 0 or index.builder.user_meaning(f, ALL, anywhere=False) == "previous":
+        # With more than a few such responses, assume a convention, and do not offer to check them as new texts.
         meanings = ["previous"] if old_text_count > MAX_STATUS_TOKENS else ["previous", "value"]
         if index.decide(f, ALL, meanings, anywhere=False) == "previous":
             index.responses[f] -= {"", *(response for _, response in pairs)}
@@ -241,9 +257,9 @@ def _decide_tokens(index: ResponseIndex, f: str) -> None:
         is_written = value not in responses.unexplained
         is_value = is_written or (value is not None and value == index.initial)
         # An option without the name of an operation, such as `done=ok`, may be meant for another use of the word.
-        is_for_changes = is_written or builder.options.get(("answers", option_token(value))) == "ok"
-        is_for_outcomes = any(option_token(value) in tokens for tokens in builder.outcomes.values())
-        anywhere = not is_for_outcomes and not (responses.is_read and is_for_changes)
+        may_be_for_updates = is_written or builder.options.get(("answers", option_token(value))) == "ok"
+        is_also_status = any(option_token(value) in tokens for tokens in builder.outcomes.values())
+        anywhere = not is_also_status and not (responses.is_read and may_be_for_updates)
         meanings = ["value"] if is_value else meanings_for(index, f, value)
         index.decide(f, option_token(value), meanings, anywhere=anywhere)
 
@@ -261,22 +277,22 @@ class _OperationResponses:
 
     @cached_property
     def texts(self) -> set[str]:
-        """The strings in `unexplained`, except for any that start like an appended piece."""
+        """The unexplained strings. After `append "abc"`, any text that starts with `abc` counts as explained."""
         texts = {value for value in self.unexplained if type(value) is str}
         if "append" not in self.index.kinds or not texts:
             return texts
         # Only the first three characters are compared. Shorter pieces are handled after the loop.
-        unexplained = {text[:3] for text in texts} - {""}
+        prefixes = {text[:3] for text in texts} - {""}
         for piece in self.index.written:
-            if not unexplained:  # Usually, the first few pieces explain all prefixes.
+            if not prefixes:  # Usually, the first few pieces explain all prefixes.
                 break
             if type(piece) is str and len(piece) >= 3:
-                unexplained.discard(piece[:3])
-        if not unexplained:
+                prefixes.discard(piece[:3])
+        if not prefixes:
             return texts & {""}
         written = self.index.written
-        unexplained = {text for text in unexplained if text[:1] not in written and text[:2] not in written}
-        return {text for text in texts if not text or text[:3] in unexplained}
+        prefixes = {text for text in prefixes if text[:1] not in written and text[:2] not in written}
+        return {text for text in texts if not text or text[:3] in prefixes}
 
 
 def _known_texts(responses: _OperationResponses) -> set[Any]:
@@ -335,9 +351,9 @@ def _input_for_nothing(index: ResponseIndex, f: str) -> None:
 def _unused_arguments(index: ResponseIndex, f: str) -> None:
     """`get in=a` and `get in=b` may ask for different things. The model has no use for the input."""
     builder, columns = index.builder, index.columns
-    takes_none = index.names[f] in ("read", "get", "dequeue", "pop", "delete") and "transfer" not in index.kinds
+    takes_no_input = index.names[f] in ("read", "get", "dequeue", "pop", "delete") and "transfer" not in index.kinds
     if (
-        not takes_none
+        not takes_no_input
         or not builder.fields_for("input")
         or builder.is_user_specified("input")
         or builder.format != "records"
@@ -349,8 +365,8 @@ def _unused_arguments(index: ResponseIndex, f: str) -> None:
     rows = zip(*(map(index.values.__getitem__, ids) for ids in value_ids), strict=True)
     arguments = {
         argument
-        for argument, *others in rows
-        if not is_blank(argument) and type(argument) is not tuple and argument not in others
+        for argument, *key_and_output in rows
+        if not is_blank(argument) and type(argument) is not tuple and argument not in key_and_output
     }
     if len(arguments) > 1 or (index.names[f] == "delete" and any(arguments - index.placeholders)):
         choices = {"irrelevant": field_option("input", *builder.fields_for("input"))}

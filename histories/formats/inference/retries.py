@@ -1,7 +1,11 @@
-"""Finds a field that may identify the attempts of one request, and asks whether the store deduplicates them.
+"""Detects records that may be retries of one request, and asks whether the store deduplicates them.
 
-By default, attempts are separate operations. With `--fields retry=client+seq`, `mapping/retries.py` merges them. The
-*scope* is the set of fields that identify a request: the id alone, or the id with the client.
+    client=1 seq=2 append a status=timeout
+    client=1 seq=2 append a status=ok
+
+By default, these are two operations, so `a` may be appended twice. With the alternative `--fields retry=client+seq`,
+`mapping/retries.py` merges them, and a second `a` is a violation. The *scope* is the set of fields that identify a
+request: the id alone, or the id with the client.
 """
 
 from collections.abc import Hashable, Sequence
@@ -27,27 +31,27 @@ def ask_about_retries(sample: Sample) -> None:
         return
     records = _Records(sample)
     free = [field.name for field in sample.free()]
-    named = [name for name in (*free, *builder.fields_for("id")) if _is_named_like_request_id(name)]
+    named_like_ids = [name for name in (*free, *builder.fields_for("id")) if _is_named_like_request_id(name)]
     unrecognized = [name for name in free if not candidate_meanings(name) and not names_transaction(name)]
-    unnamed = [name for name in unrecognized if not is_metadata(sample.field(name))]
+    other_candidates = [name for name in unrecognized if not is_metadata(sample.field(name))]
 
-    for field in dict.fromkeys((*named, *unnamed)):
+    for field in dict.fromkeys((*named_like_ids, *other_candidates)):
         # In a short file, the counters of two clients may agree by chance. So the narrower scope comes first.
         per_client = tuple(dict.fromkeys((*builder.fields_for("client"), field)))
         scope_by_count: dict[int, tuple[str, ...]] = {}  # Scopes that find equally many retries are offered once.
         for scope in dict.fromkeys((per_client, (field,))):
-            if retry_count := records.count_retries(scope, must_differ=field not in named):
+            if retry_count := records.count_retries(scope, must_differ=field not in named_like_ids):
                 scope_by_count.setdefault(retry_count, scope)
         if not scope_by_count:
             continue
 
-        unused = [field] if field in named and field in free else []
-        no_retries = {**field_option("retry"), **field_option("none", *unused)}
+        ignored = [field] if field in named_like_ids and field in free else []
+        no_retries = {**field_option("retry"), **field_option("none", *ignored)}
         choices: dict[str, Options] = {"separate operations": no_retries}
         for _, scope in sorted(scope_by_count.items()):
             choices[f"one request for each {'+'.join(scope)}"] = field_option("retry", *scope)
         builder.ask(f"whether records with the same `{field}` are retries that the store applies once", choices)
-        builder.assign("none", *unused)
+        builder.assign("none", *ignored)
         return
 
 
@@ -81,14 +85,14 @@ class _Records:
         repeated updates, and the reads whose outcome differs.
         """
         ids = values_at(request_ids(self._table, fields), self._layout.invocation_rows)
-        first: dict[Hashable, int] = {}
+        first_by_id: dict[Hashable, int] = {}
         count = 0
         for kind, indices in self._sample.kind_rows.items():
             is_read = kind in READ_ONLY_OPS
             for index in indices:
                 if ids[index] is None:
                     continue
-                earlier = first.setdefault((ids[index], is_read), index)  # A read may reuse the id of a write.
+                earlier = first_by_id.setdefault((ids[index], is_read), index)  # A read may reuse the id of a write.
                 if earlier == index:
                     continue
                 if not is_read and not self._is_same_request(earlier, index):
@@ -99,7 +103,7 @@ class _Records:
         return count
 
     def _is_same_request(self, one: int, other: int) -> bool:
-        """`value` may hold the response, which an attempt that timed out lacks."""
+        """Whether two operations have the same name, key and inputs. A missing `value` may be a lost response."""
         values = {self._values[one], self._values[other]} - {None}
         return self._requests[one] == self._requests[other] and len(values) < 2
 
@@ -115,6 +119,7 @@ class _Records:
 
     @cached_property
     def _endings(self) -> list[Any]:
+        """Each operation's status fields, and whether it never returned."""
         outcomes = self._cells(self._layout.completion_rows, "type", "outcome", "error", "unknown")
         return [(outcome, end is None) for outcome, end in zip(outcomes, self._layout.completed, strict=True)]
 

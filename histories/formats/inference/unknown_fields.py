@@ -1,8 +1,13 @@
-"""Infers the possible meanings of fields with unrecognized names from their values, and asks if there are several.
+"""Decides what to do with the fields that no earlier rule recognized, judging by their values.
 
-This step handles the fields that the other rules left. For example, `shard=a` may be the key. By default, it is ignored
-(`none`), and `--fields key=shard` is recorded as an alternative. A *group* is the operations that share a value in the
-field. The `guess_*` functions cheaply predict whether a file in a known format needs these rules.
+    write input=5 shard=a      read output=5 shard=a
+    write input=6 shard=b      read output=6 shard=b
+
+Each value is read in the *group* (the operations with one `shard`) that wrote it, so `shard` may be the key.
+`MEANING_RULES` collect such possibilities. Unless one of `CERTAINTY_RULES` applies, the field is ignored (`none`), and
+`--fields key=shard` is recorded as an alternative.
+
+The `guess_*` functions and `is_irrelevant` cheaply predict whether a file in a known format needs these rules.
 """
 
 import re
@@ -44,7 +49,7 @@ def account_for_the_rest(sample: Sample) -> None:
 
 
 def _account(sample: Sample, field: Field) -> None:
-    """Find every meaning that the field may still have, and ask if there are several."""
+    """Assign the field its most likely meaning, and record the other possible ones as alternatives."""
     builder = sample.builder
     candidates = dict.fromkeys(meaning for rule in MEANING_RULES for meaning in rule(sample, field))
     possible = [meaning for meaning in candidates if not builder.is_user_specified(meaning)]
@@ -92,14 +97,15 @@ def guess_lacking_field_of_jepsen(preview: FilePreview) -> bool:
 def is_irrelevant(preview: FilePreview, field: str, records: int) -> bool:
     """Return whether an unknown JSON field is irrelevant, because it is constant or unique to each record."""
     is_unknown = stem(field) not in IGNORABLE_FIELDS and candidate_meanings(field).keys() <= {"id", "index", "remark"}
-    is_complete = any(preview.columns.input) and any(preview.columns.output)
-    if not is_unknown or names_transaction(field) or preview.format == "jepsen" or not is_complete:
+    has_values = any(preview.columns.input) and any(preview.columns.output)
+    if not is_unknown or names_transaction(field) or preview.format == "jepsen" or not has_values:
         return False
-    entry = re.compile(b'"%s": ?(?:"[^"]*"|[0-9]+[,}])' % re.escape(field.encode()))
-    if (found := entry.search(preview.data)) and preview.data.count(found[0]) == records:
+    name_and_value = re.compile(b'"%s": ?(?:"[^"]*"|[0-9]+[,}])' % re.escape(field.encode()))
+    # Constant: the first occurrence, such as `"env": "ci"`, repeats in every record.
+    if (found := name_and_value.search(preview.data)) and preview.data.count(found[0]) == records:
         return True
     may_be_id = preview.format == "paired" and "remark" not in candidate_meanings(field)
-    return may_be_id and len({*entry.findall(preview.data)}) == records > 3
+    return may_be_id and len({*name_and_value.findall(preview.data)}) == records > 3
 
 
 def _is_ignorable(field: Field) -> bool:
@@ -141,6 +147,7 @@ def _may_identify(field: Field) -> bool:
     """Whether every operation has a name or a number in the field, and some share one."""
     cells = field.in_invocations
     values = {*field.in_invocations}
+    # A file of up to three operations is too short to expect a repeated value.
     has_duplicates = len(values) > 1 and (len(values) < len(cells) or len(cells) <= 3)
     are_names = None not in values and not types(values) & {bool, float}
     return has_duplicates and are_names and not field.suggests("remark", "time") and not _is_ignorable(field)
@@ -162,20 +169,22 @@ def _may_be_the_key(sample: Sample, field: Field) -> Iterator[str]:
     values = {*field.in_invocations}
     if not _may_identify(field) or field.is_context or {"transfer", "txn"} & sample.present_kinds:
         return
-    are_words = all(type(value) is str and len(value) > 1 and known_meaning(value) for value in values)
-    if are_words or sample.determines(keys, field.name):
+    are_statuses = all(type(value) is str and len(value) > 1 and known_meaning(value) for value in values)
+    if are_statuses or sample.determines(keys, field.name):
         return
 
-    # Splitting an existing key needs stronger evidence than finding the only key.
-    inside, across = _count_value_flows(sample, field.in_invocations)
+    same_group_reads, cross_group_reads = _count_value_flows(sample, field.in_invocations)
     is_phase = len([*groupby(field.in_invocations)]) == len(values)  # Each value has one unbroken run.
     are_numbers = int in types(values)
+
+    # If there is a key already, splitting it needs positive evidence. Otherwise, few contradictions are enough.
     if any(stem(key) in STANDARD_NAMES or len(sample.field(key).inputs()) > 1 for key in keys):
-        is_of_clients = sample.determines(sample.builder.fields_for("client"), field.name)
-        is_clear = inside > 1 or (inside and not are_numbers and not is_of_clients)
-        fits = is_clear and not across and not is_phase
+        follows_from_client = sample.determines(sample.builder.fields_for("client"), field.name)
+        has_evidence = same_group_reads > 1 or (same_group_reads and not are_numbers and not follows_from_client)
+        fits = has_evidence and not cross_group_reads and not is_phase
     else:
-        fits = across <= (0 if is_phase and are_numbers else 1 + inside // 4)  # a faulty system may mix up keys
+        # A faulty system may mix up keys. The allowance is a tuning choice: a larger one offers more false keys.
+        fits = cross_group_reads <= (0 if is_phase and are_numbers else 1 + same_group_reads // 4)
     if fits:
         yield "key"
 
@@ -207,8 +216,8 @@ def _surely_key(sample: Sample, field: Field, possible: list[str]) -> list[str] 
     is_named = base_name(field.name) in MAYBE_KEYS or field.stem.endswith("key")
     if "key" not in possible or "output" in possible or not is_named or sample.builder.fields_for("key"):
         return None
-    is_of_clients = sample.determines(sample.builder.fields_for("client"), field.name)
-    if is_of_clients:
+    follows_from_client = sample.determines(sample.builder.fields_for("client"), field.name)
+    if follows_from_client:
         return None
     _, across_groups = _count_value_flows(sample, field.in_invocations)
     return None if across_groups else ["key"]
@@ -230,9 +239,10 @@ CERTAINTY_RULES: Final = (_surely_outcome, _surely_key, _needed_for_responses)
 
 
 def _count_value_flows(sample: Sample, groups: Sequence[Any]) -> tuple[int, int]:
-    """Count the values that were read in a group that wrote them, and the values that were read in another group.
+    """Return how many values were read in a group that wrote them, and how many in another group.
 
-    A counter's value comes from another group if it exceeds the total that was added in its own.
+    `groups` has each operation's value in the candidate key field. A counter's value comes from another group if it
+    exceeds the total that was added in its own.
     """
     writer_groups = defaultdict(set)
     added = Counter[Any]()

@@ -1,8 +1,14 @@
-"""Rules for whether a field with an unrecognized name holds inputs or responses.
+"""Decides whether a field with an unrecognized name may hold inputs or responses.
 
-A meaning is possible if any of its rules holds. `value` means that the field holds both. A field is *late* if it
-behaves like a response: some completed operation lacks it, or the invocations of reads do. It is *exclusive* to some
-operations if all others leave it empty or have a placeholder.
+    write arg=5
+    read  saw=5
+
+`saw` may be the `output`: it has a written value, and the read has no other response. Two more signs support this. It
+is *exclusive* to reads: other operations leave it empty or have a placeholder. It is also *late*, like a response: some
+completed operation lacks it or, in an event log, the invocations of reads do.
+
+A meaning is possible if any of its rules holds. `value` means that the field holds both inputs and responses.
+`sample.written()` and `sample.read()` are the values in the fields that have been assigned so far.
 """
 
 from collections.abc import Iterator
@@ -42,25 +48,27 @@ def response_score(sample: Sample, field: Field) -> int:
         return 2 if tuple in types(values) else 0  # Lists may be set elements or balances.
     is_counter = bool(sample.present_kinds & (COUNTER_OPS | {"add"}))
     written = {*map(str, sample.written())}
-    fitting = sum(text.isdecimal() if is_counter else text in written for text in map(str, values))
-    is_rich = fitting > 2 and not is_counter
+    plausible_count = sum(text.isdecimal() if is_counter else text in written for text in map(str, values))
+    has_many_matches = plausible_count > 2 and not is_counter
     is_late = sample.is_late(field)
-    is_own = is_late and field.is_exclusive_to(READ_OPS | COUNTER_OPS, completions=True)
-    fits = 2 * fitting >= len(values) or (fitting and is_own)
-    return 1 + sum((is_rich, is_late, is_own)) if fits else 0
+    is_exclusive = is_late and field.is_exclusive_to(READ_OPS | COUNTER_OPS, completions=True)
+    fits = 2 * plausible_count >= len(values) or (plausible_count and is_exclusive)
+    # one point for fitting, and one for each further sign
+    return 1 + sum((has_many_matches, is_late, is_exclusive)) if fits else 0
 
 
 def lacks_responses(sample: Sample, field: Field) -> bool:
     """Return whether reads still need a response field.
 
-    A register's reads may all be null. In that case they need one only if `field` has written values, for reads only.
+    An assigned field in which all reads are null may be correct, because a register starts as null. Then they need one
+    only if `field` is better: it is exclusive to reads, and has written values.
     """
     may_start_as_null = sample.present_kinds.isdisjoint(COUNTER_OPS | {"add", "transfer"})
-    may_be_null = sample.field_for("output", "value") and may_start_as_null
+    nulls_are_plausible = sample.field_for("output", "value") and may_start_as_null
     is_better = (
         field.is_exclusive_to(READ_OPS, completions=True) and elements(field.responses(READ_OPS)) & sample.written()
     )
-    return not sample.read() and bool(is_better or not may_be_null)
+    return not sample.read() and bool(is_better or not nulls_are_plausible)
 
 
 def fills_responses(sample: Sample, field: Field) -> bool:
@@ -104,7 +112,7 @@ class _Candidate:
 
     @cached_property
     def silent_values(self) -> set[Any]:
-        """The values in the field, if only silent operations have it."""
+        """The field's values if it is exclusive to the `silent_kinds`, and otherwise an empty set."""
         return (
             self.field.responses(self.silent_kinds)
             if self.field.is_exclusive_to(self.silent_kinds, completions=True)

@@ -1,8 +1,12 @@
-"""Infers which fields hold the inputs and responses of operations.
+"""Finds the fields that hold the inputs and responses of operations.
 
-`fields.py` runs these rules. They assign the meanings `input`, `output` and `value` (both in one field) to *free*, or
-unassigned, fields. `choose_fields` applies its first choice, and records the others as an ambiguity. `a+b` means
-whichever field is filled. `builder.invocations` is set only for event logs.
+    write arg=5, read result=5      --fields input=arg,output=result    (`named_values`)
+    write arg=5, read arg=5         --fields value=arg                  (`responses_in_inputs`)
+    write blob=5, read result=5     --fields input=blob,output=result   (`unnamed_inputs`)
+
+`fields.py` runs these rules on the *free* (unassigned) fields. `field.inputs(kinds)` and `field.responses(kinds)` are a
+field's distinct values in invocations and in completions. `choose_fields` applies its first choice, and records the
+others as alternatives. `a+b` means whichever field is filled. `builder.invocations` is set only for event logs.
 """
 
 from typing import Any
@@ -68,11 +72,11 @@ def _is_input(sample: Sample, field: Field) -> bool:
     # Reads need no input, so `req=1`, `req=2`, … on reads too numbers the requests. A constant 0 is a placeholder.
     is_everywhere = None not in field.in_invocations and tuple not in types(field.in_invocations)
     are_ids = len(field.inputs()) == len(sample.kinds) and bool(field.values_for(READ_OPS))
-    is_counter = is_everywhere and (are_ids or sample.field_for("output", "value") or sample.builder.invocations)
-    is_counter = is_counter and {*field.values_for(READ_OPS)} != {0} and field.stem in ("req", "request", "step", "by")
-    is_other = field.stem == "step" and simple.isdisjoint(COUNTER_OPS | {"add"})  # Only a counter has a step.
-    is_other |= field.inputs() == {()}
-    return not is_counter and not is_other and bool(field.inputs(simple) or not field.suggests("new", "amount"))
+    is_serial = is_everywhere and (are_ids or sample.field_for("output", "value") or sample.builder.invocations)
+    is_serial = is_serial and {*field.values_for(READ_OPS)} != {0} and field.stem in ("req", "request", "step", "by")
+    is_unrelated = field.stem == "step" and simple.isdisjoint(COUNTER_OPS | {"add"})  # Only a counter has a step.
+    is_unrelated |= field.inputs() == {()}
+    return not is_serial and not is_unrelated and bool(field.inputs(simple) or not field.suggests("new", "amount"))
 
 
 def responses_in_inputs(sample: Sample) -> None:
@@ -82,15 +86,16 @@ def responses_in_inputs(sample: Sample) -> None:
     if sample.read() or builder.fields_for("output") or builder.is_user_specified("output"):
         return
 
-    swaps = {value for value in inputs.responses({"cas"}) if type(value) is bool}
-    grants = {value for value in inputs.responses({"acquire"}) if known_meaning(value) or means_lock_held(value)}
+    cas_results = {value for value in inputs.responses({"cas"}) if type(value) is bool}
+    lock_results = {value for value in inputs.responses({"acquire"}) if known_meaning(value) or means_lock_held(value)}
     read_values = inputs.responses(READ_OPS) - (inputs.inputs(READ_OPS) if builder.invocations else set())
-    responses = read_values | grants | swaps
+    responses = read_values | lock_results | cas_results
     are_argument_lists = tuple in types(responses) and inputs.stem in ARGUMENT_LISTS
     if not responses or _is_placeholder(sample, inputs, responses) or are_argument_lists:
         return
 
-    kinds = READ_OPS | ({"acquire", "cas"} if swaps else {"acquire"})
+    # Reassign the input fields that have responses. If no input field remains, they hold both.
+    kinds = READ_OPS | ({"acquire", "cas"} if cas_results else {"acquire"})
     response_fields = [name for name in builder.fields_for("input") if sample.field(name).responses(kinds)]
     builder.fields["input"] = tuple(name for name in builder.fields_for("input") if name not in response_fields)
     builder.assign("output" if builder.fields_for("input") else "value", *response_fields)
@@ -114,7 +119,7 @@ def guess_responses_in_inputs(preview: FilePreview) -> bool:
 def cas_responses(sample: Sample) -> None:
     """`cas old=1 new=2 value=true`: `value` holds the response, since it holds neither input of the cas."""
     builder = sample.builder
-    held = (
+    register_values = (
         sample.field_for("expected").inputs()
         | sample.field_for("new").inputs()
         | sample.field_for("value").inputs(WRITE_OPS)
@@ -125,7 +130,10 @@ def cas_responses(sample: Sample) -> None:
     for name in builder.fields_for("value"):
         values = set() if name in builder.fields_for("expected", "new") else sample.field(name).responses({"cas"})
         are_words = (
-            lacks_responses and len(values) <= MAX_OUTCOME_TOKENS and types(values) == {str} and values.isdisjoint(held)
+            lacks_responses
+            and len(values) <= MAX_OUTCOME_TOKENS
+            and types(values) == {str}
+            and values.isdisjoint(register_values)
         )
         if values and (values <= {False, True} or are_words):
             builder.assign("swapped", name)
@@ -133,13 +141,13 @@ def cas_responses(sample: Sample) -> None:
 
 def unnamed_inputs(sample: Sample) -> None:
     """`write blob=5`, with no other input. A field is dropped if another has a strict superset of its signs."""
-    lacking = {
+    kinds_without_input = {
         kind for kind in WRITE_OPS & sample.present_kinds if not sample.field_for("input", "value").inputs({kind})
     }
-    if not lacking:
+    if not kinds_without_input:
         return
     fields = [*sample.free(), *map(sample.field, sample.builder.fields_for("new"))]
-    signs_by_field = {field: _signs_of_input(sample, field, lacking) for field in fields}
+    signs_by_field = {field: _signs_of_input(sample, field, kinds_without_input) for field in fields}
 
     choices = []
     for field, signs in signs_by_field.items():
@@ -151,10 +159,13 @@ def unnamed_inputs(sample: Sample) -> None:
     sample.builder.choose_fields("which field holds the written values", choices)
 
 
-def _signs_of_input(sample: Sample, field: Field, writes: set[str]) -> set[str]:
-    """Return the signs that the field holds these writes' inputs, or an empty set if it cannot."""
-    cells = field.values_for(writes)
-    is_own = field.is_exclusive_to(MUTATING_OPS)
+def _signs_of_input(sample: Sample, field: Field, write_kinds: set[str]) -> set[str]:
+    """Return the *signs*, or named pieces of evidence, that the field holds the inputs of these kinds of writes.
+
+    The set is empty if the field cannot hold them. The names only serve to compare the sets of two fields.
+    """
+    cells = field.values_for(write_kinds)
+    only_updates_have_it = field.is_exclusive_to(MUTATING_OPS)
     read = elements(sample.read())
     is_varied = len({*field.in_invocations}) > 1 or field.has_ambiguous_name or len(cells) == 1
     if None in cells or not is_varied or field.stem in IGNORABLE_FIELDS | {"level"}:
@@ -164,12 +175,12 @@ def _signs_of_input(sample: Sample, field: Field, writes: set[str]) -> set[str]:
     responses = [{*map(str, elements(f.responses(READ_OPS)))} for f in response_fields if not f.is_context]
     # In some response field, at least half of the values that reads return occur in this field.
     are_read = any(texts and 2 * len(texts - {*map(str, cells)}) <= len(texts) for texts in responses)
-    is_named = field.suggests("id", "index") or base_name(field.name) != field.stem  # like an id, as in `trace_id`
+    is_named_like_id = field.suggests("id", "index") or base_name(field.name) != field.stem  # as in `trace_id`
     signs = {
         "filled": True,  # keeps the set non-empty for a field without other signs
-        "no id": is_own or not (is_named or len(field.inputs()) == len(sample.kinds) > 3),
+        "no id": only_updates_have_it or not (is_named_like_id or len(field.inputs()) == len(sample.kinds) > 3),
         "empty elsewhere": not read and sample.is_late(field),
         "read": read & {*cells},
         "unique and read": are_read and len({*cells}) == len(cells) > 2,
     }
-    return {sign for sign in signs if signs[sign]} if is_own or {*cells} >= read else set()
+    return {sign for sign in signs if signs[sign]} if only_updates_have_it or {*cells} >= read else set()

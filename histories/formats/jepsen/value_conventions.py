@@ -1,10 +1,15 @@
-"""Interprets the `:value` conventions of Jepsen's tests.
+"""Splits the `:value` of Jepsen's events into keys, inputs and outputs. Tests pack these in different ways:
 
-* `[key value]` in a test with many keys (`jepsen.independent`). An operation without a key applies to every key.
-  A compare-and-set has `[key [old new]]` or `[key old new]`.
-* `[version value]` for a register with versions: see the `versioned-register` model.
-* `[[:r key nil] [:w key value]]`: the steps of a transaction, even if the operation is not called `txn`.
-* An `ok` has the response, or repeats the input if there is none. An `ok` compare-and-set has swapped.
+                      invocation      completion     result
+    one register      write 5         5              input 5, and no output: the completion only echoes it
+                      cas [1 2]       [1 2]          input (1, 2), output true: an `ok` cas has swapped
+    many keys         read [x nil]    [x 5]          key x, output 5 (`jepsen.independent`)
+                      cas [x [1 2]]   [x [1 2]]      key x, input (1, 2); the *flat* form is [x 1 2]
+    versions          write [nil 5]   [3 5]          input 5, output version 3 (the `versioned-register` model)
+    transactions      f [[:r x nil]]  [[:r x 5]]     f is renamed to `txn`
+
+The file does not name its convention, so each is detected from all values. With many keys, an operation without a key
+applies to every key.
 
 Columns hold indices into `columns.values`, where 0 is null. `combinations` yields the distinct rows of some columns,
 and `recoded(columns, target, convert, *sources)` computes the column `target` from the `sources`, or from itself.
@@ -48,6 +53,8 @@ def apply_conventions(
     """
     if are_kafka_steps(raw_history.columns):
         return raw_history
+
+    # Unwrap from the outside in: keys, then versions, then echoes.
     is_flat = not has_keys and _has_flat_cas(raw_history.columns)
     columns = _with_nested_cas(raw_history.columns) if is_flat else raw_history.columns
     are_keyed = is_flat or (not has_keys and _have_keys(columns))
@@ -116,9 +123,11 @@ def _with_keys(columns: Columns) -> Columns:
         return key_of(value[0]) if _is_keyed_pair(value) else None
 
     keyed = recoded(columns, "key", key, "input")
-    if not all(keyed.key):
+    if not all(keyed.key):  # Some input has no key. Use its output's key, if that occurs in other inputs.
         keys = {value for (value,) in combinations(keyed, "key")}
         keyed = recoded(keyed, "key", lambda own, v: key(v) if own is None and key(v) in keys else own, "key", "output")
+
+    # Strip the keys. An output is unwrapped only if it starts with the operation's own key.
     keyed = recoded(keyed, "output", lambda own, v: v[1] if _is_keyed_pair(v) and key(v) == own else v, "key", "output")
     return recoded(keyed, "input", lambda value: value[1] if _is_keyed_pair(value) else value)
 
@@ -175,7 +184,10 @@ def _with_responses(columns: Columns, stated: Sequence[int], names: Mapping[str,
 
 
 def _without_echoes(columns: Columns, stated: Sequence[int], is_cas: Mapping[str, bool]) -> Columns:
-    """For these operations, an output that is null or repeats the input becomes null, or true for a compare-and-set."""
+    """Replace each ok output that is null or repeats the input: with true for a cas, and otherwise with null.
+
+    Only the operation names that are keys of `is_cas` are affected. Rows marked in `stated` keep their outputs.
+    """
     output = columns.output[:]
     values = [*columns.values, True] if any(is_cas.values()) else columns.values
     for f in distinct(columns.f):
@@ -185,6 +197,7 @@ def _without_echoes(columns: Columns, stated: Sequence[int], is_cas: Mapping[str
         # Overwrite all outputs with true (the last value) or null, then restore those that were not echoes.
         scatter(output, rows, len(values) - 1 if is_cas[str(values[f])] else 0)
         differing = filter_rows(rows, compare_columns(columns.input, columns.output), {LESS, GREATER})
+        # Different indices may have equal values.
         for row in compress(differing, take_rows(columns.output, differing)):
             if values[columns.output[row]] not in (None, values[columns.input[row]]):
                 output[row] = columns.output[row]

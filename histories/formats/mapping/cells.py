@@ -1,9 +1,14 @@
-"""Looks up a table's cells by field meaning, with one entry per operation.
+"""Extracts each operation's name, input, output and status from a table of records, according to a field mapping.
 
-For example, with `--fields input=arg`, `at_invocation("input")` returns the `arg` of each operation's first record.
+For example, with `--fields input=body,ifmatch=if_match,outcome=status`:
 
-`f` has the recorded operation names, and `kinds` the names that models use. `mapping.invocations` is set only for event
-logs. `ifmatch` is the tag (version) that a write expects, and `ifabsent` marks a write that needs a missing key.
+    record                               f         inputs()   ending_meanings()
+    put body=a status=200                put       a          ok
+    put body=b if_match=t1 status=412    put-if    b          false (given `--answers 412=false`)
+
+Lists have one entry per operation, and `row` indexes these lists, not the table. `f` has the recorded operation names,
+and `kinds` the names that models use. `mapping.invocations` is set only for event logs. `ifmatch` is the tag (version)
+that a write expects, and `ifabsent` marks a write that needs a missing key.
 """
 
 import re
@@ -47,27 +52,29 @@ class Cells:
 
         Raises `HistoryError` for an unsupported condition.
         """
-        is_shared = self.fields("ifabsent") == self.fields("ifmatch")  # then the tag 0 stands for a missing object
+        # If one field is both, tag 0 means a missing key.
+        is_shared = self.fields("ifabsent") == self.fields("ifmatch")
         # Special tags, such as -1: `absent` expects a missing key, and `null` means no condition.
-        special = {**self.mapping.conditions} | ({"0": "absent"} if is_shared else {})
+        special_tags = {**self.mapping.conditions} | ({"0": "absent"} if is_shared else {})
         # If the file has a cas, `expected` belongs to it. Otherwise, it turns a put into a cas.
         expected = [None] * len(self.kinds) if "cas" in self.kinds else self.at_invocation("expected")
         flags = [None] * len(self.kinds) if is_shared else self.at_invocation("ifabsent")
         self._require_one_flag(flags)
 
         rows = zip(self.kinds, flags, map(tag_of, self.at_invocation("ifmatch")), expected, strict=True)
-        for row, (kind, flag, tag, old) in enumerate(rows):
-            tag_meaning = special.get(option_token(tag)) if special else None
+        for row, (kind, flag, tag, expected_value) in enumerate(rows):
+            tag_meaning = special_tags.get(option_token(tag)) if special_tags else None
             if (kind in PUTS and is_set(flag)) or (tag_meaning == "absent" and kind in PUTS | {"put-if"}):
                 yield row, "create"
             elif tag_meaning == "null" and kind in ("put-if", "delete-if"):
                 yield row, kind.removesuffix("-if")
             elif tag is not None and tag_meaning != "null" and kind in PUTS | {"delete"}:
                 yield row, "delete-if" if kind == "delete" else "put-if"
-            elif kind in PUTS and not is_blank(old):
+            elif kind in PUTS and not is_blank(expected_value):
                 yield row, "cas"
 
     def _require_one_flag(self, flags: Sequence[Any]) -> None:
+        """Raise `HistoryError` if puts have different conditions in the `ifabsent` field, such as `NX` and `XX`."""
         seen = set()
         for row, flag in enumerate(flags):
             if is_set(flag) and self.kinds[row] in PUTS:
@@ -103,7 +110,7 @@ class Cells:
         return ((row, value) for row, value in enumerate(values) if not is_blank(value))
 
     def inputs(self) -> list[Any]:
-        """The input of each operation."""
+        """Return each operation's input. If a read has only one record, its `value` is the response instead."""
         if self.mapping.is_for_own_model:
             return self._own_inputs()
         found = self.at_invocation("input", "value")
@@ -118,7 +125,7 @@ class Cells:
             if name == "cas":
                 found[row] = (expected[row], found[row])
 
-        # The `versioned` model takes `put [value, version]`.
+        # Combine inputs that span several fields. The `versioned` model takes `put [value, version]`.
         versioned = {"put": ("input", "version")} if self.fields("versionfound") else {}
         for f, meanings in (PARTS | versioned).items():
             if all(map(self.fields, meanings)) and f not in self.renamed.values():
@@ -127,7 +134,7 @@ class Cells:
         return found
 
     def outputs(self) -> list[Any]:
-        """The response of each operation."""
+        """Return each operation's response. A field such as `swapped` overrides it for the kinds that use it."""
         if self.mapping.is_for_own_model:
             return self._with_fallback(self.at_completion("output"), self.at_completion("value"))
         found = self.at_completion("output", "value")
@@ -147,13 +154,16 @@ class Cells:
         return found
 
     def _own_inputs(self) -> list[Any]:
+        """Return the inputs for a custom model. Any operation with fields like a cas or a transfer gets a tuple."""
         inputs = self._with_fallback(self.at_invocation("input"), self.at_invocation("value"))
         for meanings in (PARTS["cas"], PARTS["transfer"]):
-            *firsts, last = parts = [*map(self.at_invocation, meanings)]
-            users = {f for column in firsts for f, value in zip(self.f, column, strict=True) if value is not None}
-            inputs = self._with_fallback(inputs, last)  # `deposit amount=5` has only the last part
+            *leading_parts, last_part = parts = [*map(self.at_invocation, meanings)]
+            names_with_parts = {
+                f for column in leading_parts for f, value in zip(self.f, column, strict=True) if value is not None
+            }
+            inputs = self._with_fallback(inputs, last_part)  # `deposit amount=5` has only the last part
             rows = zip(self.f, zip(*parts, strict=True), inputs, strict=True)
-            inputs = [joined if f in users else single for f, joined, single in rows]
+            inputs = [joined if f in names_with_parts else single for f, joined, single in rows]
         return inputs
 
     def _with_fallback(self, column: list[Any], other: list[Any]) -> list[Any]:
@@ -198,10 +208,14 @@ class Cells:
         return errors
 
     def endings(self) -> Iterator[tuple[str, list[Any]]]:
-        """Yield (meaning, column) for each status or error column. Jepsen's event types supersede the error column."""
+        """Yield (field role, column) for each column that says how operations ended: types, statuses, errors, remarks.
+
+        If all event types are Jepsen's `ok`, `fail` and `info`, the error column is omitted. An error to which the
+        mapping gives a meaning then replaces its event's type.
+        """
         types = self.at_completion("type") if self.mapping.invocations else []
-        are_final = bool(types) and {*types} <= {"ok", "fail", "info", None}
-        if are_final and self.fields("error") and (meanings := self.mapping.outcomes):  # unless the user names an error
+        are_jepsen_types = bool(types) and {*types} <= {"ok", "fail", "info", None}
+        if are_jepsen_types and self.fields("error") and (meanings := self.mapping.outcomes):
             rows = zip(self.f, types, self.error_words(), strict=True)
             types = [
                 error
@@ -212,7 +226,7 @@ class Cells:
         if types:
             yield "type", types
         yield from (("outcome", column) for column in self._outcome_columns())
-        if self.fields("error") and not are_final:
+        if self.fields("error") and not are_jepsen_types:
             yield "error", self.error_words()
         for field in self.fields("remark"):
             yield "remark", [*map(failure_in, values_at(self.table.column(field), self.layout.completion_rows))]

@@ -1,7 +1,13 @@
-"""Finds the records of each operation, and the order of calls and returns.
+"""Groups a table's records into operations, and determines when each was called and returned.
 
-A record is either a whole operation or, if `mapping.invocations` lists event types, an event. In this module, `kinds`
-has each record's event type, with all invocation types spelled `invoke`, and `f` has its operation name.
+A record is a whole operation or, if `mapping.invocations` lists event types, an event. Events must be paired:
+
+    row 0: client=a type=invoke      invocation_rows = [0, 1]
+    row 1: client=b type=invoke      completion_rows = [None, 2]
+    row 2: client=b type=ok          order = [0, 1, ~1]
+
+An event's *owner* is the value that pairs it: its operation id, or otherwise its client. `owners`, `f` (the operation
+name) and `event_types` are indexed by row. In `event_types`, all invocation types are spelled `invoke`.
 """
 
 from collections import Counter, defaultdict
@@ -25,7 +31,7 @@ MAX_PENDING_OPERATIONS: Final = 1000
 """The most pending operations per process. Matching a completion scans all of them."""
 
 JEPSEN_SLACK_DIVISOR: Final = 100
-"""Jepsen's threads race to write the file, so its times may go backwards by the total duration divided by this."""
+"""Jepsen's threads race to write the file, so its times may go backwards by up to 1/100 of the history's duration."""
 
 
 class Layout(Struct):
@@ -34,7 +40,7 @@ class Layout(Struct):
     Attributes:
         invocation_rows: The row of each invocation.
         completion_rows: The row of each completion, or None.
-        order: The event order, encoded as in `in_time_order`. Empty if the times determine it.
+        order: The event order: n is the call of operation n, and ~n its return. Empty if the times determine it.
         invoked: The invocation times in nanoseconds.
         completed: The completion times in nanoseconds, or None.
         faults: The row and time of each nemesis record.
@@ -121,27 +127,24 @@ def _operation_layout(mapping: FieldMapping, table: Table) -> Layout:
 
 
 def _event_layout(mapping: FieldMapping, table: Table) -> Layout:
-    """Sort and pair the events. If any event has no time, positions are used as times.
-
-    An event's *owner* is the value that pairs it: its operation id, or otherwise its client.
-    """
+    """Sort and pair the events. If any event has no time, positions are used as times."""
     fields = mapping.fields
     f = functions_of(mapping, table)
-    types = table.first_filled(fields["type"])
+    raw_types = table.first_filled(fields["type"])
     owners = table.joined(fields.get("id") or fields.get("client", ()))
-    tokens = {type_: option_token(type_) for type_ in {*types}}
-    kind_by_type = {type_: "invoke" if token in mapping.invocations else token for type_, token in tokens.items()}
-    kinds = [*map(kind_by_type.get, types)]
-    rows, faults, skipped_lines = _classify_rows(mapping, table, owners, kinds, f)
+    tokens = {type_: option_token(type_) for type_ in {*raw_types}}
+    normalized = {type_: "invoke" if token in mapping.invocations else token for type_, token in tokens.items()}
+    event_types = [*map(normalized.get, raw_types)]
+    rows, faults, skipped_lines = _classify_rows(mapping, table, owners, event_types, f)
 
     times: Any = dict(zip(rows + faults, _times(mapping, table, "time", rows + faults), strict=True))
-    rows, sorted_by = _sort_events(table, rows, times, table.first_filled(fields.get("index", ())), owners, kinds)
+    rows, sorted_by = _sort_events(table, rows, times, table.first_filled(fields.get("index", ())), owners, event_types)
     has_times = None not in times.values()
     if not has_times:
         ordered_rows = rows + faults if sorted_by else sorted(times)
         times = {row: position for position, row in enumerate(ordered_rows)}
 
-    layout = _pair_events(table, rows, owners, kinds, f)
+    layout = _pair_events(table, rows, owners, event_types, f)
     layout.invoked = values_at(times, layout.invocation_rows)
     layout.completed = values_at(times, layout.completion_rows)
     layout.has_times = has_times
@@ -156,34 +159,34 @@ def _event_layout(mapping: FieldMapping, table: Table) -> Layout:
 
 
 def _classify_rows(
-    mapping: FieldMapping, table: Table, owners: Sequence[Any], kinds: Sequence[Any], f: Sequence[Any]
+    mapping: FieldMapping, table: Table, owners: Sequence[Any], event_types: Sequence[Any], f: Sequence[Any]
 ) -> tuple[list[int], list[int], list[int]]:
     """Return the rows of operation events, the rows of nemesis events, and the line numbers of ignored records."""
     fields = mapping.fields
     clients = table.joined(fields.get("client", ()))
-    invoked = {name for name, kind in zip(f, kinds, strict=True) if kind == "invoke"}
+    invoked_names = {name for name, event_type in zip(f, event_types, strict=True) if event_type == "invoke"}
     rows = []
     faults = []
     skipped_lines = []
     waiting = set()
     open_count = Counter[Any]()  # In the format `events`, a process may have several operations open.
 
-    for row, type_ in enumerate(table.first_filled(fields["type"])):
+    for row, raw_type in enumerate(table.first_filled(fields["type"])):
         owner = owners[row]
-        kind = kinds[row]
-        if owner is None and kind in ("invoke", "ok", "fail") and (f[row] or type_ == kind):
+        event_type = event_types[row]
+        if owner is None and event_type in ("invoke", "ok", "fail") and (f[row] or raw_type == event_type):
             raise table.error_at(row, f"the operation has no `{'+'.join(fields.get('id') or fields['client'])}`")
         if clients[row] == NEMESIS:
             faults.append(row)
-        elif kind == "invoke":
+        elif event_type == "invoke":
             waiting.add(owner)
             open_count[owner] = open_count[owner] + 1 if table.format == "events" else 1
             rows.append(row)
-        elif type_ == CONNECT_ERROR:
+        elif raw_type == CONNECT_ERROR:
             continue
-        elif kind == "info" and _is_remark(f[row], invoked, is_waiting=open_count[owner] > 0):
+        elif event_type == "info" and _is_remark(f[row], invoked_names, is_waiting=open_count[owner] > 0):
             skipped_lines.append(table.lines[row])
-        elif f[row] or (type_ is not None and (owner in waiting or (known_meaning(type_) and owner is not None))):
+        elif f[row] or (raw_type is not None and (owner in waiting or (known_meaning(raw_type) and owner is not None))):
             waiting.discard(owner)  # This is a completion, which may omit the operation's name.
             open_count[owner] = max(0, open_count[owner] - 1)
             rows.append(row)
@@ -200,35 +203,35 @@ def _is_remark(f: str | None, invoked: Collection[str], *, is_waiting: bool) -> 
 
 
 def _sort_events(
-    table: Table, rows: list[int], time: Any, index: Any, owners: Any, kinds: Any
+    table: Table, rows: list[int], time_by_row: Any, index_by_row: Any, owners: Any, event_types: Any
 ) -> tuple[list[int], str]:
     """Sort the events by index, or otherwise by time. Also return which one changed the order, or "" if neither."""
-    if len({index[row] for row in rows if type(index[row]) is int}) == len(rows):
-        by_index = sorted(rows, key=index.__getitem__)
+    if len({index_by_row[row] for row in rows if type(index_by_row[row]) is int}) == len(rows):
+        by_index = sorted(rows, key=index_by_row.__getitem__)
         return by_index, "index" if by_index != rows else ""
 
-    times = values_at(time, rows)
+    times = values_at(time_by_row, rows)
     slack = (max(times) - min(times)) // JEPSEN_SLACK_DIVISOR if table.format == "jepsen" and None not in times else 0
     # Keep line order unless some time is more than `slack` behind the latest one before it.
     if None in times or max(map(sub, accumulate(times, max), times)) <= slack:
         return rows, ""
-    if kinds[rows[-1]] == "invoke" and all(earlier >= later for earlier, later in pairwise(times)):
+    if event_types[rows[-1]] == "invoke" and all(earlier >= later for earlier, later in pairwise(times)):
         return rows[::-1], "time"  # the newest line is the first
 
     # Sorting must not reorder the events of one process.
-    last: dict[Any, int] = {}
+    last_row_by_owner: dict[Any, int] = {}
     for row in rows:
-        before = last.get(owners[row], row)
-        last[owners[row]] = row
-        if time[before] > time[row]:
-            why = ", and ".join(f"at {time[event]} ns on line {table.lines[event]}" for event in (before, row))
+        before = last_row_by_owner.get(owners[row], row)
+        last_row_by_owner[owners[row]] = row
+        if time_by_row[before] > time_by_row[row]:
+            why = ", and ".join(f"at {time_by_row[event]} ns on line {table.lines[event]}" for event in (before, row))
             advice = "sort the lines, and pass --fields time= to use line order"
             raise table.error_at(row, f"process {owners[row]} was {why}: {advice}")
-    return sorted(rows, key=time.__getitem__), "time"
+    return sorted(rows, key=time_by_row.__getitem__), "time"
 
 
 def _pair_events(
-    table: Table, rows: list[int], owners: Sequence[Any], kinds: Sequence[Any], f: Sequence[Any]
+    table: Table, rows: list[int], owners: Sequence[Any], event_types: Sequence[Any], f: Sequence[Any]
 ) -> Layout:
     """Pair completions with invocations. A new invocation abandons the process's pending operation.
 
@@ -241,7 +244,7 @@ def _pair_events(
 
     for row in rows:
         waiting = pending_by_owner[owners[row]]
-        if kinds[row] == "invoke":
+        if event_types[row] == "invoke":
             if f[row] is None or len(waiting) == MAX_PENDING_OPERATIONS:
                 advice = "use a separate process for each"
                 why = f"process {owners[row]} has {MAX_PENDING_OPERATIONS} operations open: {advice}"
@@ -253,19 +256,21 @@ def _pair_events(
             layout.invocation_rows.append(row)
             layout.completion_rows.append(None)
             continue
-        fitting = [call for call in waiting if f[row] is None or (f[row] == f[call] and key[row] in (None, key[call]))]
-        if len(fitting) > 1:
-            fitting = [call for call in fitting if value[call] == value[row]] or fitting
-        if len(fitting) != 1:
+
+        # A completion must match exactly one pending invocation. The value only breaks ties.
+        matches = [call for call in waiting if f[row] is None or (f[row] == f[call] and key[row] in (None, key[call]))]
+        if len(matches) > 1:
+            matches = [call for call in matches if value[call] == value[row]] or matches
+        if len(matches) != 1:
             why = ", which has no operation open"
             for call in waiting:
                 why = f" for {f[row]} on {key[row]!r}, but it invoked {f[call]} on {key[call]!r} on line {lines[call]}"
-            if line_list := " and ".join(str(lines[call]) for call in fitting):
+            if line_list := " and ".join(str(lines[call]) for call in matches):
                 why = (
                     f" does not match exactly one of its open operations (lines {line_list}): give each its own process"
                 )
-            raise table.error_at(row, f"{kinds[row]} of process {owners[row]}{why}")
-        number = waiting.pop(fitting[0])
+            raise table.error_at(row, f"{event_types[row]} of process {owners[row]}{why}")
+        number = waiting.pop(matches[0])
         layout.completion_rows[number] = row
-        layout.order.append(~number)  # n is the call of operation n, and ~n its return.
+        layout.order.append(~number)
     return layout

@@ -1,8 +1,11 @@
-"""Builds operations from the fields of records. `responses.py` interprets their responses afterwards.
+"""Builds a `History` from a table of records and a field mapping. Start at `_build_history`.
+
+For example, `worker=a op=get status=404 start=1 end=2`, where 404 means `absent`, becomes an ok get that returns null.
+Status words inside responses stay as they are, until `responses.py` interprets them.
 
 `Cells` looks up values by field meaning, with one entry per operation. The history is sorted by invocation, so
-`indices` maps its operations back to those entries. `mapping.invocations` is set for any event log, while `are_events`
-refers only to the known format `events`, whose values never contain keys.
+`indices` maps its operations back to those entries. `mapping.invocations` is set for any event log, and
+`is_events_format` only for the known format `events`, whose values never contain keys.
 """
 
 from collections.abc import Iterator, Sequence
@@ -54,12 +57,14 @@ def without_retries(mapping: FieldMapping, table: Table, history: History) -> Hi
 def with_value_conventions(cells: Cells, history: History, stated: Sequence[int]) -> History:
     """Interpret the `value` of events as Jepsen does. `stated` marks the outputs that came from a separate field."""
     mapping = cells.mapping
-    are_events = cells.table.format == "events"
+    is_events_format = cells.table.format == "events"
     if mapping.is_for_own_model:
-        may_have_keys = mapping.invocations and cells.fields("value") and not are_events and "key" not in mapping.fields
+        may_have_keys = (
+            mapping.invocations and cells.fields("value") and not is_events_format and "key" not in mapping.fields
+        )
         return with_own_keys(history) if may_have_keys else history
     if mapping.invocations and cells.fields("value", "stated"):
-        return apply_conventions(history, stated, are_events or bool(cells.fields("key")), mapping.names)
+        return apply_conventions(history, stated, is_events_format or bool(cells.fields("key")), mapping.names)
     return history
 
 
@@ -74,9 +79,9 @@ def malformed_comparison(mapping: FieldMapping, history: History) -> tuple[str, 
 
 
 def _cached_history(mapping: FieldMapping, table: Table) -> tuple[History, list[int]]:
-    reads = [f for f, ours in mapping.names.items() if ours in READ_OPS]
-    key = mapping.fields, mapping.units, mapping.invocations, mapping.outcomes, mapping.conditions, reads
-    return table.cached(key, lambda: _build_history(Cells(mapping, table)))
+    reads = [f for f, kind in mapping.names.items() if kind in READ_OPS]
+    cache_key = mapping.fields, mapping.units, mapping.invocations, mapping.outcomes, mapping.conditions, reads
+    return table.cached(cache_key, lambda: _build_history(Cells(mapping, table)))
 
 
 def _build_history(cells: Cells) -> tuple[History, list[int]]:
@@ -89,13 +94,15 @@ def _build_history(cells: Cells) -> tuple[History, list[int]]:
     order, coarse = layout.order, False
     if not order:  # The times determine it. It is `coarse` if no total order can express their ties.
         order, coarse = in_time_order(fields["process"], fields["invoked"], fields["completed"])
-    indices = [number for number in order if number >= 0]  # Returns are negative.
+    indices = [number for number in order if number >= 0]  # n is the call of operation n, and ~n its return.
 
     unconnected = [row for row, kind in enumerate(table.first_filled(cells.fields("type"))) if kind == CONNECT_ERROR]
-    are_events = table.format == "events"
+    is_events_format = table.format == "events"
     idle = values_at(clients, unconnected)  # clients that failed to connect
     is_own = mapping.is_for_own_model
-    columns, splits = build_columns(table.source.path, fields, order, idle, not are_events, for_own_model=is_own)
+    # A new invocation abandons its client's pending operation, except in the `events` format. `splits` counts the
+    # operations that had to move to a new process.
+    columns, splits = build_columns(table.source.path, fields, order, idle, not is_events_format, for_own_model=is_own)
 
     warnings = [*table.source.warnings, *layout.warnings, *splits.warnings(), *connect_error_warnings(len(unconnected))]
     initial = _initial(cells, fields["key"])
@@ -135,10 +142,10 @@ def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Se
 
 def _clients(cells: Cells) -> list[int | str]:
     """The client of each record."""
-    named = cells.table.joined(cells.fields("client") or cells.fields("id"))
+    recorded_clients = cells.table.joined(cells.fields("client") or cells.fields("id"))
     return [
         client if type(client) is int and abs(client) < 2**63 else _client(client, row)
-        for row, client in enumerate(named)
+        for row, client in enumerate(recorded_clients)
     ]
 
 
@@ -148,7 +155,7 @@ def _keys(cells: Cells) -> list[Value]:
     both = zip(
         values_at(named, cells.layout.invocation_rows), values_at(named, cells.layout.completion_rows), strict=True
     )
-    keys = [later if key is None else key for key, later in both]
+    keys = [completion_key if key is None else key for key, completion_key in both]
     if any(holds_urls(field, keys) for field in cells.fields("key")):
         keys = objects_in(keys, cells.f)
     return [key if key is None or type(key) is str else key_of(key) for key in keys]
@@ -188,12 +195,12 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
     # Besides ok, fail and info, these may be `absent`, `false` or `unchanged` (HTTP 304), which are resolved below.
     outcomes = cells.ending_meanings()
     # A recorder may omit the end time after an exception, but "not found" is still a definite result.
-    missing = {
+    not_found_reads = {
         row for row, outcome in enumerate(outcomes) if outcome == "absent" and cells.kinds[row] in ("read", "get")
     }
     if "unchanged" in outcomes:
         for row, tag in enumerate(cells.unchanged_tags()):
-            if outcomes[row] == "unchanged":  # the tag joins the output later
+            if outcomes[row] == "unchanged":  # `tags.py` adds the confirmed tag to the output later.
                 outcomes[row] = "info" if tag is None or cells.kinds[row] not in READ_OPS else "ok"
                 outputs[row] = None
 
@@ -203,8 +210,9 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
     for row, is_unknown in cells.non_blank("unknown"):
         outcomes[row] = "info" if is_unknown else outcomes[row]
 
+    # Without an end, the outcome is unknown, unless a record of a whole operation states a failure or "not found".
     for row, (outcome, end) in enumerate(zip(outcomes, cells.layout.completed, strict=True)):
-        if end is None and (cells.mapping.invocations or (outcome != "fail" and row not in missing)):
+        if end is None and (cells.mapping.invocations or (outcome != "fail" and row not in not_found_reads)):
             outcomes[row] = "info"
         elif outcome in ("absent", "false"):
             returns_false = outcome == "false" or cells.kinds[row] in CONDITIONAL | {"contains", "remove"}

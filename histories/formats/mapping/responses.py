@@ -1,8 +1,14 @@
-"""Replaces status tokens in responses with their meanings, such as `nil` with null or `timeout` with `info`.
+"""Rewrites the status words (*tokens*) in a history's responses, so that checkers see only values and outcomes.
 
-Cell 0 is null, and outcome 0 is `ok`. The token `ALL` stands for all other responses of an operation, and `ECHO` for
-those that equal the input. The meaning `value` changes nothing, and `previous` marks an append that returns the old
-text. Inference uses `ResponseViews` too.
+`with_meanings` applies `mapping.answers`, which maps an operation name and a token to a meaning:
+
+    read → "nil"         nil=null          the output becomes null
+    write → "timeout"    timeout=info      the outcome becomes unknown
+    write 5 → 5          <input>=ok        the output is dropped (`ECHO`)
+    append "c" → "ab"    <all>=previous    the output becomes "abc" (`ALL` covers responses without their own entry)
+
+The meaning `value` changes nothing. `ResponseViews` looks up responses, both for this step and for inference. Columns
+hold *cells*, which are indices into `values`. Cell 0 is null, and outcome 0 is `ok`.
 """
 
 import re
@@ -30,7 +36,7 @@ _OBJECT_STORE_OPS = CONDITIONAL | {"get", "put", "delete"}
 
 
 class ResponseViews:
-    """Cached views of a history's inputs and responses by operation name. A *cell* is an index into `values`."""
+    """Cached views of a history's inputs and responses by recorded name `f`. `names[f]` is the models' name for it."""
 
     def __init__(self, history: History, mapping: FieldMapping) -> None:
         self.columns = history.columns
@@ -89,11 +95,11 @@ class ResponseViews:
 
         read = "read" if "read" in names else "get"
         written = array("i", [0])  # A read may always return null.
-        unused = self.cells_of(read, inputs, ok=False)  # Read inputs and write outputs must all be null.
+        must_be_null = self.cells_of(read, inputs, ok=False)  # the inputs of reads, and the outputs of writes
         for f in names.keys() - {read}:
             written = written + self.cells_of(f, inputs, ok=False)
-            unused = unused + self.cells_of(f, outputs)
-        if distinct(unused) != {0} or not any(written):
+            must_be_null = must_be_null + self.cells_of(f, outputs)
+        if distinct(must_be_null) != {0} or not any(written):
             return False
 
         read_outputs = self.cells_of(read, outputs)
@@ -102,12 +108,13 @@ class ResponseViews:
             _, first_rows = group_equal_rows(written + read_outputs)
             return first_rows[-1] < len(written)  # No cell first appears among the reads.
 
+        # With appends, each text must start like a written piece. Only three characters are compared.
         texts = [values[number] for number in take_rows(read_outputs, group_equal_rows(read_outputs)[1]) if number]
         if not {*map(type, texts)} <= {str}:
             return False
         prefixes = {text[:3] for text in texts} - {""}
-        for numbers in (written[:1000], written):  # Usually, the first writes explain all prefixes.
-            pieces = {text[:3] for number in numbers if type(text := values[number]) is str}
+        for cells in (written[:1000], written):  # Usually, the first writes explain all prefixes.
+            pieces = {text[:3] for number in cells if type(text := values[number]) is str}
             if not any(pieces.isdisjoint((prefix, prefix[:1], prefix[:2])) for prefix in prefixes):
                 return True
         return False
@@ -133,8 +140,8 @@ class ResponseViews:
 
     def is_written(self, value: Any) -> bool:
         """Whether the value was written, or is a text that begins with an appended one."""
-        ends = range(1, min(len(value), 200)) if type(value) is str and "append" in self.names.values() else ()
-        return value in self.written or any(value[:end] in self.written for end in ends)
+        lengths = range(1, min(len(value), 200)) if type(value) is str and "append" in self.names.values() else ()
+        return value in self.written or any(value[:end] in self.written for end in lengths)
 
     def decoded(self, response: Any) -> Any:
         """Return the written value that a response encodes, such as 5 for `b'5'`, or otherwise the response itself."""
@@ -189,6 +196,7 @@ class _Rewriter:
         self.new_processes = count(largest + 1) if largest < 2**62 else count(min(old.process) - 1, -1)
 
     def rewrite_responses(self, f: str, token_meanings: Mapping[str, str]) -> None:
+        """Apply the meanings to the ok operations called `f`. Simple replacements of outputs are made in bulk."""
         old = self.old
         new = self.new
         values = self.values
@@ -269,10 +277,10 @@ def _replace_cells(column: "array[int]", rows: "array[int]", replacements: Mappi
     scatter(column, rows, take_rows(table, take_rows(column, rows)))
 
 
-def _set_outcome(columns: Columns, row: int, outcome: str, error: int) -> None:
+def _set_outcome(columns: Columns, row: int, outcome: str, error_cell: int) -> None:
     columns.outcome[row] = OUTCOMES.index(outcome)
     columns.output[row] = 0
-    columns.error[row] = columns.error[row] or error
+    columns.error[row] = columns.error[row] or error_cell
     columns.return_[row] = NEVER if outcome == "info" else columns.return_[row]
 
 

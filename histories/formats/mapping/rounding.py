@@ -58,7 +58,6 @@ def rounding_of(mapping: FieldMapping, table: Table, fields: Sequence[str]) -> R
     used = [meaning for meaning in TIMES if mapping.fields.get(meaning)][:2]
     if mapping.invocations or len(used) < 2:  # An event log has only one time field.
         return None
-    # Some operation took no time.
     is_instant = any(call == end for call, end in zip(layout.invoked, layout.completed, strict=True))
     is_crowded = _is_crowded(clients_of(mapping, table), layout)
     cells = {meaning: _sample(table, mapping.fields[meaning], layout.invocation_rows) for meaning in used}
@@ -73,28 +72,36 @@ def rounding_of_samples(
     is_instant: bool,
     is_crowded: bool,
 ) -> Rounding | None:
-    """Like `rounding_of`, but from sample `cells` of two of the `TIMES`."""
-    used = [*cells]
-    is_wall_clock = any(is_since_1970(time, mapping.units.get(used[0], "ns")) for time in cells[used[0]][:1])
+    """Like `rounding_of`, but from samples. `cells` maps two of the `TIMES`, in that order, to recorded values.
+
+    Only `fields` may be rounded. Two signs suggest coarse rounding: some operation took no time (`is_instant`), and
+    some client began an operation before it was free (`is_crowded`).
+    """
+    roles = [*cells]
+    is_wall_clock = any(is_since_1970(time, mapping.units.get(roles[0], "ns")) for time in cells[roles[0]][:1])
+
+    # 1. Find each field's resolution.
     resolutions = {}
-    for meaning in used:
+    for meaning in roles:
         # Trailing zeros indicate rounding in 1767607200010000000, but 1000, 2000 and 3000 may just be handwritten.
         is_coarse = is_instant if meaning == "duration" else is_crowded
-        usual_zeros = MILLISECOND if is_wall_clock else 1
-        zeros = SECOND if is_coarse else usual_zeros  # the coarsest resolution that trailing zeros may imply
-        step = resolution(cells[meaning], UNITS[mapping.units.get(meaning, "ns")], zeros)
-        resolutions[meaning] = step if mapping.fields[meaning][0] in fields else 0
+        default_limit_ns = MILLISECOND if is_wall_clock else 1
+        limit_ns = SECOND if is_coarse else default_limit_ns  # the coarsest resolution that trailing zeros may imply
+        resolution_ns = resolution(cells[meaning], UNITS[mapping.units.get(meaning, "ns")], limit_ns)
+        resolutions[meaning] = resolution_ns if mapping.fields[meaning][0] in fields else 0
 
-    if "duration" in used:
-        moved = "return" if "call" in used else "call"
-        rounded = used
+    # 2. Choose the end to move: the one that is computed from a duration, or else the much coarser one.
+    if "duration" in roles:
+        moved = "return" if "call" in roles else "call"
+        rounded = roles
     else:
         moved = max(resolutions, key=resolutions.__getitem__)
         # A truncated end time is too early, so a smaller ratio already matters.
-        factor = 10 if is_wall_clock and moved == "return" else _MIN_RESOLUTION_RATIO
-        rounded = [moved] if resolutions[moved] >= factor * max(min(resolutions.values()), 1) else []
+        min_ratio = 10 if is_wall_clock and moved == "return" else _MIN_RESOLUTION_RATIO
+        rounded = [moved] if resolutions[moved] >= min_ratio * max(min(resolutions.values()), 1) else []
 
-    slack = sum(resolutions[meaning] for meaning in rounded) - 1  # equal times are concurrent anyway
+    # 3. Add up the errors. One nanosecond less is enough, because equal times count as concurrent.
+    slack = sum(resolutions[meaning] for meaning in rounded) - 1
     names = tuple(mapping.fields[meaning][0] for meaning in rounded if resolutions[meaning])
     return Rounding(names, moved, slack, is_instant or is_crowded) if slack > 0 else None
 
@@ -134,13 +141,13 @@ def evenly_spaced(rows: Sequence[int]) -> Sequence[int]:
 
 
 def _delayed_ends(clients: Sequence[Any], calls: Sequence[Any], ends: Sequence[Any], slack: int) -> list[Any]:
-    """Delay each end by `slack`. If a client may have been sequential, cap each end at its next call."""
+    """Delay each end by `slack` ns. If rounding explains all of a client's overlaps, cap its ends at its next calls."""
     new_ends: list[Any] = [None if end is None else min(end + slack, _MAX_TIME_NS) for end in ends]
     for indices in _by_client(clients, calls):
-        in_time = sorted(indices, key=calls.__getitem__)
-        pairs = [(first, second) for first, second in pairwise(in_time) if ends[first] is not None]
+        by_call_time = sorted(indices, key=calls.__getitem__)
+        pairs = [(first, second) for first, second in pairwise(by_call_time) if ends[first] is not None]
         if all(ends[first] - slack <= calls[second] for first, second in pairs):
-            are_lines_in_order = in_time == indices  # Otherwise, line order cannot break ties.
+            are_lines_in_order = by_call_time == indices  # Otherwise, line order cannot break ties.
             for first, second in pairs:
                 if are_lines_in_order or calls[first] < calls[second]:
                     new_ends[first] = min(new_ends[first], calls[second])
