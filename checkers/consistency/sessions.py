@@ -1,31 +1,28 @@
-"""Checks session guarantees on registers.
+"""Checks session guarantees on registers: no process may see a key go back to an older version.
 
-Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS 1994). A register has a single *version
-order*, in which the initial value comes first and a successful compare-and-set follows the version that it read. For
-the operations of one process on one register:
+For example, a process runs `write 1` and then `read → null`. Read-your-writes says that null is not older than 1, but
+the initial value is older than all others. The order of versions is not recorded, so only such a *cycle* of constraints
+proves a violation. The guarantees apply to the operations of one process on one key (Terry et al., "Session guarantees
+for weakly consistent replicated data", PDIS 1994):
 
 - read-your-writes: a read is not older than an earlier write;
 - monotonic-reads: a read is not older than an earlier read;
 - monotonic-writes: a write is newer than an earlier write;
 - writes-follow-reads: a write is newer than an earlier read.
 
-The version order is not recorded, so a guarantee is violated only if its constraints form a cycle. There are two kinds
-of violation:
+Guarantees that can hold separately but not together are reported as a set. If a process reads another's second write
+and then its first, either the reads went backwards or the writes were reordered. A client that takes a new process
+number after an unknown outcome begins a new session.
 
-- `any`: no version order satisfies the guarantee.
-- `real-time`: no version order that respects real time between writes does. Leader-based systems use such an order,
-  which provides the last two guarantees. Systems that order writes by skewed clocks may violate real time instead.
+The constraints form a `VersionGraph`, in which a path from A to B means that A is not newer than B:
 
-Guarantees that can hold separately but not together are reported as a set. For example, if a process reads another's
-second write and then its first, either the reads went backwards or the writes were reordered.
+- Its first `graph.versions` nodes are the *traceable* values, which have one possible source. The rest are auxiliary.
+- An edge is (target, label, operation). Its label is one bit: a guarantee, REAL_TIME, INITIAL (the initial value comes
+  first) or SWAPPED (a compare-and-set replaced one value with the other). ALWAYS combines the last two.
+- `graph.cycles(mask, nodes)` returns the groups of nodes that form cycles, using only edges with a label in `mask`.
 
-Each key is checked separately, using traceable values (orders/versions.py). `find_violations` considers a repeated
-value only if a process misses its own write under every possible writer. The checker also tries each writer
-(ambiguous_reads.py). A client that takes a new process number after an unknown outcome begins a new session.
-
-A value is *traceable* if it has one possible source; `value_read` and `value_written` return ANY for other values. The
-first `graph.versions` nodes of a `VersionGraph` are these values, and the rest are auxiliary. A *mask* selects edges by
-their label bits: a guarantee, REAL_TIME, or ALWAYS, which is INITIAL and SWAPPED (compare-and-set).
+`find_violations` considers a repeated value only if a process misses its own write under every possible writer. The
+checker also tries each writer (ambiguous_reads.py).
 """
 
 from bisect import bisect_left
@@ -59,6 +56,11 @@ from ..verdict import Validity, Verdict
 from .ambiguous_reads import Finding, decide, violation
 
 Order = Literal["any", "real-time"]
+"""The version orders that a violation rules out: all, or those that respect real time between writes.
+
+Leader-based systems use a real-time order, which provides monotonic-writes and writes-follow-reads. Systems that order
+writes by skewed clocks may not.
+"""
 
 GUARANTEES: Final = tuple(Guarantee)
 
@@ -122,20 +124,22 @@ def find_violations(
     for order, base_mask in base_masks.items():
         reported += [guarantees.value for guarantees, known_order in known if known_order == order]
 
+        # 1. Report cycles that the graph cannot show. Skip them if it has a cycle even without any guarantee.
         for guarantee, cycles in cycles_outside_graph.items():
             is_new = order in cycles and not _has_subset(reported, guarantee.value)
             if is_new and not graph.cycles(base_mask, cyclic_nodes):
                 reported.append(guarantee.value)
                 yield SessionViolation(register.key, guarantee, order, cycles[order])
 
+        # 2. Try each set of guarantees, smallest first, and skip the supersets of reported ones.
         nodes = cyclic_nodes
-        for sets in _SETS_BY_SIZE:
+        for masks_of_size in _SETS_BY_SIZE:
             # A guarantee that fails alone is in no larger minimal set, so its edges no longer matter.
             violated_singly = sum(guarantee.value for guarantee in GUARANTEES if guarantee.value in reported)
             nodes = _nodes(graph.cycles(base_mask | (ALL_GUARANTEES & ~violated_singly), nodes))
             if not nodes:
                 break
-            for guarantees in sets:
+            for guarantees in masks_of_size:
                 if _has_subset(reported, guarantees):
                     continue
                 mask = base_mask | guarantees
@@ -170,9 +174,9 @@ def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:
             continue  # Both values are traceable, so the graph covers this pair.
         value = register.access[read.index].reads
         step = Step(Guarantee.READ_YOUR_WRITES.title, write, read)
-        writer_count = bisect_left(calls.get(value, ()), read.return_ or 0)
-        if writer_count:
-            writer = slowest[value][writer_count - 1]
+        begun_writer_count = bisect_left(calls.get(value, ()), read.return_ or 0)
+        if begun_writer_count:
+            writer = slowest[value][begun_writer_count - 1]
             if writer.precedes(write):
                 missed.setdefault("real-time", (step, Step("real-time", writer, write)))
         elif value == register.initial:
@@ -243,6 +247,7 @@ def _steps(graph: VersionGraph, path: Sequence[int], mask: int) -> Iterator[Step
         label, operation = next(
             (label, witness) for end, label, witness in graph.edges[node] if end == target and label & mask
         )
+        # An edge from a version to an auxiliary node has the step's older operation. The edge back has the newer one.
         if target >= graph.versions:
             older = operation or older
             continue
@@ -282,10 +287,11 @@ class _SessionChecker(Struct, frozen=True):
             return Verdict(
                 self.name, Validity.INVALID, describe_violation(self.model, violations[0]) + more, details=details
             )
-        rest = decide(self.model, registers, self._finding, budget)  # Tries each possible writer of repeated values.
-        if not rest.holds:
-            reason = rest.reason if rest.evidence is None else rest.evidence.sentences[0]
-            return Verdict(self.name, rest.validity, reason, tuple(filter(None, [rest.evidence])), details)
+        # Try each possible writer of repeated values.
+        result = decide(self.model, registers, self._finding, budget)
+        if not result.holds:
+            reason = result.reason if result.evidence is None else result.evidence.sentences[0]
+            return Verdict(self.name, result.validity, reason, tuple(filter(None, [result.evidence])), details)
         if not traced:
             return Verdict(self.name, Validity.UNKNOWN, "no read can be matched to a single write", details=details)
         reason = f"{traced} reads satisfy the session guarantees"

@@ -1,22 +1,20 @@
-"""Computes a lower and an upper bound on the staleness of reads.
+"""Measures how stale a register's reads are, and checks that none is more than a given number of writes old.
 
-In a total order of operations, a read's *age* is the number of writes between it and the write that it observed. A
-history is k-atomic (Golab, Li & Shah, "Analyzing consistency properties for fun and profit", PODC 2011) if some order
-respects real time and has no age above k - 1, so 1-atomic means linearizable. For k up to 2 the result is exact.
-Otherwise there are two bounds:
+For example, in `write 1, write 2, write 3, read → 1`, the read has *age* 2: two writes came after the one that it
+observed. If `write 2` overlaps `write 1`, it may have come first, and only an age of 1 is certain.
 
-- lower: the number of writes that lie entirely between the observed write and the call of the read;
-- upper: the greatest age in the best order that was found.
+The result is the age of the stalest read, in the most favorable order that real time allows. If each value is written
+only once, an age of 0 (linearizable) or 1 is found exactly. Beyond that, the result is a range:
 
-Only the write order matters. A write has taken effect when its first reader returns, so its interval is cut off there.
-A write order that respects real time then extends to a k-atomic order if and only if, for each read, no write that
-ended before its call is more than k - 1 positions after the write that it observed. Real-time order among reads
-follows: if one read returned before another was called, its write ended before that call too.
+- The lower bound counts the writes that began after the observed write ended, and ended before the read began.
+- The upper bound is the best result of a few heuristic write orders (orders/write_orders.py).
 
-A successful compare-and-set counts as a read and a separate write. Reads of values that had not been written yet fit no
-order. They are counted as *unexplained*, and excluded from the bounds.
+A write *ends* when it or one of its readers first returns, because it has taken effect by then. A successful
+compare-and-set counts as a read and a separate write. A read of a value that had not been written yet has no age, and
+is counted as *unexplained*.
 
-For example, in the sequential history `write 1, write 2, write 3, read → 1`, the read has age 2.
+Golab, Li & Shah call a history k-atomic if some order has no age above k - 1 ("Analyzing consistency properties for fun
+and profit", PODC 2011).
 """
 
 from bisect import bisect_right, insort
@@ -44,9 +42,9 @@ class Staleness(Struct, frozen=True):
     Attributes:
         least: Every order that respects real time has a read of at least this age.
         most: Some such order has no read above this age. None if a value was written more than once.
-        ages: The number of reads for each lower bound on a read's age.
-        stalest: A read with the greatest lower bound, or None if all of these are 0.
-        overdue: The minimum time since that read's value had been overwritten, in nanoseconds.
+        ages: A histogram of the reads' minimum ages. `{0: 9, 2: 1}` has one read that is at least two writes old.
+        stalest: A read with the greatest minimum age, or None if all of these are 0.
+        overdue: When that read began, its value had been overwritten for at least this many nanoseconds.
         unexplained: The number of reads that were excluded.
     """
 
@@ -68,7 +66,11 @@ def staleness(model: Model, allowed: int = 0) -> Checker:
 
 
 class _TimedWrite(Struct, frozen=True):
-    """A write, its end time in nanoseconds, and the reads that observed it."""
+    """A write, and the reads that observed it.
+
+    `write` has three positions (indexes into the history's events): its call, its end, and its readers' last call. Ages
+    depend only on positions. `end_ns` is the clock time of the end, for `Staleness.overdue`.
+    """
 
     write: Write
     end_ns: int
@@ -76,7 +78,11 @@ class _TimedWrite(Struct, frozen=True):
 
 
 def measure_register(register: Versions) -> Staleness:
-    """Measure the staleness of one register."""
+    """Measure the staleness of one register.
+
+    `register.writers` and `.readers` cover the values that have exactly one source. Reads of other values are in
+    `.unwritten` (no source) or `.ambiguous` (several).
+    """
     timed_writes, unexplained = _timed_writes(register)
 
     ages: Counter[int] = Counter()
@@ -87,10 +93,11 @@ def measure_register(register: Versions) -> Staleness:
         if (read_age, overdue_ns) > (stalest_age, stalest_overdue_ns):
             stalest, stalest_age, stalest_overdue_ns = read, read_age, overdue_ns
 
-    written = map(register.value_written, _writers(register))  # ANY stands for a value with several sources.
-    is_traceable = not register.ambiguous and all(value is not ANY for value in written)
+    # An upper bound needs the source of every value. `value_written` is ANY for a value with several sources.
+    written = map(register.value_written, _writers(register))
+    has_unique_values = not register.ambiguous and all(value is not ANY for value in written)
     writes = [timed.write for timed in timed_writes]
-    least, most = _bounds(writes, stalest_age) if is_traceable else (stalest_age, None)
+    least, most = _bounds(writes, stalest_age) if has_unique_values else (stalest_age, None)
     return Staleness(
         key=register.key,
         least=least,
@@ -103,17 +110,24 @@ def measure_register(register: Versions) -> Staleness:
 
 
 def _bounds(writes: Sequence[Write], lower: int) -> tuple[int, int]:
-    """Return lower and upper bounds on the greatest age, given that some read is at least `lower` writes old."""
-    # `age` is the greatest age in a write order. `by_zone` reaches 0 if any order does, and `no_older_than_one` does
-    # the same for 1, so each failure raises the lower bound. `by_end` and `by_need` are heuristic orders.
+    """Return lower and upper bounds on the stalest read's age, given that some read is at least `lower` writes old.
+
+    `age` returns that age for one write order. Reads need no ordering: each goes as early as it can, after its own
+    write and all writes that ended before its call. An earlier read's write is among those, so real time holds.
+    """
+    # 1. Try for age 0. `by_zone` achieves it if any order does.
     upper = age(writes, by_zone(writes))
     if upper == lower or upper == 0:
         return upper, upper
+
+    # 2. Try for age 1. This search is exact too, so a failure proves an age of at least 2.
     if lower < 2:
         order = no_older_than_one(writes)
         if order is not None:
             return 1, age(writes, order)
         lower = 2
+
+    # 3. Take the best heuristic order as the upper bound.
     return lower, min(upper, age(writes, by_end(writes)), age(writes, by_need(writes)))
 
 
@@ -127,17 +141,18 @@ def _timed_writes(register: Versions) -> tuple[list[_TimedWrite], int]:
     timed_writes = []
     if register.initial in register.writers:  # No operation writes the initial value again.
         readers = tuple(register.readers.get(register.initial, ()))
-        # A `Write` has three event positions: its call, its end, and the last call of a reader. -1 precedes all.
+        # Treat it as a write that ended before the first event.
         timed_writes.append(_TimedWrite(Write(-1, -1, _last_call(readers)), 0, readers))
+
     for writer in _writers(register):
         all_readers = register.readers.get(register.value_written(writer), ())
         readers = tuple(each for each in all_readers if not each.precedes(writer))
         unexplained += len(all_readers) - len(readers)
-        ends = [each for each in (writer, *readers) if each.return_ is not None]
-        if ends:  # Otherwise the write timed out and was never read, so it may not have happened.
-            first = min(ends, key=_return_position)
-            write = Write(writer.call, _return_position(first), _last_call(readers))
-            end_ns = first.invoked if first.completed is None else first.completed
+        returned = [each for each in (writer, *readers) if each.return_ is not None]
+        if returned:  # Otherwise the write timed out and was never read, so it may not have happened.
+            first_returned = min(returned, key=_return_position)
+            write = Write(writer.call, _return_position(first_returned), _last_call(readers))
+            end_ns = first_returned.invoked if first_returned.completed is None else first_returned.completed
             timed_writes.append(_TimedWrite(write, end_ns, readers))
     return timed_writes, unexplained
 
@@ -153,20 +168,24 @@ def _last_call(readers: Sequence[Operation]) -> int:
 
 def _minimum_ages(timed_writes: Sequence[_TimedWrite]) -> Iterator[tuple[int, int, Operation]]:
     """Yield (minimum age, nanoseconds since its value was overwritten, read) for each read."""
+    # `first_to_end_from[i]` is the write in `by_call[i:]` that ended first.
     by_call = sorted(timed_writes, key=lambda each: each.write.call)
     calls = [each.write.call for each in by_call]
-    earliest = list(accumulate(reversed(by_call), _first_ended))[::-1]
-    """`earliest[i]` is the write in `by_call[i:]` that ended first."""
+    first_to_end_from = list(accumulate(reversed(by_call), _first_ended))[::-1]
+
+    # Go through the reads in call order, and collect the writes that have ended so far.
     by_end_position = sorted(timed_writes, key=lambda each: each.write.end)
     reads = [(read.call, each.write.end, read) for each in timed_writes for read in each.readers]
-    ended_calls: list[int] = []  # The sorted calls of the writes that ended before the current read began.
+    ended_calls: list[int] = []  # The call positions of those writes, sorted.
     ended_count = 0
     for read_call, source_end, read in sorted(reads, key=lambda each: each[0]):
         while ended_count < len(by_end_position) and by_end_position[ended_count].write.end < read_call:
             insort(ended_calls, by_end_position[ended_count].write.call)
             ended_count += 1
+
+        # Count those that began after the observed write ended. The value was gone when the first of them ended.
         writes_between = len(ended_calls) - bisect_right(ended_calls, source_end)
-        overdue_ns = read.invoked - earliest[bisect_right(calls, source_end)].end_ns if writes_between else 0
+        overdue_ns = read.invoked - first_to_end_from[bisect_right(calls, source_end)].end_ns if writes_between else 0
         yield writes_between, overdue_ns, read
 
 

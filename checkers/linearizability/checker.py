@@ -8,9 +8,9 @@ A check has up to five steps:
 4. If no object is invalid so far, spend the rest of the budget on the undecided ones.
 5. Report the verdict, and then find counterexamples for the earliest violations.
 
-An *object* is an independent part of the history, usually one key. `objects` maps it to all of its operations, and
-`present` to those that an engine needs: no failures, and no reads of unknown outcome. `known` is the result of step 1.
-The *culprit* is the operation at whose return an object stops being linearizable.
+An *object* is an independent part of the history, usually one key. Engines need only its *relevant* operations: no
+failures, and no reads of unknown outcome. The *culprit* is the operation at whose return it stops being linearizable.
+Start reading at `_key_verdict_stages`.
 """
 
 from array import array
@@ -101,6 +101,8 @@ def _key_verdict_stages(
     """
     clock = Deadline(budget)
     cpu_start = process_time()
+
+    # Step 1. If it decides every object, the rest is needed only if a counterexample is missing.
     columnar = check_columns(model, history, clock) if engine is None else ColumnarResult()
     if columnar.is_complete():
         with clock.paused():
@@ -114,14 +116,15 @@ def _key_verdict_stages(
             return
     from .prepare import relevant
 
+    # Steps 2 to 4.
     objects = _remaining_objects(model, history, columnar)
-    present = {key: relevant(model, operations) for key, operations in objects.items()}
-    results = _quick_pass(model, present, columnar, clock, engine)
+    relevant_by_key = {key: relevant(model, operations) for key, operations in objects.items()}
+    results = _quick_pass(model, relevant_by_key, columnar, clock, engine)
     evidence = _from_conflicts(model, objects, results, clock) if engine is None else {}
     if all(result.validity is not Validity.INVALID for result in results.values()):
-        _search_further(model, present, results, clock, engine)
-    is_timed = history.labels.times == "clock" and any(each.validity is Validity.UNKNOWN for each in results.values())
-    begin = history.span[0] if is_timed else None
+        _search_further(model, relevant_by_key, results, clock, engine)
+    has_times = history.labels.times == "clock" and any(each.validity is Validity.UNKNOWN for each in results.values())
+    start = history.span[0] if has_times else None
 
     def key_verdicts() -> tuple[KeyVerdict, ...]:
         verdicts = {
@@ -130,19 +133,21 @@ def _key_verdict_stages(
                 len(key_operations),
                 results[key],
                 evidence.get(key),
-                _reason(model, key_operations, results[key], begin),
+                _reason(model, key_operations, results[key], start),
             )
             for key, key_operations in objects.items()
         }
+        # `columnar.keys` has all keys in order of first use, or none if step 1 did not apply.
         return tuple([columnar.valid.get(key) or verdicts[key] for key in columnar.keys or verdicts])
 
+    # Step 5.
     decided = key_verdicts()
     if not columnar.is_complete():  # Otherwise these verdicts were yielded above.
         with clock.paused():
             yield decided
     if any(each.validity is Validity.INVALID for each in decided):
         with without_collector():
-            _add_counterexamples(model, objects, present, results, evidence, clock, process_time() - cpu_start)
+            _add_counterexamples(model, objects, relevant_by_key, results, evidence, clock, process_time() - cpu_start)
         yield key_verdicts()
 
 
@@ -152,21 +157,21 @@ _UNTRIED = EngineResult(Validity.UNKNOWN, reason="the time limit was reached", l
 
 def _quick_pass(
     model: Model,
-    present: Mapping[Value, Sequence[Operation]],
-    known: ColumnarResult,
+    relevant_by_key: Mapping[Value, Sequence[Operation]],
+    columnar: ColumnarResult,
     clock: Deadline,
     engine: str | None,
 ) -> dict[Value, EngineResult]:
     """Check each object with a small budget, so that a hard object cannot hide a violation in another."""
     results: dict[Value, EngineResult] = {}
-    for key, operations in present.items():
-        if key in known.invalid:  # A register, as (result, columns).
-            results[key] = known.invalid[key][0]
+    for key, operations in relevant_by_key.items():
+        if key in columnar.invalid:  # A register, as (result, columns).
+            results[key] = columnar.invalid[key][0]
             continue
-        if key in known.refuted:  # An invalid object of another model. Its anomaly has no name yet.
-            results[key] = choose.with_conflict(model, operations, known.refuted[key])
+        if key in columnar.refuted:  # An invalid object of another model. Its anomaly has no name yet.
+            results[key] = choose.with_conflict(model, operations, columnar.refuted[key])
             continue
-        if known.keys and clock.spent():
+        if columnar.keys and clock.spent():
             results[key] = _UNTRIED
             continue
         remaining = clock.left()
@@ -203,7 +208,7 @@ def _from_conflicts(
 
 def _search_further(
     model: Model,
-    present: Mapping[Value, Sequence[Operation]],
+    relevant_by_key: Mapping[Value, Sequence[Operation]],
     results: dict[Value, EngineResult],
     clock: Deadline,
     engine: str | None,
@@ -225,10 +230,10 @@ def _search_further(
         left = clock.left()
         # Divide the remaining time equally. Unused time goes to later objects.
         rounds = (waiting + workers - 1) // workers
-        share = None if left.seconds is None else left.seconds / rounds
+        seconds = None if left.seconds is None else left.seconds / rounds
         waiting -= 1
         memory = None if left.bytes is None else left.bytes // workers
-        return _decide_key(model, key, present[key], replace(left, seconds=share, bytes=memory), engine, stop)
+        return _decide_key(model, key, relevant_by_key[key], replace(left, seconds=seconds, bytes=memory), engine, stop)
 
     if workers <= 1:
         results.update((key, further(key)) for key in undecided)
@@ -281,7 +286,7 @@ def decide(
 
 
 def _local_counterexamples(
-    model: Model, history: History, known: ColumnarResult, clock: Deadline
+    model: Model, history: History, columnar: ColumnarResult, clock: Deadline
 ) -> dict[Value, Evidence]:
     """Find counterexamples for columnar registers, using only the operations near each violation.
 
@@ -289,17 +294,17 @@ def _local_counterexamples(
     """
     from .counterexample.local_search import culprit_in, evidence_near, has_only_reads_and_writes
 
-    if not all(has_only_reads_and_writes(register) for _, register in known.invalid.values()):
+    if not all(has_only_reads_and_writes(register) for _, register in columnar.invalid.values()):
         return {}
-    operation_count = sum(register.operations for _, register in known.invalid.values())
+    operation_count = sum(register.operations for _, register in columnar.invalid.values())
     clock = clock.share(_explain_seconds(clock.budget, operation_count))
     culprits = {
         key: culprit_in(history, register, clock)
-        for key, (_, register) in [*known.invalid.items()][:MAX_LOCATED_VIOLATIONS]
+        for key, (_, register) in [*columnar.invalid.items()][:MAX_LOCATED_VIOLATIONS]
     }
 
     def near(key: Value, share: Deadline) -> Evidence | None:
-        result, register = known.invalid[key]
+        result, register = columnar.invalid[key]
         return evidence_near(model, history, register, result, culprits[key], share)
 
     evidence = _earliest_counterexamples(culprits, near, MAX_COUNTEREXAMPLES, clock)
@@ -309,7 +314,7 @@ def _local_counterexamples(
 def _add_counterexamples(
     model: Model,
     objects: Mapping[Value, Sequence[Operation]],
-    present: Mapping[Value, Sequence[Operation]],
+    relevant_by_key: Mapping[Value, Sequence[Operation]],
     results: Mapping[Value, EngineResult],
     evidence: dict[Value, Evidence],
     clock: Deadline,
@@ -322,11 +327,13 @@ def _add_counterexamples(
     """
     from .counterexample.from_dead_end import counterexample
 
-    seconds = _explain_seconds(clock.budget, sum(map(len, present.values())))
+    seconds = _explain_seconds(clock.budget, sum(map(len, relevant_by_key.values())))
     # `clock` limits the search for a short proof. `overall` also covers the fallback: where the search got stuck.
     overall, clock = clock.share(2 * (seconds + verdict_seconds)), clock.share(seconds)
     invalid = [key for key, result in results.items() if result.validity is Validity.INVALID and key not in evidence]
-    culprits = {key: _culprit(model, present[key], results[key], clock) for key in invalid[:MAX_LOCATED_VIOLATIONS]}
+    culprits = {
+        key: _culprit(model, relevant_by_key[key], results[key], clock) for key in invalid[:MAX_LOCATED_VIOLATIONS]
+    }
 
     def whole(key: Value, share: Deadline) -> Evidence | None:
         return counterexample(model, objects[key], results[key], culprits[key], share, overall)
@@ -361,7 +368,7 @@ def _explain_seconds(budget: Budget, operations: int) -> float:
 
 def _culprit(
     model: Model,
-    present: Sequence[Operation],
+    operations: Sequence[Operation],
     result: EngineResult,
     clock: Deadline,
 ) -> Operation | None:
@@ -371,23 +378,24 @@ def _culprit(
         return max(result.conflict.operations, key=_return_position)
     if result.partial:  # The longest order that the search found. It got stuck at the first return outside it.
         linearized = set(result.partial)
-        return min((operation for operation in present if operation.index not in linearized), key=_return_position)
-    model = model.specialised(present) if model.specialised else model
-    return culprit_of(model, present, clock.limits(BASE_CONFIGURATIONS + CONFIGURATIONS_PER_OPERATION * len(present)))
+        return min((operation for operation in operations if operation.index not in linearized), key=_return_position)
+    model = model.specialised(operations) if model.specialised else model
+    return culprit_of(
+        model, operations, clock.limits(BASE_CONFIGURATIONS + CONFIGURATIONS_PER_OPERATION * len(operations))
+    )
 
 
 def _return_position(operation: Operation | None) -> float:
     return inf if operation is None or operation.return_ is None else operation.return_
 
 
-def _reason(model: Model, operations: Sequence[Operation], result: EngineResult, begin: int | None) -> str:
-    """Explain an invalid or unknown result. Show times in seconds since `begin`, or omit them if it is None."""
+def _reason(model: Model, operations: Sequence[Operation], result: EngineResult, start: int | None) -> str:
+    """Explain an invalid or unknown result. Show times since `start` (in nanoseconds), or omit them if it is None."""
     if result.conflict is not None:
         ids = ", ".join(str(operation.index) for operation in result.conflict.operations[:MAX_LISTED_OPERATIONS])
         plural = "s" if len(result.conflict.operations) > 1 else ""
         return f"{anomaly_name(result.conflict.anomaly)} (operation{plural} {ids})"
-    # Most registers are decided in columns, which do not record where the search stopped. Their counterexample shows
-    # it.
+    # Registers omit this: most are decided in columns, which do not record it, and their counterexample shows it.
     if result.validity is Validity.INVALID and result.reached is not None and not is_register(model):
         return f"the search stopped at operation {result.reached}"
     if result.validity is not Validity.UNKNOWN:
@@ -397,7 +405,7 @@ def _reason(model: Model, operations: Sequence[Operation], result: EngineResult,
     reached = next((each for each in operations if each.index == result.reached), None)
     progress = "" if result.engine == "porcupine" else "; the search had just started"
     if reached is not None:
-        at = "" if begin is None or reached.completed is None else f" at {(reached.completed - begin) / 1e9:.3f} s"
+        at = "" if start is None or reached.completed is None else f" at {(reached.completed - start) / 1e9:.3f} s"
         returned = sum(_return_position(each) < _return_position(reached) for each in operations)
         progress = f"; it reached the end of operation {reached.index}{at}, {returned} of {len(operations)} operations"
     from .undecided import advice_for
@@ -405,12 +413,12 @@ def _reason(model: Model, operations: Sequence[Operation], result: EngineResult,
     return f"{result.reason}{progress}; {advice_for(model, operations, result.limit)}"
 
 
-def _remaining_objects(model: Model, history: History, known: ColumnarResult) -> dict[Value, list[Operation]]:
+def _remaining_objects(model: Model, history: History, columnar: ColumnarResult) -> dict[Value, list[Operation]]:
     """Group the operations by object, omitting objects that are known to be linearizable."""
     objects: dict[Value, list[Operation]] = {}
-    if known.keys and len(known.valid) == len(known.keys):
+    if columnar.keys and len(columnar.valid) == len(columnar.keys):
         return objects
-    remaining = _operations_on_other_keys(history, known.valid) if known.valid else history.operations
+    remaining = _operations_on_other_keys(history, columnar.valid) if columnar.valid else history.operations
     for operation in remaining:
         if operation.f not in model.functions:
             supported = ", ".join(sorted(model.functions))
@@ -452,6 +460,8 @@ class _Linearizable(Struct, frozen=True):
             deadline = Deadline(budget)
             history, unsettled = resolve_ties(self.model, history, budget)
             remaining = deadline.left()
+
+        # The verdict.
         key_stages = _key_verdict_stages(self.model, history, remaining, self.engine)
         decided = _without_uncertain_violations(next(key_stages), unsettled)
         validity, reason = _summary(decided, None)
@@ -463,6 +473,7 @@ class _Linearizable(Struct, frozen=True):
         if validity is not Validity.INVALID:
             return
 
+        # The counterexamples: earliest first, except that a proven lost write goes before a possible stale read.
         for stage in key_stages:
             from .counterexample.allowed_responses import with_responses_at_ties
             from .counterexample.confirm import violation_position
@@ -476,6 +487,7 @@ class _Linearizable(Struct, frozen=True):
             evidence = with_loss_first(
                 self.model, history, invalid_keys, evidence, Deadline(budget).share(MIN_EXPLAIN_SECONDS)
             )
+            # Rename the anomaly if a value that was never written to its key belongs to another key.
             evidence = [with_other_keys(each, history) for each in evidence[:MAX_COUNTEREXAMPLES]]
             if has_ties:
                 clock = Deadline(budget).share(MIN_EXPLAIN_SECONDS)

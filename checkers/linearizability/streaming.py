@@ -1,19 +1,20 @@
 """Checks a history while it is recorded, and finds the event at which it stops being linearizable.
 
-This is just-in-time linearization, as in engines/python/configurations.py, except that the responses of open operations
-are not known yet. The checker keeps all possible configurations. Each has a model state and three groups of operations:
+The checker keeps every *configuration* that explains the responses so far. For example, after two overlapping writes of
+1 and 2 have returned, there is one for each value. `read → 1` leaves only the first, and a later `read → 2` leaves
+none, which is a violation. A configuration has a model state and three groups of operations:
 
 - *done*: open operations that have changed the state, each with its allowed responses.
-- *idle*: the other open operations, each with the responses that are allowed if it took effect, without changing the
-  state, at some point since its call.
+- *idle*: the other open operations, each with the responses that it could have given so far without changing the state.
 - *lost*: operations that ended with an unknown outcome and have not taken effect yet, grouped by kind.
 
-The checker branches only when an operation returns. It then tries sequences of operations that explain the response.
+The checker branches only when an operation returns, and then tries sequences of operations that explain the response.
+This is just-in-time linearization (engines/python/configurations.py), without knowing the responses of open operations.
 
-A *blind* operation, such as a write, produces the same state from any state. It is never tried directly before another
-blind one, because only operations open at that time could notice it. Instead it is inserted retroactively: when it or
-such an observer returns, it can go just before a blind operation that was applied after both were called. With only
-reads and writes, there are therefore about as many configurations as open writes.
+One shortcut avoids trying all orders of *blind* operations, such as writes, which ignore the previous state. When
+`write 1` returns above, the order 2, 1 is not tried, because only operations that are open now could notice the 2. When
+`write 2` or such a reader returns, `_inserted` puts `write 2` before `write 1` after the fact. With only reads and
+writes, there are therefore about as many configurations as open writes.
 
 Memory use depends on the open operations, their allowed responses and the lost operations, not on completed ones.
 """
@@ -178,7 +179,7 @@ class _Configuration(NamedTuple):
 
 
 class _Object:
-    """The configurations of one object."""
+    """The configurations of one object. The parameters `index` and `output` describe the operation that is ending."""
 
     def __init__(self, model: Model, limit: int) -> None:
         self.model = model
@@ -212,6 +213,8 @@ class _Object:
             self.configurations = [config.without(index) for config in self.configurations if index not in config.done]
         else:
             self._lose(self.open[index])
+
+        # Forget the operations that are neither open nor represent a lost kind.
         del self.open[index]
         used = {self.kinds[kind].index for config in self.configurations for kind in config.lost}
         self.kinds = {kind: operation for kind, operation in self.kinds.items() if operation.index in used}
@@ -234,50 +237,52 @@ class _Object:
 
     def _returned(self, index: int, output: Value) -> list[_Configuration]:
         """Return the configurations in which the operation has taken effect with this output."""
-        ready, seen = _Frontier(self.credit), _Frontier(self.credit)
-        # The flag says that an ancestor already explains the output. Then only applying the operation itself adds a
-        # result.
+        results, seen = _Frontier(self.credit), _Frontier(self.credit)
+        # 1. Try to explain the output by inserting a blind operation in the past.
         work: list[tuple[_Configuration, bool]] = []
         for current in self.configurations:
             inserted = [*self._inserted(current, index, output)] if index in current.idle else []
             for after in inserted:
-                ready.add(after)
+                results.add(after)
             work.append((current, self.blind[index] and bool(inserted)))
+
+        # 2. Search depth-first, applying one more operation at a time. `explained` means that an ancestor is already a
+        # result. Then only applying the returning operation itself adds another.
         while work:
             current, explained = work.pop()
             if not seen.add(current):
                 continue
-            if len(seen) + len(ready) > self.limit:
+            if len(seen) + len(results) > self.limit:
                 raise _LimitExceededError
             if index in current.done:
                 if self._agrees(output, current.done[index]):
-                    ready.add(current.without(index))
+                    results.add(current.without(index))
                 continue
             if not explained and self._agrees(output, current.idle[index].responses):
                 explained = True
-                ready.add(current.without(index))
+                results.add(current.without(index))
             if not (explained and self.model.is_read(self.open[index])):
                 work += [(after, explained) for after in self._successors(current, index, output)]
-        return ready.all()
+        return results.all()
 
     def _successors(self, config: _Configuration, index: int, output: Value) -> Iterator[_Configuration]:
         """Yield the successors that apply one more idle or lost operation."""
         for other in config.idle:
             operation = self.open[other]
-            for outputs, following in self._steps(config, operation):
+            for outputs, next_state in self._steps(config, operation):
                 if other == index:
                     is_useful = self._agrees(output, outputs)
                 else:
-                    is_useful = self._is_worth_applying(config, other, following, index, output)
+                    is_useful = self._is_worth_applying(config, other, next_state, index, output)
                 if is_useful:
                     done = {**config.done, other: outputs}
                     idle = {one: entry for one, entry in config.idle.items() if one != other}
-                    yield self._moved(config._replace(done=done, idle=idle), operation, following)
+                    yield self._moved(config._replace(done=done, idle=idle), operation, next_state)
         for kind in config.lost:
             operation = self.kinds[kind]
-            for _, following in self._steps(config, operation):
-                if self._is_worth_applying(config, operation.index, following, index, output):
-                    yield self._moved(config.with_one_less(kind), operation, following)
+            for _, next_state in self._steps(config, operation):
+                if self._is_worth_applying(config, operation.index, next_state, index, output):
+                    yield self._moved(config.with_one_less(kind), operation, next_state)
 
     def _is_worth_applying(
         self, config: _Configuration, applied: int, following: State, index: int, output: Value
@@ -320,29 +325,35 @@ class _Object:
 
         The inserted operation is the returning one if that is blind, and otherwise one whose state it observed.
         """
-        at = config.idle[index].blind_at
-        if not at:
+        before = config.idle[index].blind_at
+        if not before:
             return
         config = config._replace(just_blind=False)
+
+        # Insert an open operation.
         candidates = (index,) if self.blind[index] else config.idle
         for other in candidates:
             operation = self.open[other]
-            if self.blind[other] and operation.call < at:
+            if self.blind[other] and operation.call < before:
                 for outputs, state in self._steps(config, operation):
                     allowed = outputs if other == index else self.read_only_responses(state, self.open[index])
                     if self._agrees(output, allowed):
-                        after = self._with_observed_state(config, state, at).without(other)
+                        after = self._with_observed_state(config, state, before).without(other)
                         if other != index:
                             after = after._replace(done={**after.done, other: outputs}).without(index)
                         yield after
         if self.blind[index]:
             return
+
+        # Insert a lost operation.
         for kind, calls in config.lost.items():
             operation = self.kinds[kind]
-            if self.blind[operation.index] and calls[0] < at:
+            if self.blind[operation.index] and calls[0] < before:
                 for _, state in self._steps(config, operation):
                     if self._agrees(output, self.read_only_responses(state, self.open[index])):
-                        yield self._with_observed_state(config.with_one_less(kind, at), state, at).without(index)
+                        yield self._with_observed_state(config.with_one_less(kind, before), state, before).without(
+                            index
+                        )
 
     def _with_observed_state(self, config: _Configuration, state: State, at: int) -> _Configuration:
         """Let the idle operations called before event `at` observe a state that was inserted just before that event."""

@@ -49,22 +49,28 @@ def allowed_responses(
 
     `previous` maps an operation's index to that of an overlapping operation that must precede it.
     """
-    end = culprit.return_
-    if end is None or len(operations) > MAX_OPERATIONS:
+    culprit_return = culprit.return_
+    if culprit_return is None or len(operations) > MAX_OPERATIONS:
         return ()
-    before = sorted((each for each in relevant(model, operations) if each.call < end), key=lambda each: each.call)
-    # The operations that had returned by then. The others in `before` may be linearized, but need not be.
-    required = sum(1 << i for i, each in enumerate(before) if each.return_ is not None and each.return_ <= end)
-    bits = {each.index: 1 << i for i, each in enumerate(before)}
+    begun = sorted(
+        (each for each in relevant(model, operations) if each.call < culprit_return), key=lambda each: each.call
+    )
+    # Bit i stands for `begun[i]`. Operations that had returned by then must be linearized; the others may be.
+    required = sum(
+        1 << i for i, each in enumerate(begun) if each.return_ is not None and each.return_ <= culprit_return
+    )
+    bits = {each.index: 1 << i for i, each in enumerate(begun)}
     predecessor_bit = {later: bits.get(earlier, 0) for later, earlier in (previous or {}).items()}
+
     responses: set[str] = set()
     seen: set[object] = set()
-    successors: dict[object, list[tuple[int, State]]] = {}  # Many orders reach one state.
-    numbers: dict[Hashable, int] = {}
+    successors: dict[object, list[tuple[int, State]]] = {}  # Caches the model's steps by (state id, i).
+    state_ids: dict[Hashable, int] = {}
 
     def numbered(state: State) -> tuple[int, State]:
-        return numbers.setdefault(canonical(state), len(numbers)), state
+        return state_ids.setdefault(canonical(state), len(state_ids)), state
 
+    # A node is (linearized operations, (state id, state), culprit's response). Each `break` gives up.
     queue: deque[tuple[int, tuple[int, State], str | None]] = deque([(0, numbered(model.initial), None)])
     for steps in range(MAX_STEPS):
         if not queue:
@@ -77,27 +83,31 @@ def allowed_responses(
             break
         done, (state_id, state), response = queue.popleft()
         depth = done.bit_count() + 1
-        if steps * len(before) > GIVE_UP_FACTOR * MAX_STEPS * depth:
+        # At the rate so far, the whole search would take `steps / depth * len(begun)` steps.
+        if steps * len(begun) > GIVE_UP_FACTOR * MAX_STEPS * depth:
             break
         if (configuration := (done, state_id, response)) in seen:
             continue
         seen.add(configuration)
+
         if not required & ~done:  # The linearization is complete.
             if response is None:  # The recorded response is allowed, or a response has no text.
                 break
             responses.add(response)
             continue
-        for i in _enabled_operations(before, done):
-            if predecessor_bit.get(before[i].index, 0) & ~done:
+
+        # Extend the order by one operation. The culprit may return anything, and the others only what was recorded.
+        for i in _enabled_operations(begun, done):
+            if predecessor_bit.get(begun[i].index, 0) & ~done:
                 continue
-            if before[i].index == culprit.index:
+            if begun[i].index == culprit.index:
                 queue += [
                     (done | 1 << i, numbered(after), candidate)
                     for candidate, after in _responses(model, state, culprit)
                 ]
             else:
                 if (state_id, i) not in successors:
-                    successors[state_id, i] = [*map(numbered, model.after(state, before[i]))]
+                    successors[state_id, i] = [*map(numbered, model.after(state, begun[i]))]
                 queue += [(done | 1 << i, after, response) for after in successors[state_id, i]]
     return ()
 
@@ -117,25 +127,25 @@ def with_responses_at_ties(
 def _enabled_operations(operations: Sequence[Operation], done: int) -> Iterator[int]:
     """Yield the list indices of the operations that real time allows next. `done` is a bit mask of linearized ones."""
     remaining = ~done & ((1 << len(operations)) - 1)
-    deadline = float("inf")
+    earliest_return = float("inf")
     while remaining:
         i = (remaining & -remaining).bit_length() - 1  # The lowest set bit: the earliest remaining call.
         operation = operations[i]
-        if operation.call > deadline:
+        if operation.call > earliest_return:
             return
         yield i
         remaining &= remaining - 1
-        deadline = deadline if operation.return_ is None else min(deadline, operation.return_)
+        earliest_return = earliest_return if operation.return_ is None else min(earliest_return, operation.return_)
 
 
 def _responses(model: Model, state: State, operation: Operation) -> Iterator[tuple[str | None, State]]:
     """Yield each possible (response, next state). The response is None if it is the recorded one or has no text."""
-    steps = model.step(state, operation)
-    for output, next_state in steps:
-        is_optional = not model.is_read(operation) and any(
-            other_output is not None and other_state == next_state for other_output, other_state in steps
+    transitions = model.step(state, operation)
+    for output, next_state in transitions:
+        may_omit_output = not model.is_read(operation) and any(
+            other_output is not None and other_state == next_state for other_output, other_state in transitions
         )
-        if output is None and operation.output is not None and is_optional:
+        if output is None and operation.output is not None and may_omit_output:
             continue  # The model allows a system to omit this output, but this system reports it.
         if output is ANY or model.agrees(operation.output, output):
             yield None, next_state

@@ -1,16 +1,17 @@
 """Finds a counterexample (`Evidence`): a few operations that prove that a history is not linearizable.
 
-For a small object, the search compares conflicts to find the smallest counterexample. For a large object, it begins
-around the culprit (excerpt.py). A candidate is then reduced (reduce.py), verified (confirm.py) and named (naming.py).
+For example, 50,000 operations on a key may come down to `write 1, write 2, read → 1`. The read is the *culprit*: the
+history stops being linearizable at its return.
 
-In this module, `operations` are all operations of one object, and `present` are the relevant ones. Each `from_*`
-function is one strategy, and returns None unless it finds a verified counterexample.
+`evidence_for` tries the `from_*` strategies in turn. Each takes these steps, and returns None if they fail:
 
-*Relevant* operations exclude failures and reads of unknown outcome. The *culprit* is the operation at whose return the
-history stops being linearizable. A `Part` is a candidate: its `forms` are operations, possibly weakened, and it may end
-at the event position `cut`. It may begin with `certain`, an operation that reveals the state and acts as a write of it.
-A part is *sound* if its violation implies one in the whole history (soundness.py).
+1. Select a candidate, `Part(forms, cut, certain)` (excerpt.py). Its forms are operations, some with weaker constraints.
+   It may end at the event position `cut`, and begin with `certain`, an operation that reveals the state.
+2. Remove the operations that the violation does not need (reduce.py).
+3. Verify that the rest is not linearizable, and is *sound*: the omissions did not cause the violation (confirm.py).
+4. Name the anomaly (naming.py).
 
+Throughout, `operations` are all operations of one object, and `present` omits failures and reads of unknown outcome.
 Strategies depend on the model's hints. Only registers have `access`, and only collections have `narrowed`, which
 restricts an operation to some elements. `model.knowing(operations)` sharpens the hints for this object.
 """
@@ -70,14 +71,20 @@ def evidence_for(
     model = model.knowing(operations)
     present = relevant(model, operations)
     evidence = None
+
+    # Start from the operations that the engine blamed, or from register values that would have to be held at once.
     if result.conflict is not None:
         evidence = from_named_conflict(model, operations, present, result.conflict, clock)
     elif len(present) <= LARGE_OBJECT_OPERATIONS:
         evidence = from_conflicts(model, operations, clock)
+
+    # Look near the culprit: at single elements of a collection, and then at the last operations before it.
     if evidence is None and culprit is not None and model.narrowed is not None:
         evidence = from_elements(model, operations, present, culprit, clock)
     if evidence is None and culprit is not None and len(present) > SMALL_OBJECT_OPERATIONS:
         evidence = from_windows(model, operations, present, culprit, clock)
+
+    # Fall back to the whole object.
     if evidence is None and len(present) > LARGE_OBJECT_OPERATIONS and not clock.spent():
         evidence = from_stale_read(model, operations, clock) or from_conflicts(model, operations, clock)
     if evidence is None and len(present) <= MAX_PART_OPERATIONS and not clock.spent():
@@ -127,9 +134,13 @@ def from_elements(
     """Find a counterexample about a single element on which the culprit and the operations before it disagree."""
     assert model.narrowed is not None
     before = prefix(model, present, culprit.call)
-    own = _elements([culprit])
-    others = _elements(before[-MAX_COMPARED_OPERATIONS:])
-    disputed = [value for key, value in (others | own).items() if (key in others) != (key in own)]
+    culprit_elements = _elements([culprit])
+    recent_elements = _elements(before[-MAX_COMPARED_OPERATIONS:])
+    disputed = [
+        value
+        for key, value in (recent_elements | culprit_elements).items()
+        if (key in recent_elements) != (key in culprit_elements)
+    ]
     for element in disputed:
         part = _narrowed(model, present, {operation.index for operation in present}, (element,))
         if fails(model, part.forms, clock):
@@ -184,6 +195,7 @@ def _from_parts(
     parts: Iterable[Part],
     clock: Deadline,
 ) -> Evidence | None:
+    """Return the counterexample from the first part that yields one."""
     for part in parts:
         must_be_sound = len(part.forms) > MAX_UNSOUND_PART_OPERATIONS and model.access is None
         if must_be_sound and not _is_sound(model, operations, part, culprit):
@@ -279,18 +291,18 @@ def _dependency_closure(
     Stop early once the result exceeds `limit` operations, or at the deadline.
     """
     closure = {operation.index: operation for operation in roots}
-    others = [each for each in present if not model.is_read(each) and each.index not in closure]
+    unused_mutators = [each for each in present if not model.is_read(each) and each.index not in closure]
     resets: list[Operation] = []
     work, observed = [*closure.values()], [*closure.values()]
-    while work and others and len(closure) <= limit and not clock.spent():
+    while work and unused_mutators and len(closure) <= limit and not clock.spent():
         resets += [each for each in observed if each.outcome == "ok" and model.is_reset(each)]
         observer = work.pop()
         # A reset, such as a write, hides the mutators that returned before its call.
         hidden_until = max((reset.call for reset in resets if reset.precedes(observer)), default=-1)
-        visible = (each for each in others if each.return_ is None or each.return_ >= hidden_until)
+        visible = (each for each in unused_mutators if each.return_ is None or each.return_ >= hidden_until)
         if observed := [each for each in visible if model.observes(observer, each)]:
             closure.update((each.index, each) for each in observed)
-            others = [each for each in others if each.index not in closure]
+            unused_mutators = [each for each in unused_mutators if each.index not in closure]
             work += observed
     return sorted(closure.values(), key=lambda each: each.index)
 
@@ -307,11 +319,11 @@ def _confirmed(
     reduced = _reduced(model, present, part, culprit, clock)
     if reduced is None:
         return None
-    whole = part.evidence(
+    unreduced = part.evidence(
         model, {form.index for form in part.forms}, present, _operation_with_index(present, reduced.culprit)
     )
     # Simplest first: after the reduction, the cut and the point of certainty may no longer be needed.
-    candidates = [reduced, whole] if part.cut is None else [replace(reduced, cut=None), reduced, whole]
+    candidates = [reduced, unreduced] if part.cut is None else [replace(reduced, cut=None), reduced, unreduced]
     if part.certain is not None:
         candidates[:0] = [_without(replace(reduced, cut=None), part.certain), _without(reduced, part.certain)]
     return next((candidate for candidate in candidates if is_counterexample(model, operations, candidate, clock)), None)

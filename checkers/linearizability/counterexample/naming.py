@@ -1,8 +1,10 @@
 """Names a counterexample's anomaly, such as `stale read`, and adds operations that help to explain it.
 
-`model.anomaly` proposes the name. This module then tests whether an operation that was reported as failed would explain
-the violation. `operations` are all operations of the object, and only registers have `model.access`. `weakened` gives
-an operation an unknown outcome, so that it may take effect or not.
+For example, a set's `read → [7]` is a counterexample by itself if no `add 7` can have taken effect. If the history has
+an `add 7` that was reported as failed, this module shows it too, and names the anomaly FAILED_WRITE_VISIBLE.
+
+`operations` are all operations of the object, and the *culprit* is the one with the impossible response. Only registers
+have `model.access`. `weakened` gives an operation an unknown outcome, so that it may take effect or not.
 """
 
 from collections.abc import Sequence
@@ -54,8 +56,8 @@ def with_conflict_anomaly(
     """
     try_failures = not conflict.anomaly.startswith(("lost", "acquired twice"))
     named = with_anomaly(model, operations, evidence, clock, try_failed_writes=try_failures)
-    unknown = unnamed(evidence.operations[0], (), ())[0]  # The generic name, UNNAMED.
-    return replace(named, anomaly=conflict.anomaly) if named.anomaly == unknown else named
+    generic_name = unnamed(evidence.operations[0], (), ())[0]
+    return replace(named, anomaly=conflict.anomaly) if named.anomaly == generic_name else named
 
 
 def with_anomaly(
@@ -67,6 +69,7 @@ def with_anomaly(
     try_failed_writes: bool = True,
 ) -> Evidence:
     """Add the anomaly's name, explanatory operations, possible states and allowed responses to a counterexample."""
+    # 1. Ask the model for a name, and for further operations that explain it.
     culprit = next(each for each in operations if each.index == evidence.culprit)
     related = (
         operations if len(operations) <= MAX_CLASSIFIED_OPERATIONS else _related_operations(model, operations, evidence)
@@ -78,19 +81,22 @@ def with_anomaly(
     # stored failure groups.
     former_name = UNNAMED if kind_of(model) == "counter" and anomaly != UNNAMED else ""
 
-    # A failed write names the anomaly only if its input was observed. Otherwise it is at most a hint.
+    # 2. Look for failed writes that would explain the violation. They change the name only if their input was seen.
     suspects = _explaining_failures(model, operations, evidence, clock) if try_failed_writes else ()
-    if witnessed := _with_returned_input(model, operations, evidence, suspects):
-        anomaly, explaining = FAILED_WRITE_VISIBLE, witnessed
+    if visible_failures := _with_returned_input(model, operations, evidence, suspects):
+        anomaly, explaining = FAILED_WRITE_VISIBLE, visible_failures
     elif suspects and anomaly != FAILED_WRITE_VISIBLE:
         former_name = FAILED_WRITE_VISIBLE
+        # These suspects are unproven, so show them only if there is no better explanation.
         if anomaly == UNNAMED:
             explaining = (*explaining, *suspects)
     elif anomaly == UNNAMED and model.access is not None and try_failed_writes:
+        # `_explaining_failures` skips registers, which have their own search.
         suspects = explaining_failed_writes(model, operations, culprit, clock)
         former_name = FAILED_WRITE_VISIBLE if len(suspects) == 1 else ""
         explaining = (*explaining, *suspects[-MAX_DISPLAYED_FAILURES:])
 
+    # 3. Attach the details for the report.
     named = replace(evidence, anomaly=anomaly, formerly=former_name)
     for operation in explaining:
         named = _with_operation(model, operations, named, operation, clock)
@@ -149,11 +155,13 @@ def _explaining_failures(
     if not refused:
         return ()
     included = {operation.index for operation in evidence.operations}
-    forms = [weakened(each) for each in refused if each.index not in included]
+    optional_failures = [weakened(each) for each in refused if each.index not in included]
     if evidence.elements is not None and model.narrowed is not None:
         elements = {*map(canonical, evidence.elements)}
-        forms = [form for form in forms if model.narrowed(form, elements) is not None]
-    together = sorted((*evidence.constraints, *forms[-MAX_SUSPECTS:]), key=lambda each: each.index)
+        optional_failures = [form for form in optional_failures if model.narrowed(form, elements) is not None]
+
+    # Check again, with the latest failures allowed to take effect. A valid order shows which of them it used.
+    together = sorted((*evidence.constraints, *optional_failures[-MAX_SUSPECTS:]), key=lambda each: each.index)
     result = choose.decide(model, together, clock.within(SUSPECT_BUDGET))
     if result.validity is not Validity.VALID:
         return ()

@@ -69,6 +69,7 @@ def _search(model: Model, history: History, keys: Collection[Value], clock: Dead
         return None
     objects: dict[Value, list[Operation]] = {key: [] for key in keys}
     for operation in history.operations:
+        # Operations on other keys are discarded.
         objects.get(model.partition(operation), []).append(operation)
     for operations in objects.values():
         for witnesses in islice(losses(model, operations, clock), MAX_ATTEMPTS):
@@ -96,15 +97,17 @@ def _losses_in_register(
     for update in updates:
         if clock.spent():
             return
-        old = access(update).reads
-        begun = [each for each in sources[old] if each is not update and not update.precedes(each)]
-        # `written_by` is the position by which the old value was written. A single source took effect before any reader
-        # returned. Of several sources, the slowest counts. Without any, it is the initial value.
-        if len(begun) == 1:
-            written_by = min(map(_return_position, (*begun, *readers[old])))
+        old_value = access(update).reads
+        possible_sources = [each for each in sources[old_value] if each is not update and not update.precedes(each)]
+        # Find the position by which the old value was written. A single source took effect before any reader returned.
+        # Of several sources, the slowest counts. Without any, it is the initial value.
+        if len(possible_sources) == 1:
+            old_value_position = min(map(_return_position, (*possible_sources, *readers[old_value])))
         else:
-            written_by = max(map(_return_position, begun), default=-1)
-        for write in reversed(_writes_between(writes, written_by, update)):
+            old_value_position = max(map(_return_position, possible_sources), default=-1)
+
+        # A write between that position and the update is lost, unless its value was still read later.
+        for write in reversed(_writes_between(writes, old_value_position, update)):
             if all(reader.precedes(update) for reader in readers[access(write).writes]):
                 yield write, update
                 break
@@ -119,37 +122,45 @@ def _losses_in_string(
     if len(writers) < len(attempts) or "" in writers:  # A result would not identify its writes.
         return
     try:
-        cut, _ = splitters(writers)  # `cut("ac")` returns the written texts, ["a", "c"].
+        split, _ = splitters(writers)  # `split("ac")` returns the written texts, ["a", "c"].
     except InapplicableError:
         return
     writes = [operation for operation in attempts if operation.outcome == "ok"]
     reads = [operation for operation in operations if operation.f != "put" and isinstance(operation.output, str)]
+
+    # Find the first and the last read that contains each text.
     first_reader: dict[str, Operation] = {}
     last_reader: dict[str, Operation] = {}
     for read in sorted(reads, key=_return_position):
         if clock.spent():
             return
-        for part in cut(str(read.output)) or ():
+        for part in split(str(read.output)) or ():
             first_reader.setdefault(part, read)
             last_reader[part] = read
 
+    # For each result that ends with an append, try the writes between its `put` (or the start) and the read.
     for read in reads:
         if clock.spent():
             return
-        parts = cut(str(read.output))
+        parts = split(str(read.output))
         if not parts or writers[parts[-1]].f != "append":
             continue
-        base = writers[parts[0]]
-        written_by = min(_return_position(base), _return_position(first_reader[parts[0]])) if base.f == "put" else -1
-        newest = max((writers[part] for part in parts), key=attrgetter("call"))
-        for write in _writes_between(writes, written_by, read):
+        first_write = writers[parts[0]]
+        put_position = (
+            min(_return_position(first_write), _return_position(first_reader[parts[0]]))
+            if first_write.f == "put"
+            else -1
+        )
+        newest_write = max((writers[part] for part in parts), key=attrgetter("call"))
+        for write in _writes_between(writes, put_position, read):
             reader = last_reader.get(str(write.input))
             if reader is not None and not reader.precedes(read):
-                continue
-            # If this read showed an older state, it would be a prefix of the string that had the append.
-            seen = str(reader.output) if reader is not None and write.f == "append" else ""
-            is_fork = seen.startswith(parts[0]) and not seen.startswith(str(read.output))
-            if write.precedes(newest) or is_fork:
+                continue  # The text is still visible, in this read or in one that may follow it.
+            # The read is not merely stale if it contains a later write, or if the string forked: one read returned
+            # "ab", and this one returns "ac", which is not a prefix of it.
+            earlier_result = str(reader.output) if reader is not None and write.f == "append" else ""
+            is_fork = earlier_result.startswith(parts[0]) and not earlier_result.startswith(str(read.output))
+            if write.precedes(newest_write) or is_fork:
                 yield write, read
                 break
 

@@ -1,19 +1,19 @@
-"""Finds conflicts between the periods in which a register held its uniquely written values, in linear time.
+"""Finds small sets of operations that would need a register to hold two values at once, in linear time.
 
-Reads and writes follow Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4. A value that is
-written once is held for one contiguous period. Let `first` be the earliest return and `last` the latest call of the
-operations on it. If first < last, the value is held throughout that interval, a *forward zone*. Otherwise it is held at
-some instant between last and first, a *backward zone*. Forward zones must not overlap, and a backward zone must not lie
-inside a forward zone.
+For example, in the sequential history `write 1, write 2, read → 1`, the register must hold 1 from the first write until
+the read, because 1 is written only once. But it must hold 2 at some instant in between.
 
-A successful compare-and-set links two values: the new one immediately follows the old one. A chain of such values,
-starting at a blind write or the initial value, forms a *block* with one zone and a fixed internal order.
+These periods are *zones* (Gibbons & Korach, "Testing shared memories", SIAM J. Comput. 1997, section 4). A value's zone
+lies between the first return and the last call of the operations on it:
+
+- *Forward*, like 1: the return comes first, so the value is held throughout. Two such zones must not overlap.
+- *Backward*, like 2: the call comes first, so one instant suffices. It must not lie inside a forward zone.
+
+Nothing can come between the values of a chain such as `write 1, cas 1 2, cas 2 3`. They form a *block*, with one zone.
 
 The absence of conflicts does not prove linearizability. This module ignores compare-and-sets that returned False,
-values that were written more than once, and chains that start from such values.
-
-For example, in the sequential history `write 1, write 2, read → 1`, the backward zone of 2 lies inside the forward zone
-of 1. `model.access` gives the values that an operation reads and writes, with ANY for none.
+values that were written more than once, and chains that start from such values. `model.access` gives the values that an
+operation reads and writes, with ANY for none. A *pending* operation has an unknown outcome and no return.
 """
 
 from bisect import bisect_left, bisect_right
@@ -54,11 +54,11 @@ def conflicts(model: Model, operations: Sequence[Operation]) -> list[Conflict]:
         if not disorder and zone is not None:
             zones.append(zone)
     candidates += _overlaps(zones)
-    depth = {value: position for block in blocks for position, value in enumerate(block)}
+    index_in_chain = {value: position for block in blocks for position, value in enumerate(block)}
 
     def links(conflict: Conflict) -> int:
         """Estimate the number of compare-and-sets that `close` will add to the conflict."""
-        return sum({depth.get(values.value_of(operation), 0) for operation in conflict})
+        return sum({index_in_chain.get(values.value_of(operation), 0) for operation in conflict})
 
     return [values.close(conflict) for conflict in sorted(candidates, key=links)[:MAX_CONFLICTS]]
 
@@ -107,20 +107,27 @@ class _Values(Struct):
         return access.reads if access.writes is ANY else access.writes
 
     def close(self, conflict: Conflict) -> Conflict:
-        """Extend the conflict with all writers of the values that it reads, and with a reader of each pending write."""
+        """Extend the conflict until it stands on its own.
+
+        Add all writers of each value that it reads. For a pending write, add a reader to prove that it took effect.
+        """
         closed: dict[int, Operation] = {}
         read_values: set[Hashable] = set()
         work = list(conflict)
         while work:
             for operation in work:
                 closed[operation.index] = operation
-            reads = {access.reads: None for each in work if (access := self.access[each.index]).reads is not ANY}
-            read_values.update(reads)
-            pending = (self.access[each.index].writes for each in work if each.return_ is None)
+            new_read_values = {
+                access.reads: None for each in work if (access := self.access[each.index]).reads is not ANY
+            }
+            read_values.update(new_read_values)
+            pending_values = (self.access[each.index].writes for each in work if each.return_ is None)
             readers = [
-                min(self.readers[value], key=returned) for value in pending if self._needs_reader(value, read_values)
+                min(self.readers[value], key=returned)
+                for value in pending_values
+                if self._needs_reader(value, read_values)
             ]
-            writers = [writer for value in reads for writer in self.writers.get(value, ())]
+            writers = [writer for value in new_read_values for writer in self.writers.get(value, ())]
             work = [each for each in (*writers, *readers) if each.index not in closed]
         return tuple(sorted(closed.values(), key=lambda each: each.index))
 
@@ -160,7 +167,10 @@ def _blocks(values: _Values) -> tuple[list[Block], list[Conflict]]:
         elif expected not in follower:
             follower[expected] = value
         elif values.is_unique(expected):
+            # A fork: two compare-and-sets replaced a value that was held only once.
             conflicts.append((values.writers[follower[expected]][0], writer))
+
+    # Follow each chain from its plain write or the initial value. Links that are left over may form cycles.
     blocks = []
     for root in roots:
         block = [root]
@@ -224,39 +234,42 @@ class _Zone(Struct, frozen=True, dict=True):
 
 def _zone_of(values: _Values, block: Block) -> tuple[_Zone | None, list[Conflict]]:
     """Return the block's zone, or a conflict with its internal order. An unread initial value has neither."""
-    first, last = inf, -1.0
-    first_of: Operation | None = None
-    last_of: Operation | None = None
+    first_return, last_call = inf, -1.0
+    first_returned: Operation | None = None
+    last_called: Operation | None = None
     members: list[Operation] = []
     if block[0] == values.initial:
-        first = -1.0
+        first_return = -1.0
     for value in block:
         readers = [reader for reader in values.readers.get(value, ()) if not values.is_writer(reader)]
         # The groups are in a forced order, so no operation may return before a call in an earlier group.
         for group in (values.writers.get(value, []), readers):
             for operation in group:
-                if returned(operation) < last and last_of is not None:
-                    return None, [(operation, last_of)]
-                if returned(operation) < first:
-                    first, first_of = returned(operation), operation
+                if returned(operation) < last_call and last_called is not None:
+                    return None, [(operation, last_called)]
+                if returned(operation) < first_return:
+                    first_return, first_returned = returned(operation), operation
             for operation in group:
-                if operation.call > last:
-                    last, last_of = operation.call, operation
+                if operation.call > last_call:
+                    last_call, last_called = operation.call, operation
             members += [operation for operation in group if operation.return_ is not None]
-    if last_of is None:
+    if last_called is None:
         return None, []
     members.sort(key=lambda member: member.call)
-    return _Zone(first, last, first_of, last_of, members), []
+    return _Zone(first_return, last_call, first_returned, last_called, members), []
 
 
 def _overlaps(zones: Sequence[_Zone]) -> Iterator[Conflict]:
     """Yield conflicts between zones. Compare each zone with the earlier forward zone that extends furthest."""
+    # Forward zones that overlap. `furthest[i]` is the zone in `forward[: i + 1]` that ends last.
     forward = sorted((zone for zone in zones if zone.first < zone.last), key=lambda zone: zone.first)
     furthest: list[_Zone] = []
     for zone in forward:
         if furthest and zone.first < furthest[-1].last:
             yield _overlap_conflict(furthest[-1], zone)
         furthest.append(zone if not furthest or zone.last > furthest[-1].last else furthest[-1])
+
+    # Backward zones, which run from `last` to `first`, inside a forward zone.
     starts = [zone.first for zone in forward]
     for zone in zones:
         if zone.first > zone.last:

@@ -1,11 +1,15 @@
-"""Checks a columnar object-store history by treating each object as a register of tags. Native code only.
+"""A fast path for object stores such as S3: converts each object to a register of its version *tags* (ETags).
+
+    put "a" → t1               write t1
+    get → ("a", t1)            read → t1
+    put-if (t1, "b") → t2      cas t1 t2
+    delete-if t2               cas t2 null
+    create "c" → t3            cas null t3
 
 An unrecorded tag is guessed: it is the key's first recorded tag with the same content, or else a new one. An order that
 fits these tags is a linearization. If there is none, different tags may still fit, so only a valid result counts.
 
-A *tag* identifies an object's version, like an ETag in S3. `get` returns (content, tag), and a put may return its new
-tag. `put-if` takes (expected tag, content), `delete-if` takes the expected tag, and `create` expects no object.
-
+This needs native code, and works on whole columns: `take_rows(column, rows)` is `[column[row] for row in rows]`.
 Columns hold value numbers. `ValueTables` maps each to a canonical number (`same`, below `count`) and, for a pair, to
 those of its elements (`first` and `second`, otherwise NOWHERE).
 """
@@ -47,6 +51,8 @@ def registers_with_guessed_tags(history: Columns, limits: Limits) -> tuple[Regis
     rows = _Rows(history, numbers)
     if not rows.are_supported:
         return None
+
+    # 1. Guess the missing tags.
     tagged, untagged = rows.split(rows.with_content)
     key = take_rows(rows.key, tagged + untagged)
     content = take_rows(rows.content, tagged + untagged)
@@ -57,19 +63,20 @@ def registers_with_guessed_tags(history: Columns, limits: Limits) -> tuple[Regis
     guesses = take_rows(candidates, take_rows(first_members, group_of[len(tagged) :]))
     tag = _scatter(rows.tag, untagged, guesses)
 
-    # Each row uses its row index as the value number of its name, input and output. The keys are numbered after the
-    # rows.
-    own = _range_array(size)
+    # 2. Build the registers. The kernel looks up names, inputs and outputs in tables by value number, but equal inputs
+    # may have different tags here. So each row gets its own table entry, and the keys' entries follow those.
+    row_numbers = _range_array(size)
     keys = take_rows(_range_array(size + numbers.count)[size:], rows.key)
-    filler = array("i", [NOWHERE]) * numbers.count
+    key_padding = array("i", [NOWHERE]) * numbers.count
     arrays = kernel.registers(
-        (own, keys, own, own, history.call, history.return_, history.outcome),  # f, key, input, output, …
+        # The first four columns are f, key, input and output.
+        (row_numbers, keys, row_numbers, row_numbers, history.call, history.return_, history.outcome),
         (
             # Substitutes for the fields of `ValueTables`: kind, same, first, second, truth and count.
             rows.kind.tobytes() + bytes(numbers.count),
             tag + _range_array(numbers.count),
-            rows.expected + filler,
-            tag + filler,
+            rows.expected + key_padding,
+            tag + key_padding,
             rows.is_done.tobytes() + bytes(numbers.count),
             numbers.count + len(untagged),
         ),
@@ -103,30 +110,35 @@ class _Rows:
         def part(table: "array[int]", column: "array[int]", rows: "array[int]") -> "array[int]":
             return take_rows(table, take_rows(column, rows))
 
+        # Select the rows of each type of operation.
         gets = filter_rows(self._rows_named("get"), history.outcome, {OK})
-        hits = _non_null_rows(gets, outputs)
+        found_gets = _non_null_rows(gets, outputs)
         plain_puts = self._rows_named("put", "create")
-        replacing = self._rows_named("put-if")
-        deleting = self._rows_named("delete-if")
+        put_ifs = self._rows_named("put-if")
+        delete_ifs = self._rows_named("delete-if")
         # The puts that may have taken effect: they neither returned False nor failed.
         puts = self._rows_named("put") + filter_rows(self._rows_named("create", "put-if"), truth, {_TRUE, _NOT_BOOLEAN})
         puts = filter_rows(puts, history.outcome, history.outcomes - {FAIL})
         tagged = filter_rows(filter_rows(puts, history.outcome, {OK}), truth, {_NOT_BOOLEAN})
-        contents = part(numbers.first, history.output, hits)
-        conditions = part(numbers.first, history.input, replacing) + part(numbers.same, history.input, deleting)
-        tags = part(numbers.second, history.output, hits)
-        if NOWHERE in contents:  # contents without their tags
-            plain = take_rows(outputs, hits)
+
+        # Unpack the results of gets, (content, tag), and the expected tags.
+        contents = part(numbers.first, history.output, found_gets)
+        conditions = part(numbers.first, history.input, put_ifs) + part(numbers.same, history.input, delete_ifs)
+        tags = part(numbers.second, history.output, found_gets)
+        if NOWHERE in contents:  # Some gets returned only a content instead of a pair. Their tag is missing.
+            plain = take_rows(outputs, found_gets)
             contents = array("i", [each if each != NOWHERE else own for each, own in zip(contents, plain, strict=True)])
             tags = array("i", [max(each, _MISSING) for each in tags])
-        # Each condition must be a specific tag, not null or "any existing object". Each hit needs a content or a tag.
-        has_tags = min(conditions, default=1) > _MISSING and not self._has_wildcard(replacing, deleting)
+        # Each condition must be a specific tag, not null or a wildcard. Each found object needs a content or a tag.
+        has_tags = min(conditions, default=1) > _MISSING and not self._has_wildcard(put_ifs, delete_ifs)
         self.are_supported = has_tags and not filter_rows(rows_with(contents, {_MISSING}), tags, {_MISSING})
-        written = part(numbers.same, history.input, plain_puts) + part(numbers.second, history.input, replacing)
-        self.content = _scatter(nulls, hits + plain_puts + replacing, contents + written)
-        self.tag = _scatter(nulls, hits + tagged, tags + take_rows(outputs, tagged))
-        self.expected = _scatter(nulls, replacing + deleting, conditions)
-        self.with_content = puts + _non_null_rows(hits, self.content) if self.are_supported else puts
+
+        # Spread these values over full-length columns, with null in all other rows.
+        written = part(numbers.same, history.input, plain_puts) + part(numbers.second, history.input, put_ifs)
+        self.content = _scatter(nulls, found_gets + plain_puts + put_ifs, contents + written)
+        self.tag = _scatter(nulls, found_gets + tagged, tags + take_rows(outputs, tagged))
+        self.expected = _scatter(nulls, put_ifs + delete_ifs, conditions)
+        self.with_content = puts + _non_null_rows(found_gets, self.content) if self.are_supported else puts
 
     def _rows_named(self, *names: str) -> "array[int]":
         history = self._history

@@ -60,7 +60,10 @@ def return_of(operation: Operation) -> float:
 
 
 class _Attempt(NamedTuple):
-    """The state in which a path linearized the stuck operation. `form` is its canonical form."""
+    """The state in which a path tried the stuck operation, and whether the model allowed its response there.
+
+    `form` is the state in hashable form, and `left_by` the operation that produced it.
+    """
 
     form: Hashable
     state: State
@@ -107,11 +110,14 @@ class DeadEndSearch:
         self._completed_mask = (1 << sum(each.return_ is not None for each in self._operations)) - 1
         self._goal = self._bits[stuck.index].bit_length()  # The reach of a path that gets past `stuck`.
         self._seen: defaultdict[Hashable, list[int]] = defaultdict(list)
+        # A heap of (pending operations added, negated length, tie-breaker, path).
         self._queue: list[tuple[int, int, int, _Path]] = []
         self._tie_breaker = count()
         self._steps = 0
         self._attempts: dict[Hashable, tuple[tuple[int, int], _Attempt]] = {}  # The best score and attempt per state.
         self._best = _Path((), 0, states[0])
+
+        # Best-first search: extend the most promising path by each operation that may come next.
         self._seed(states, known)
         # The time limit applies only once there is a state to report.
         while self._queue and self._steps < MAX_STEPS and not (self._attempts and clock.spent()):
@@ -129,7 +135,7 @@ class DeadEndSearch:
         found = []
         for (reach, _), attempt in sorted(self._attempts.values(), key=itemgetter(0), reverse=True):
             fits_others = reach >= self._goal
-            # A state that fits neither this response nor the others was never possible, so it is not listed.
+            # List a state that fits either this response or all others. One that fits neither was never possible.
             if attempt.is_allowed != fits_others:
                 found.append(Refusal(attempt.state, attempt.left_by, None if fits_others else self._operations[reach]))
         return found
@@ -147,10 +153,12 @@ class DeadEndSearch:
 
     def _enabled_operations(self, path: _Path) -> Iterator[Operation]:
         """Return the operations that real time and `before` allow next."""
-        due = self._operations[_reach(path) :]
-        left = (operation for operation in due if not path.done & self._bits[operation.index])
+        from_next_due = self._operations[_reach(path) :]
+        unlinearized = (operation for operation in from_next_due if not path.done & self._bits[operation.index])
         return (
-            each for each in left if not due[0].precedes(each) and not self._predecessor_bits[each.index] & ~path.done
+            each
+            for each in unlinearized
+            if not from_next_due[0].precedes(each) and not self._predecessor_bits[each.index] & ~path.done
         )
 
     def _extended(self, path: _Path, operation: Operation) -> Iterator[_Path]:
@@ -177,10 +185,14 @@ class DeadEndSearch:
         if any(not done & ~path.done for done in equivalent_masks):
             return
         equivalent_masks.append(path.done)
+
+        # For each state that `stuck` was tried in, keep the path that got furthest with the fewest pending operations.
         if attempt is not None:
             score = min(reach, self._goal), -(path.done & ~self._completed_mask).bit_count()
             if attempt.form not in self._attempts or score > self._attempts[attempt.form][0]:
                 self._attempts[attempt.form] = score, attempt
+
+        # Extend the path later, unless it is past `stuck`. It can be `longest` only if no response was rejected.
         if reach < self._goal:
             if attempt is None or attempt.is_allowed:
                 self._best = max(self._best, path, key=self._score)

@@ -1,31 +1,24 @@
-"""The configurations and pruning rules of the WGL search (wgl.py).
+"""Defines the states and moves of the linearizability search (wgl.py), and the rules that prune it.
 
-This is just-in-time linearization (Lowe, "Testing for linearizability", Concurrency and Computation 2017). The search
-processes events in order, and branches only at the return of an operation that is not yet linearized, the *target*.
-There it tries sequences of open operations that end with the target.
+The search goes through the events in order, and branches only when an operation returns that is not yet linearized, the
+*target*. For example, `write 1` and `write 2` are *open* (called, but not returned) when `read → 2` returns.
+`Window.choices` offers the writes. Applying `write 2` makes the read legal, and leaves `write 1` for later. This is
+just-in-time linearization (Lowe, "Testing for linearizability", Concurrency and Computation 2017).
 
-A *configuration* consists of the model state, a bit mask of the linearized open operations, and the number of pending
-operations used from each *class* of identical ones. An operation owns its bit only from its call to its return, so the
-mask's width depends on concurrency, not on the length of the history.
+A *configuration* is one search state. It has a bit mask of the open operations that are linearized. Bits are reused
+after a return, so the mask stays narrow in a long history. *Pending* operations, whose outcome is unknown, never return
+and do not count as open. Identical ones form a *class*, and a configuration only counts how many of each it has used.
 
-No pruning rule changes the verdict. The tests break each rule on purpose, and require that this is detected.
+No pruning rule changes the verdict; the methods named here say why. The tests break each rule on purpose.
 
-* GREEDY: linearize a read-only operation as soon as it is legal. It can move to the front of any continuation, because
-  it is legal there, changes no state, and all operations that precede it are already linearized.
-* SYMMETRY: among identical open operations, try only the one that returns first, since it can swap with any other. Use
-  the pending operations of a class in call order.
-* DEAD: an open blind write is *dead* if only currently open reads can observe its value. When applying a blind write,
-  linearize the dead writes and their reads just before it. In any continuation, the next change after a dead write, if
-  any, is another blind write, so the dead write and its reads can move here. The rule is off if any compare-and-set
-  returned False.
-* LIVE: do not overwrite a value that a completed operation has yet to observe, unless some operation can restore it.
-  This lookahead can fail before the true failing event, so the rule is off when that event is needed.
-* DOMINANCE: drop a configuration if another differs only in having used fewer pending operations, which are optional.
-  Also, use a pending operation only if its value can be observed before the target returns.
+* GREEDY: linearize a read-only (*pure*) operation as soon as it is legal (`absorbed`).
+* SYMMETRY: try only one of several identical operations (`_first_of_each_kind`).
+* DEAD: put writes that no later operation reads just before another write (`dead_writes_before`).
+* LIVE: do not overwrite a value that is still needed and cannot be restored (`is_doomed`).
+* DOMINANCE: avoid using up pending operations (`dominates`, `is_observable`).
 
-A *pending* operation has an unknown outcome and no return; it does not count as open. *Pure* means read-only, and a
-*blind* write is a plain WRITE. A register's operation n reads the value `a[n]` and writes `b[n]`. DIFFERS is a
-compare-and-set that returned False. `step` returns the next state, or NOWHERE if the operation is illegal.
+A register's operation n reads the value `a[n]` and writes `b[n]`. DIFFERS is a compare-and-set that returned False.
+`step` returns the next state, or NOWHERE if the operation is illegal. A *position* is an index into the events.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
@@ -163,7 +156,10 @@ class Window:
             self.available[self._class[event]] -= 1
 
     def absorbed(self, configuration: Configuration, operations: Iterable[int]) -> Configuration:
-        """Rule GREEDY: linearize each of these open read-only operations that is legal now."""
+        """Rule GREEDY: linearize each of these open read-only operations that is legal now.
+
+        Waiting gains nothing: it changes no state, and all operations that precede it are already linearized.
+        """
         if not self.greedy:
             return configuration
         state, mask, used, trail = configuration
@@ -180,42 +176,46 @@ class Window:
         state, mask, used, _ = configuration
         step, returns, pure = self.step, self.returns, self.pure
         waiting = [operation for operation, bit in self.open.items() if not mask & bit]
-        absorbs = self.greedy and self.register is not None  # If so, all legal reads are already linearized.
+        skips_reads = self.greedy and self.register is not None  # GREEDY has linearized all legal reads.
         endangered = self.live and self.is_endangered(position, state)
+
+        # 1. The legal open operations. Prefer a high score, and then an early return.
         moves = []  # (score, negated return position, operation)
         for operation in waiting:
-            if absorbs and pure[operation]:
+            if skips_reads and pure[operation]:
                 continue
-            following = step(state, operation)
-            if following == NOWHERE:
+            next_state = step(state, operation)
+            if next_state == NOWHERE:
                 continue
-            if not (endangered and self.is_doomed(position, waiting, state, operation, following)):
-                moves.append((self._score(following, operation, target), -returns[operation], operation))
+            if not (endangered and self.is_doomed(position, waiting, state, operation, next_state)):
+                moves.append((self._score(next_state, operation, target), -returns[operation], operation))
         moves.sort()
         if self.symmetry and len(moves) > 1:
             moves = self._first_of_each_kind(moves)
         chosen = [operation for _, _, operation in moves]
         if not self.members:  # The history has no pending mutators.
             return chosen
+
+        # 2. The next unused operation of each pending class, in call order.
         pending = []  # (score, choice)
         for number, members in enumerate(self.members):
             if used[number] < self.available[number]:
                 operation = members[used[number]]
-                following = step(state, operation)
+                next_state = step(state, operation)
                 if (
-                    following not in (NOWHERE, state)
-                    and not (endangered and self.is_doomed(position, waiting, state, operation, following))
-                    and (not self.dominance or self.is_observable(waiting, following))
+                    next_state not in (NOWHERE, state)
+                    and not (endangered and self.is_doomed(position, waiting, state, operation, next_state))
+                    and (not self.dominance or self.is_observable(waiting, next_state))
                 ):
-                    pending.append((self._score(following, operation, target), ~number))
+                    pending.append((self._score(next_state, operation, target), ~number))
         pending.sort(reverse=True)
-        # Pending operations are tried last, unless one enables the target and no open operation does.
+        # 3. Try pending operations last, unless the best one has a positive score and no open operation does.
         if pending and pending[0][0] and not (moves and moves[-1][0]):
             chosen.append(pending.pop(0)[1])
         return [choice for _, choice in pending] + chosen
 
     def _first_of_each_kind(self, moves: list[tuple[int, int, int]]) -> list[tuple[int, int, int]]:
-        """Rule SYMMETRY: among identical operations, keep the one that returns first."""
+        """Rule SYMMETRY: among identical operations, keep the first to return, which can swap with any other."""
         first: dict[Hashable, tuple[int, int, int]] = {}
         for move in moves:
             other = first.setdefault(self.identity(move[2]), move)
@@ -245,7 +245,11 @@ class Window:
         return self.absorbed((following, mask, used, (trail, operation)), self.open_pure)
 
     def dead_writes_before(self, position: int, mask: int, operation: int) -> Iterator[int]:
-        """Rule DEAD: yield the dead writes and their reads, to be linearized just before the operation."""
+        """Rule DEAD: yield the dead writes and their reads, to be linearized just before the operation.
+
+        Only open reads need a dead write's value. In any order, it is last or a plain write replaces it, so it can move
+        before this one. The rule is off if a compare-and-set returned False, because that may depend on any value.
+        """
         register = self.register
         if register is None or register.kind[operation] != WRITE:
             return
@@ -263,8 +267,8 @@ class Window:
         """Return whether only currently open reads can still observe the value."""
         assert self.outlook is not None
         outlook = self.outlook
-        taken = value in outlook.pending_taken or outlook.last_taker_return.get(value, -1) >= position
-        return not taken and outlook.last_read_call.get(value, -1) < position
+        is_expected_by_cas = value in outlook.pending_taken or outlook.last_taker_return.get(value, -1) >= position
+        return not is_expected_by_cas and outlook.last_read_call.get(value, -1) < position
 
     def is_endangered(self, position: int, state: int) -> bool:
         """Return whether no future or pending operation can restore the state."""
@@ -276,7 +280,8 @@ class Window:
     def is_doomed(self, position: int, waits: Sequence[int], state: int, operation: int, following: int) -> bool:
         """Rule LIVE: return whether the operation overwrites a needed state that no waiting operation restores.
 
-        The caller has checked that the state `is_endangered`.
+        The caller has checked that the state `is_endangered`. This lookahead can fail before the true failing event, so
+        the rule is off when that event is needed.
         """
         register, outlook = self.register, self.outlook
         if register is None or outlook is None or following == state:
@@ -362,5 +367,8 @@ class Seen:
 
 
 def dominates(fewer: tuple[int, ...], more: tuple[int, ...]) -> bool:
-    """Rule DOMINANCE: return whether `fewer` uses at most as many pending operations as `more`, in every class."""
+    """Rule DOMINANCE: return whether `fewer` uses at most as many pending operations as `more`, in every class.
+
+    Pending operations are optional, so an otherwise equal configuration with `more` can be dropped.
+    """
     return all(x <= y for x, y in zip(fewer, more, strict=True))

@@ -1,18 +1,21 @@
 """A breadth-first search of bounded width, for registers with few values and many timeouts.
 
-This is the Python equivalent of `_native/frontier.hpp`. The *frontier* is the set of configurations after an event.
-An exact frontier explodes, because many combinations of timed-out updates explain the same reads. Two approximations
-bound it, like the restricted and relaxed decision diagrams of combinatorial optimization:
+For example, a register holds 1, `write 3` and `cas 1 3` time out, and a read returns 3. Either update explains the
+read, and leaves the other for later. Each possibility is a *configuration*, and together they are the *frontier*. Such
+choices multiply, so the search approximates, like the decision diagrams of combinatorial optimization:
 
 * A *restricted* search keeps only the `width` cheapest configurations. If one reaches the end, it is a linearization.
-* A *relaxed* search keeps `width` configurations that differ only in their counts, and merges further ones by taking
-  the minimum of each count. That only adds possibilities, so an empty frontier refutes the history.
+* A *relaxed* search keeps `width` configurations that differ only in the timed-out updates used, and merges further
+  ones by taking the minimum of each count. That only adds possibilities, so an empty frontier refutes the history.
+
+Timed-out updates with equal arguments form a *class*, and are only counted. Each increments the *counter* of its class,
+and shared counters such as "updates to 3". Merging the example forgets which update was used, but not that one was.
 
 Neither search tries the orders of writes that nobody reads. Applying a write *satisfies* all open writes, because they
 can be linearized just before it. They remain available until they are *applied* themselves.
 
-Timed-out updates with equal arguments form a *class*, and are only counted. Each increments the *counter* of its class,
-and further counters that several classes share. An *event* is `n` for the call of operation n, or `~n` for its return.
+An *event* is `n` for the call of operation n, or `~n` for its return. `columns.step` returns the next value, or NOWHERE
+if the operation is illegal. This is the Python equivalent of `_native/frontier.hpp`.
 """
 
 from collections import defaultdict
@@ -72,6 +75,7 @@ class _Search:
         self.held = 0  # An estimate of the peak number of configurations in memory.
         self.meter.track_memory(lambda: CONFIGURATION_BYTES * self.held)
         bits = range(max(counters, default=0).bit_length())
+        # For each timed-out update, the amount (0 or 1) that it adds to each counter.
         self.increments = {at: [mask >> bit & 1 for bit in bits] for at, mask in enumerate(counters) if mask}
         self.supply = (0,) * len(bits)  # For each counter, the number of timed-out updates called so far.
         self.reads: set[int] = set()
@@ -118,6 +122,8 @@ class _Search:
         is_read = operation in self.reads
         visited: dict[int, list[_Configuration]] = defaultdict(list)
         survivors: dict[int, list[_Configuration]] = defaultdict(list)
+
+        # Best-first search: extend the cheapest configuration by one update, until the operation has taken effect.
         serial = count()
         queue = sorted((self._priority(each), next(serial), each) for each in self.frontier)
         while queue:
@@ -125,12 +131,12 @@ class _Search:
                 self.is_exact = False
                 break
             self.meter.tick()
-            _, number, current = heappop(queue)
-            self.held = max(self.held, number)
+            _, serial_number, current = heappop(queue)
+            self.held = max(self.held, serial_number)
             is_finished = operation in (current.satisfied if is_read else current.applied)
             # The lowest serial numbers are the old frontier. A write that was satisfied there may return as it is, but
             # is expanded too, because applying it now leaves a different value.
-            was_satisfied = number < len(self.frontier) and operation in current.satisfied
+            was_satisfied = serial_number < len(self.frontier) and operation in current.satisfied
             if is_finished or was_satisfied:
                 self._add(current.without(operation), survivors[current.value])
             if not is_finished and (stored := self._add(current, visited[current.value])):
@@ -150,6 +156,7 @@ class _Search:
             if value == NOWHERE or operation in current.applied or (kind, value) in tried:
                 continue
             applied, used = current.applied, current.used
+            # A timed-out update is available only if enough of them have been called. An open one is used once.
             if operation in self.increments:
                 used = tuple(map(add, used, self.increments[operation]))
                 if _excess(used, self.supply):
@@ -166,7 +173,11 @@ class _Search:
         return current._replace(satisfied=current.satisfied | possible)
 
     def _priority(self, current: _Configuration) -> tuple[int, int]:
-        """Return a heuristic cost. Using a write costs more than a compare-and-set, and scarce classes cost most."""
+        """Return a sort key that prefers configurations with many timed-out updates left to explain later reads.
+
+        A write weighs more than a compare-and-set, which is legal for only one value. The division makes the last
+        updates of a class the most expensive. The numbers are tuning choices, and cannot make a verdict wrong.
+        """
         cost = 0
         for counter, operation in self.timed_out.items():
             left = self.supply[counter] - current.used[counter]
@@ -190,9 +201,9 @@ class _Search:
         self.configurations += 1
         if self.is_relaxed and len(mergeable) >= self.width:
             self.is_exact = False
-            _, nearest = min(mergeable)
-            stored[nearest] = new._replace(used=tuple(map(min, new.used, stored[nearest].used)))
-            return stored[nearest]
+            _, most_similar = min(mergeable)
+            stored[most_similar] = new._replace(used=tuple(map(min, new.used, stored[most_similar].used)))
+            return stored[most_similar]
         stored.append(new)
         return new
 

@@ -112,16 +112,16 @@ class Repair:
     def _take_target(self, target: int) -> bool:
         """Take the target, after any updates that it needs. Return whether that succeeded."""
         while not self._is_taken(target):
-            following: int | None = target
+            next_operation: int | None = target
             # The value is about to change anyway, so hurrying writes go first.
             if self.columns.kind[target] == WRITE or not self._is_legal(target):
                 hurried = (other for other in self._untaken() if other != target and self._is_hurried_write(other))
-                following = next(hurried, None)
-                if following is None:
-                    following = self._first_towards(target)
-                if following is None:
+                next_operation = next(hurried, None)
+                if next_operation is None:
+                    next_operation = self._first_towards(target)
+                if next_operation is None:
                     return False
-            self._take(following)
+            self._take(next_operation)
         return True
 
     def _is_hurried_write(self, operation: int) -> bool:
@@ -133,19 +133,19 @@ class Repair:
         if self._is_legal(target):
             return target
         plans = self._plans
-        free = [
+        available = [
             other
             for other in self._untaken()
             if other != target and not self.columns.is_pure(other) and plans[other].waits_until <= self._position
         ]
-        free.sort(key=lambda other: plans[other].returns)
+        available.sort(key=lambda other: plans[other].returns)
         for helper in helpers:  # Breadth-first, backwards from the target: the list grows during the loop.
-            useful = [other for other in free if self._enables(other, helper)]
+            useful = [other for other in available if self._enables(other, helper)]
             for other in useful:
                 if self._is_legal(other):
                     return other
             helpers += useful
-            free = [other for other in free if other not in useful]
+            available = [other for other in available if other not in useful]
         return None
 
     def _enables(self, operation: int, following: int) -> bool:
@@ -155,34 +155,39 @@ class Repair:
 
     def _unblock(self, target: int) -> None:
         """Change the plan of an operation that blocks the target, and rewind to where the change takes effect."""
-        called = self._plans[target].called
-        changes = list(filter(None, (self._propose_delay(other, called) for other in self._open)))
-        for earlier in range(self._position - 1, called, -1):
+        target_call = self._plans[target].called
+        # 1. Collect possible changes. Delays can apply to any operation that overlaps the target, open or returned.
+        changes = list(filter(None, (self._propose_delay(other, target_call) for other in self._open)))
+        for earlier in range(self._position - 1, target_call, -1):
             self.meter.tick()
-            if self.events[earlier] < 0 and (change := self._propose_delay(~self.events[earlier], called)):
+            if self.events[earlier] < 0 and (change := self._propose_delay(~self.events[earlier], target_call)):
                 changes.append(change)
         if self.columns.kind[target] != DIFFERS and (change := self._propose_earlier_value(target)):
             changes.append(change)
+
+        # 2. Sometimes ignore them, because they may undo each other. The rate trades progress for escaping cycles.
         if not changes or self._random.randrange(5) == 0:
             self._plan_at_random()
             return
-        position, first, last = self._random.choice(changes)
-        if first == last:  # No steps to reschedule; see `_Change`.
+
+        # 3. Apply one of them.
+        position, first_step, end_step = self._random.choice(changes)
+        if first_step == end_step:  # The target itself must move earlier.
             self._plans[target].hurries = True
-        for step in self._taken[first:last]:
+        for step in self._taken[first_step:end_step]:
             plan = self._plans[step.operation]
-            if plan.returns > called:  # It is still open at the target's call, so it can wait until then.
-                plan.waits_until = called
+            if plan.returns > target_call:  # It is still open at the target's call, so it can wait until then.
+                plan.waits_until = target_call
             else:
                 plan.hurries = True
         self._rewind(position)
 
-    def _propose_delay(self, operation: int, called: int) -> "_Change | None":
+    def _propose_delay(self, operation: int, target_call: int) -> "_Change | None":
         """Propose delaying the operation if it would help the target, but was taken before the target's call."""
         if self.columns.is_pure(operation) or not self._is_taken(operation):
             return None
         step = self._plans[operation].step
-        if self._taken[step].position > called:
+        if self._taken[step].position > target_call:
             return None
         if not any(helper != operation and self._enables(operation, helper) for helper in self._helpers):
             return None
@@ -195,12 +200,12 @@ class Repair:
         overwrote the value can wait or move earlier.
         """
         taken = self._taken
-        called = self._plans[target].called
+        target_call = self._plans[target].called
         expected = self.columns.a[target]
-        steps_at_call = self._taken_before[called]
+        steps_at_call = self._taken_before[target_call]
         value_at_call = taken[steps_at_call - 1].value if steps_at_call else self.columns.initial
         if expected in (value_at_call, *(step.value for step in taken[steps_at_call:])):
-            return None if self._plans[target].hurries else (called, 0, 0)
+            return None if self._plans[target].hurries else (target_call, 0, 0)
         # Find the last steps that held the value. Every update after them must be able to wait or hurry.
         held_until = steps_at_call
         open_since = 0  # The latest call among the writes that must hurry. They cannot move before it.
@@ -208,11 +213,13 @@ class Repair:
             held_until -= 1
             step = taken[held_until]
             plan = self._plans[step.operation]
-            if self.columns.is_pure(step.operation) or plan.returns > called:
+            if self.columns.is_pure(step.operation) or plan.returns > target_call:
                 continue
             open_since = max(open_since, plan.called)
             if self.columns.kind[step.operation] != WRITE or plan.hurries or step.position < open_since:
                 return None
+
+        # Rewind to the step that produced the value, so that the hurrying writes can go before it.
         held_from = held_until
         while held_from and taken[held_from - 1].value == expected:
             held_from -= 1
@@ -221,7 +228,11 @@ class Repair:
         return taken[held_from].position, held_until, steps_at_call
 
     def _plan_at_random(self) -> None:
-        """Rewind by a random, usually short distance, and randomize the plans of the operations open there."""
+        """Rewind by a random distance, and randomize the plans of the operations open there.
+
+        The distance is 1 to 64 events, and usually short. Then 1 in 5 operations hurries, and 1 in 4 waits for under 50
+        events. These are tuning choices: a larger change can undo an older mistake, but discards more correct work.
+        """
         below = self._random.randrange
         self._rewind(max(0, self._position - 1 - below(1 << below(7))))
         for operation in self._open:

@@ -1,5 +1,8 @@
 """The WGL linearizability search for any model: the Python fallback for `_native/search.hpp`.
 
+It looks for an order of the operations that the model and real time both allow. For example, if `write 1` and `write 2`
+overlap and a later read returns 1, the order 1, 2 is a dead end, and 2, 1 succeeds.
+
 Three strategies take turns, so the search is never much slower than the best of them: depth-first, repair (repair.py)
 and breadth-first. When the depth-first search stalls, it checks whether the surrounding events are already a violation
 on their own (segments.py). Repair and segments apply only to registers.
@@ -183,6 +186,7 @@ class _Search:
         """
         if not isinstance(self.columns, RegisterColumns):
             return None
+        # The numbers are tuning choices: a wider segment (in events) finds more violations, but takes longer to search.
         width = 4 + self.stall_threshold // 16
         subhistory = segment(self.columns, self.events, self.dfs.position, width)
         segment_events = ordered_events(subhistory.columns.times)
@@ -245,6 +249,7 @@ class DepthFirst:
                 return None
             self.meter.tick()
             position, configuration, choices = stack[-1]
+            # Rewind the window to this branch point, and try its next choice.
             while self._window_position > position:
                 self._window_position -= 1
                 window.undo(window.events[self._window_position])

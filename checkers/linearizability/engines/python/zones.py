@@ -1,21 +1,19 @@
 """Checks registers with uniquely written values in linear time. The Python equivalent of `_native/zones.hpp`.
 
-This extends Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4, to successful
-compare-and-sets. A value's *taker* is the compare-and-set that replaced it. A *block* consists of a blind write (or the
-initial value), the chain of takers that follows it, and the reads of these values. Its internal order is forced.
+For example, in the sequential history `write 1, write 2, read → 1`, the register must hold 1 from the first write until
+the read, but must hold 2 at some instant in between. Comparing such periods (*zones*) needs no search:
 
-Let `first` be a block's earliest return, and `last` its latest call. If first < last, the block is *forward*: it holds
-the register throughout that interval. Otherwise it is *backward*, and needs only one instant between last and first.
-The history is linearizable if and only if each block is internally consistent, no two forward blocks overlap, and no
-backward block lies inside a forward one.
+1. Group the operations into *blocks* that nothing can interrupt, such as `write 1, read → 1, cas 1 3, read → 3`. The
+   compare-and-set that replaces a value is its *taker*. Real time must allow each block's order.
+2. Find each block's first return and last call. If the return comes first, the block is *forward*, and holds the
+   register throughout that zone. Otherwise it is *backward*, and needs only one instant of it.
+3. Concatenate the blocks. This works unless two forward zones overlap, or a backward one lies inside a forward one.
+4. Insert the *rejected* compare-and-sets (DIFFERS), which returned False.
 
-For example, in the sequential history `write 1, write 2, read → 1`, the backward block of 2 lies inside the forward
-block of 1.
+This extends Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4, to compare-and-sets. It only
+gives the verdict; counterexample/zone_conflicts.py lists conflicts, and tolerates repeated values.
 
-This module only gives the verdict. counterexample/zone_conflicts.py lists conflicts, and tolerates repeated values.
-
-Operation n reads the value `a[n]` and writes `b[n]`. DIFFERS is a compare-and-set that returned False (*rejected*). A
-*pending* operation has an unknown outcome, and the return NEVER.
+Operation n reads the value `a[n]` and writes `b[n]`. A *pending* one has an unknown outcome, and the return NEVER.
 """
 
 from collections.abc import Iterator
@@ -49,7 +47,10 @@ def decide(columns: RegisterColumns, meter: Meter) -> list[int] | None:
 
 
 class _Blocks:
-    """Indexes each value's writer and readers, with -1 for none. Its readers form a linked list in call order."""
+    """Indexes the operations by value. A negative entry means that there is no such operation.
+
+    `writer[v]` wrote the value v, `reader[v]` is its first read, and `next_reader[r]` is the read of v after read r.
+    """
 
     def __init__(self, columns: RegisterColumns, meter: Meter) -> None:
         self.columns = columns
@@ -59,6 +60,7 @@ class _Blocks:
         self.next_reader = [_NO_OPERATION] * len(columns.kind)
         self.takers: list[int] = []
         calls = columns.times.call
+        # The operations must be in call order.
         if any(after < before for before, after in zip(calls, islice(calls, 1, None), strict=False)):
             raise InapplicableError
         self._fill()
@@ -125,24 +127,25 @@ class _Blocks:
         return taker
 
     def _concatenate(self, happened: list[bool], taker: list[int]) -> list[int] | None:
+        """Return the operations of all blocks in the order of their zones, or None if real time rules that out."""
         zones = self._zones(happened, taker)
         if zones is None:
             return None
         order: list[int] = []
         deferred: list[int] = []  # Backward blocks that begin inside the latest forward block, and can follow it.
-        covered = -2  # The end of the latest forward block. The initial value's block starts later, at -1.
-        for start, _, first, root, last, value in sorted(zones):
+        forward_end = -2  # The end of the latest forward block. The initial value's block starts later, at -1.
+        for start, _is_forward, first_return, first_writer, last_call, value in sorted(zones):
             self.meter.tick()
-            if start > covered or (start == covered and first < last):
+            if start > forward_end or (start == forward_end and first_return < last_call):
                 order += deferred
                 deferred.clear()
-                if first < last:
-                    covered = last
-                self._emit(value, root, taker, order)
-            elif first < covered:  # Two forward blocks overlap, or a backward one lies inside a forward one.
+                if first_return < last_call:
+                    forward_end = last_call
+                self._emit(value, first_writer, taker, order)
+            elif first_return < forward_end:  # Two forward blocks overlap, or a backward one lies inside a forward one.
                 return None
             else:
-                self._emit(value, root, taker, deferred)
+                self._emit(value, first_writer, taker, deferred)
         return order + deferred
 
     def _zones(self, happened: list[bool], taker: list[int]) -> list[Zone] | None:
@@ -150,36 +153,41 @@ class _Blocks:
         columns, reader, next_reader = self.columns, self.reader, self.next_reader
         call, return_ = columns.times.call, columns.times.return_
         zones: list[Zone] = []
-        chained = 0
+        chained_cas_count = 0
         roots = (write for write, kind in enumerate(columns.kind) if kind == WRITE and happened[write])
         for root in (_NO_OPERATION, *roots):  # The initial value's block has no writer.
             value = columns.initial if root < 0 else columns.b[root]
-            first, last = (-1, -1) if root < 0 else (return_[root], call[root])
+            first_return, last_call = (-1, -1) if root < 0 else (return_[root], call[root])
             while True:
                 self.meter.tick()
-                block_last_call, read = last, reader[value]
+                # Add the value's reads. None may return before the call of an operation that it must follow.
+                last_call_before_reads, read = last_call, reader[value]
                 while read >= 0:
                     end = return_[read]
-                    if end < block_last_call:
+                    if end < last_call_before_reads:
                         return None
-                    if end < first:
-                        first = end
-                    if call[read] > last:
-                        last = call[read]
+                    if end < first_return:
+                        first_return = end
+                    if call[read] > last_call:
+                        last_call = call[read]
                     read = next_reader[read]
+
+                # Add the value's taker, and continue with the value that it writes.
                 cas = taker[value]
                 if cas < 0:
                     break
-                if return_[cas] < last:
+                if return_[cas] < last_call:
                     return None
-                first, last = min(first, return_[cas]), max(last, call[cas])
+                first_return, last_call = min(first_return, return_[cas]), max(last_call, call[cas])
                 value = columns.b[cas]
-                chained += 1
-            if last >= 0:  # Skip an initial value that no operation saw.
+                chained_cas_count += 1
+            if last_call >= 0:  # Skip an initial value that no operation saw.
                 first_value = columns.initial if root < 0 else columns.b[root]
-                zones.append((min(first, last), first < last, first, root, last, first_value))
+                zones.append(
+                    (min(first_return, last_call), first_return < last_call, first_return, root, last_call, first_value)
+                )
         # Any compare-and-sets outside the chains form a cycle, in which each needs another's value.
-        return zones if chained == sum(cas >= 0 for cas in taker) else None
+        return zones if chained_cas_count == sum(cas >= 0 for cas in taker) else None
 
     def _emit(self, value: int, writer: int, taker: list[int], order: list[int]) -> None:
         """Append the block that starts with this value to `order`."""
@@ -223,16 +231,17 @@ def _earliest_slots(columns: RegisterColumns, order: list[int]) -> dict[int, int
     by_return = sorted(rejected, key=return_.__getitem__)
 
     slot_of: dict[int, int] = {}
-    # `earliest` is the first index after all operations that returned before the current call. The other two are
-    # cursors into `returned` and `by_return`.
-    earliest = passed = passed_rejected = 0
+    # `earliest` is the first index after all operations that returned before the current call.
+    earliest = returned_cursor = rejected_cursor = 0
     for operation in rejected:
-        while passed < len(returned) and returned[passed][0] < call[operation]:
-            earliest = max(earliest, returned[passed][1])
-            passed += 1
-        while return_[by_return[passed_rejected]] < call[operation]:
-            earliest = max(earliest, slot_of[by_return[passed_rejected]])
-            passed_rejected += 1
+        while returned_cursor < len(returned) and returned[returned_cursor][0] < call[operation]:
+            earliest = max(earliest, returned[returned_cursor][1])
+            returned_cursor += 1
+        while return_[by_return[rejected_cursor]] < call[operation]:
+            earliest = max(earliest, slot_of[by_return[rejected_cursor]])
+            rejected_cursor += 1
+
+        # It would have succeeded while the register held its expected value, so move it past that period.
         excluded = columns.a[operation]
         is_held = excluded in held_from and held_from[excluded] <= earliest <= held_until[excluded]
         slot_of[operation] = held_until[excluded] + 1 if is_held else earliest
@@ -256,6 +265,7 @@ def _value_spans(columns: RegisterColumns, order: list[int]) -> tuple[dict[int, 
 
 
 def _merged(order: list[int], extra: list[int], slot_of: dict[int, int]) -> Iterator[int]:
+    """Yield `order` with each `extra` operation inserted at its slot. `extra` is sorted by slot."""
     following = iter(extra)
     operation = next(following, None)
     for index in range(len(order) + 1):

@@ -76,25 +76,27 @@ def _assign_slots(steps: Sequence[Operation], groups: Sequence[tuple[int, Sequen
     windows = windows_of(steps, [reads for _, reads in groups])
     # Slot n is just before group n. Each step is listed under its first slot, as (last slot, index).
     by_slot: list[list[tuple[float, int]]] = [[] for _ in range(len(groups) + 1)]
-    for i, (low, high) in enumerate(windows):
-        if high < low:
-            return Conflict("lost increment", (steps[i], max(groups[int(high)][1], key=call_of)))
-        by_slot[low].append((high, i))
+    for i, (first_slot, last_slot) in enumerate(windows):
+        if last_slot < first_slot:
+            return Conflict("lost increment", (steps[i], max(groups[int(last_slot)][1], key=call_of)))
+        by_slot[first_slot].append((last_slot, i))
+
+    # Fill each slot with exactly the steps that its reads require. The heap yields those whose last slot is nearest.
     order: list[Operation] = []
     waiting: list[tuple[float, int]] = []
-    filled = 0
-    for slot, (number, reads) in enumerate(groups):
+    steps_placed = 0
+    for slot, (steps_before, reads) in enumerate(groups):
         for entry in by_slot[slot]:
             heappush(waiting, entry)
-        if len(waiting) < number - filled:
+        if len(waiting) < steps_before - steps_placed:
             return Conflict("value out of bounds", (min(reads, key=end_of),))
-        chosen = [heappop(waiting)[1] for _ in range(number - filled)]
+        chosen = [heappop(waiting)[1] for _ in range(steps_before - steps_placed)]
         # A step had to precede these reads, but their result leaves no room for it.
         if waiting and waiting[0][0] <= slot:
             return Conflict("lost increment", (steps[waiting[0][1]], max(reads, key=call_of)))
         order += by_call(steps[i] for i in chosen)
         order += reads
-        filled = number
+        steps_placed = steps_before
     rest = [i for _, i in waiting] + [i for _, i in by_slot[len(groups)]]
     # No read counted the remaining steps. Completed ones go last, and timed-out ones never took effect.
     return (*order, *by_call(steps[i] for i in rest if steps[i].return_ is not None))
@@ -102,15 +104,17 @@ def _assign_slots(steps: Sequence[Operation], groups: Sequence[tuple[int, Sequen
 
 def windows_of(steps: Sequence[Operation], groups: Sequence[Sequence[Operation]]) -> list[tuple[int, float]]:
     """Return each step's first and last slot: after all reads that precede it, and before all that follow it."""
+    # `first_slots[n]` is the first slot that follows all of the first n reads to return.
     returned = sorted((end_of(read), group + 1) for group, reads in enumerate(groups) for read in reads)
-    lowest = [0, *accumulate((slot for _, slot in returned), max)]
+    first_slots = [0, *accumulate((slot for _, slot in returned), max)]
+    # `last_slots[n]` is the last slot that precedes all reads but the first n to be called.
     called = sorted((read.call, group) for group, reads in enumerate(groups) for read in reads)
-    highest = [*accumulate((slot for _, slot in reversed(called)), min)][::-1]
+    last_slots = [*accumulate((slot for _, slot in reversed(called)), min)][::-1]
     ends, calls = [end for end, _ in returned], [call for call, _ in called]
     windows: list[tuple[int, float]] = []
     for step in steps:
         later = len(calls) if step.return_ is None else bisect_right(calls, step.return_)
-        windows.append((lowest[bisect_left(ends, step.call)], highest[later] if later < len(calls) else inf))
+        windows.append((first_slots[bisect_left(ends, step.call)], last_slots[later] if later < len(calls) else inf))
     return windows
 
 
@@ -120,6 +124,7 @@ def _out_of_bounds(initial: int, reads: Sequence[Operation], steps: Sequence[Ope
     called = sorted((step.call, size) for size, step in sizes)
     returned = sorted((step.return_, size) for size, step in sizes if step.return_ is not None)
     calls, ends = [call for call, _ in called], [end for end, _ in returned]
+    # Prefix sums of the increases and the decreases, in call order and in return order.
     called_up = [0, *accumulate(max(size, 0) for _, size in called)]
     called_down = [0, *accumulate(min(size, 0) for _, size in called)]
     returned_up = [0, *accumulate(max(size, 0) for _, size in returned)]

@@ -1,21 +1,25 @@
-"""The O(n log n) monitors for stacks, priority queues and queues with unique values.
+"""Checks stacks, priority queues and queues with unique values in O(n log n) time, without a search.
 
-Lee & Mathur, "Efficient decrease-and-conquer linearizability monitoring" (arXiv 2410.04581). A value is certainly
-present from the first return of one of its operations until the last call of one: its *critical interval*. An instant
-is *free* if it is in no critical interval of another value.
+For example, take the sequential stack history `push 1, push 2, pop → 1, pop → 2`. The value 1 cannot be the bottom one,
+because 2 is present during its pop. Nor can 2, because 1 is present during its push. So the history is invalid.
 
-* An empty response needs a free instant.
-* A value can be at the bottom of a stack if each of its operations has a free instant.
-* The value of the lowest priority needs a free instant for its pop and for each peek.
-* A value can be first in a queue if no other value must arrive before it, or be seen at the front before it leaves.
+Each *monitor* repeatedly removes a value that passes such a test, which does not change the verdict. The history is
+linearizable exactly if all can be removed (Lee & Mathur, "Efficient decrease-and-conquer linearizability monitoring",
+arXiv 2410.04581). unique_values.py prepares the input.
 
-Removing such a value does not change the verdict, and the history is linearizable exactly if all can be removed. To get
-a linearization too, each value takes the free instants nearest to its critical interval. So its lifetime never spans
-an instant that an earlier removed value has taken.
+Time is divided into numbered *instants*. A value is certainly present from the first return of one of its operations
+until the last call of one: its *critical interval*. An instant is *free* if no other value is certainly present.
 
-A *monitor* checks a complete history; unique_values.py prepares its input. `coverage.free` has a byte per instant,
-which is 1 if no remaining critical interval covers it. So `free.find(1, a, b)` is the first free instant in a range, or
--1. `coverage.remove` returns the values that `wait` for one of the instants that it frees.
+* Stack: a value can be at the bottom if each of its operations has a free instant.
+* Priority queue: the value of the lowest priority needs a free instant for its pop and for each peek.
+* Queue: a value can be first if no other value must arrive before it, or be seen at the front before it leaves.
+* In all three, an *empty response*, which found no value, needs a free instant.
+
+To get a linearization too, each value takes the free instants nearest to its critical interval. So its lifetime never
+spans an instant that an earlier removed value has taken.
+
+`coverage.free` has a byte per instant, so `free.find(1, a, b)` is the first free instant in a range, or -1.
+`coverage.remove` removes a critical interval, and returns the values that `wait` for an instant that this frees.
 """
 
 from bisect import bisect_left
@@ -73,6 +77,7 @@ def stack(part: Part) -> list[Operation] | Part:
     unmet = {number: life.windows if life.pushed_by < life.stays_until else [] for number, life in enumerate(lives)}
 
     def can_be_bottom(number: int) -> bool:
+        """Return whether each operation of the value has a free instant. If one has none, wait for it."""
         windows = unmet[number]
         critical = lives[number].critical
         while windows:
@@ -87,6 +92,7 @@ def stack(part: Part) -> list[Operation] | Part:
             windows.pop()
         return True
 
+    # Try every value. A blocked one becomes a candidate again when a removal frees an instant that it waits for.
     candidates = [*reversed(unmet)]
     while candidates:
         number = candidates.pop()
@@ -137,6 +143,7 @@ def queue(part: Part) -> list[Operation] | Part:
     remaining = set(timeline.lives)
     # The instant by which each value must have reached the front, for a peek or its pop.
     seen_by = {life: min(last for _, last in life.windows[1:]) for life in timeline.lives}
+    # These lists have the earliest value last, so that it can be popped.
     by_call = sorted(timeline.lives, key=lambda life: -life.pushed_from)
     by_arrival = sorted(timeline.lives, key=lambda life: -life.pushed_by)
     by_front_deadline = sorted(timeline.lives, key=lambda life: -seen_by[life])
@@ -153,20 +160,25 @@ def queue(part: Part) -> list[Operation] | Part:
         return urgent
 
     while remaining:
+        # Find the values with the earliest deadlines: for being pushed, and for reaching the front.
         arriving, *_ = most_urgent(by_arrival)
-        front, *second = most_urgent(by_front_deadline)
+        front, *runner_up = most_urgent(by_front_deadline)
         while by_call and by_call[-1].pushed_from <= arriving.pushed_by:
             life = by_call.pop()
             heappush(arrived, (life.stays_until, len(by_call), life))
+
+        # Remove the arrived value that can leave first, if it is gone before `front` must be seen. Else try `front`.
         while (leaving := arrived[0][-1]) not in remaining:
             heappop(arrived)
         if leaving.stays_until <= seen_by[front]:
             order.append(leaving)
         # `front` need not leave before its own deadline, only before the next value's.
-        elif front.pushed_from <= arriving.pushed_by and all(front.stays_until <= seen_by[other] for other in second):
+        elif front.pushed_from <= arriving.pushed_by and all(
+            front.stays_until <= seen_by[other] for other in runner_up
+        ):
             order.append(front)
         else:
-            return _part(dict.fromkeys((arriving, front, *second)))
+            return _part(dict.fromkeys((arriving, front, *runner_up)))
         remaining.remove(order[-1])
     timeline.linearize_fifo(order)
     return timeline.order()
@@ -245,10 +257,10 @@ class _Timeline:
         height = len(self._points) + 1
         for operation, instant in zip(life.element.operations, (push, *peeks, pop), strict=False):
             if instant == pop:
-                turn = -height
+                rank = -height
             else:
-                turn = height if instant == push else 0
-            self._points.append((instant, turn, operation))
+                rank = height if instant == push else 0
+            self._points.append((instant, rank, operation))
 
     def linearize_fifo(self, lives: Sequence[_Lifetime]) -> None:
         """Place a queue's values as early as possible, each in the first possible period between empty responses."""
@@ -274,6 +286,7 @@ class _Timeline:
         pushed_from, pushed_by = self.window(element.push)
         stays_until, popped_by = (self.end, self.end) if element.pop is None else self.window(element.pop)
         peeks = []
+        # A peek lies between the push and the pop, so they narrow each other's windows.
         for first, last in map(self.window, element.peeks):
             peeks.append((max(first, pushed_from), min(last, popped_by)))
             pushed_by, stays_until = min(pushed_by, last), max(stays_until, first)

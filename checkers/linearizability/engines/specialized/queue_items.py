@@ -1,11 +1,11 @@
-"""Pairs the enqueue and the dequeue of each value of a queue.
+"""Tracks when each value is in a queue, and decides which values the timed-out dequeues took.
 
-An *empty response* is a dequeue that found the queue empty. A *gap* is the time between two consecutive events, and is
-identified by the earlier one's position. The gaps chosen for empty responses are *borders*, which divide the history
-into *periods*.
+For example, `enqueue 1, enqueue 2, dequeue → 2` is legal only if a *pending* dequeue, whose outcome is unknown, took 1
+first. No client *received* that value, and its *deadline* for leaving is the return of `dequeue → 2`.
 
-A *pending* dequeue has an unknown outcome, so it may have removed a value that no client *received*. For example,
-`enqueue 1, enqueue 2, dequeue → 2` is legal only if a pending dequeue took 1 first.
+Times are *positions*: indexes into the history's events. *Gap* n lies between the events n and n + 1. An *empty
+response* is a dequeue that found nothing, so it needs a gap at which the queue is empty. `end_of` is an operation's
+return position, or infinity if it is pending.
 """
 
 from bisect import bisect_right
@@ -46,7 +46,7 @@ class Item(Struct):
 
 
 class Occupied:
-    """The gaps at which the queue is certainly not empty."""
+    """The gaps at which the queue is certainly not empty, merged into sorted, disjoint ranges [start, end)."""
 
     def __init__(self, items: Iterable[Item]) -> None:
         self._starts: list[float] = []
@@ -78,23 +78,29 @@ def assign_pending_dequeues(
     enqueued after it (only if `is_fifo`), and before any later empty response. The gap of each empty response can be
     chosen independently: a later gap requires more values to have left, but none to leave sooner.
     """
-    calls = sorted(operation.call for operation in pending)
+    pending_calls = sorted(operation.call for operation in pending)
     received = [item for item in items if item.dequeue is not None]
     unreceived = sorted((item for item in items if item.dequeue is None), key=lambda item: item.enqueued_by)
-    # At most `len(calls)` values can leave, oldest first. One more suffices to show that a gap is infeasible.
-    del unreceived[len(calls) + 1 :]
-    overtaken = sorted((item.enqueue.call, item.dequeued_by) for item in received) if is_fifo else []
-    enqueued = [call for call, _ in overtaken]
-    # For each suffix of `overtaken`, the first position by which one of its values had left.
-    earliest_dequeue = [*accumulate((left for _, left in reversed(overtaken)), min, initial=inf)][::-1]
-    deadlines = [earliest_dequeue[bisect_right(enqueued, item.enqueued_by)] for item in unreceived]
+    # Each pending dequeue takes at most one value, oldest first. One more value shows that a gap is infeasible.
+    del unreceived[len(pending_calls) + 1 :]
+
+    # 1. A value must leave before the received values that were enqueued after it.
+    received_spans = sorted((item.enqueue.call, item.dequeued_by) for item in received) if is_fifo else []
+    enqueue_calls = [call for call, _ in received_spans]
+    # For each suffix of `received_spans`, the first position by which one of its values had left.
+    earliest_dequeue = [*accumulate((left for _, left in reversed(received_spans)), min, initial=inf)][::-1]
+    deadlines = [earliest_dequeue[bisect_right(enqueue_calls, item.enqueued_by)] for item in unreceived]
+
+    # 2. It must also leave before each later empty response.
     occupied = Occupied(received)
-    gaps = (_first_feasible_gap(empty, occupied, unreceived, deadlines, calls) for empty in empties)
+    gaps = (_first_feasible_gap(empty, occupied, unreceived, deadlines, pending_calls) for empty in empties)
     chosen = [gap for gap in gaps if gap is not None]
     for gap in sorted(chosen, reverse=True):
         for i, item in enumerate(unreceived):
             if item.enqueued_by <= gap:
                 deadlines[i] = min(deadlines[i], gap)
+
+    # 3. Give the earliest pending dequeue to the earliest deadline. Values without a deadline stay in the queue.
     by_deadline = sorted((i for i in range(len(unreceived)) if deadlines[i] < inf), key=deadlines.__getitem__)
     for i, dequeue in zip(by_deadline, sorted(pending, key=lambda operation: operation.call), strict=False):
         unreceived[i].dequeue = dequeue
@@ -103,11 +109,14 @@ def assign_pending_dequeues(
 def _first_feasible_gap(
     empty: Operation, occupied: Occupied, unreceived: Sequence[Item], deadlines: Sequence[float], calls: Sequence[int]
 ) -> float | None:
-    """Return the first feasible gap for an empty response, or None. `calls` are the calls of the pending dequeues."""
+    """Return the first gap during the empty response by which all values can have left, or None.
+
+    `deadlines[i]` belongs to `unreceived[i]`, and `calls` are the sorted calls of the pending dequeues.
+    """
     end = end_of(empty)
-    inside = calls[bisect_right(calls, empty.call) : bisect_right(calls, end)]
+    calls_during = calls[bisect_right(calls, empty.call) : bisect_right(calls, end)]
     # A gap can become feasible only when a received value can leave, or when another pending dequeue is called.
-    for gap in sorted({empty.call, *occupied.ends(empty.call, end), *inside}):
+    for gap in sorted({empty.call, *occupied.ends(empty.call, end), *calls_during}):
         if gap < end and occupied.first_free(gap) == gap:
             due = sorted(
                 min(deadline, gap) if item.enqueued_by <= gap else deadline

@@ -1,12 +1,16 @@
 """Checks a FIFO queue with unique values in about linear time, including pending dequeues and empty responses.
 
+For example, after `enqueue 1` and then `enqueue 2`, the first dequeue can neither return 2 nor find the queue empty.
+`pair_operations` looks for such violations. If there is none, `_order` builds a linearization.
+
 This follows Henzinger, Sezgin & Vafeiadis, "Aspect-oriented linearizability proofs" (CONCUR 2013). Values must leave in
 their real-time enqueue order, and a value that is never dequeued counts as leaving last. An empty response needs a gap
 at which no value is certainly in the queue.
 
 An `Item` is one value's enqueue and dequeue. The value is certainly in the queue from `enqueued_by` to `dequeued_from`,
 and gone at `dequeued_by`. A *pending* dequeue has an unknown outcome, and an *empty response* found the queue empty. A
-*gap* lies between two events. Those of the empty responses are *borders*, which divide the history into *periods*.
+*gap* lies between two events. Those of the empty responses are *borders*, which divide the history into *periods*. The
+queue is empty at a border, so a value must enter and leave within one period.
 """
 
 from bisect import bisect_left
@@ -57,20 +61,24 @@ def pair_operations(model: Model, operations: Sequence[Operation], *, is_fifo: b
     items, empties = contents.items, contents.empties
     if any(operation.index in turns for operation in contents.pending):
         raise InapplicableError("the values that a drain took are unknown")
+
+    # Apply each drain's order, decide which values the pending dequeues took, and check the FIFO order.
     drained = drains(turns, items, empties)
     conflict = narrow(drained, empties, is_fifo=is_fifo)
     if contents.pending and conflict is None:
         assign_pending_dequeues(items, contents.pending, empties, is_fifo=is_fifo)
     if is_fifo and conflict is None:
         conflict = _fifo_violation(items)
+
+    # Give each empty response the first gap at which the queue may be empty. It must come before the return.
     if conflict is None:
         occupied = Occupied(items)
         gaps = [occupied.first_free(empty.call) for empty in empties]
-        wrong = next((empty for empty, gap in zip(empties, gaps, strict=True) if gap >= end_of(empty)), None)
-        if wrong is None:
+        impossible_empty = next((empty for empty, gap in zip(empties, gaps, strict=True) if gap >= end_of(empty)), None)
+        if impossible_empty is None:
             align_with_periods(drained, gaps)
             return items, empties, gaps
-        conflict = false_empty(items, wrong)
+        conflict = false_empty(items, impossible_empty)
     # `narrow` changed intervals, but the conflict must show the recorded ones.
     recorded = {operation.index: operation for operation in operations}
     return replace(conflict, operations=tuple(recorded[operation.index] for operation in conflict.operations))
@@ -85,6 +93,7 @@ class Contents(Struct):
 
 
 def contents_of(operations: Sequence[Operation]) -> Contents | Conflict:
+    """Match each dequeue with the enqueue of its value, or return a conflict."""
     contents = Contents()
     items: dict[Hashable, Item] = {}
     for operation in operations:
@@ -120,17 +129,21 @@ def contents_of(operations: Sequence[Operation]) -> Contents | Conflict:
 def _fifo_violation(items: Sequence[Item]) -> Conflict | None:
     """Find a FIFO violation: a value that was still in the queue when a later value had been dequeued."""
     waiting = sorted(items, key=lambda item: item.enqueued_by, reverse=True)
-    last: Item | None = None  # Among the items that were certainly enqueued earlier, the one that stays longest.
+    longest_staying: Item | None = None  # Among the items that were certainly enqueued before the current one.
     for item in sorted(items, key=lambda item: item.enqueue.call):
         while waiting and waiting[-1].enqueued_by < item.enqueue.call:
             earlier = waiting.pop()
-            if last is None or earlier.dequeued_from > last.dequeued_from:
-                last = earlier
-        if last is not None and item.dequeue is not None and item.dequeued_by < last.dequeued_from:
-            involved = last.enqueue, item.enqueue, item.dequeue
-            if last.dequeue is None:
+            if longest_staying is None or earlier.dequeued_from > longest_staying.dequeued_from:
+                longest_staying = earlier
+        if (
+            longest_staying is not None
+            and item.dequeue is not None
+            and item.dequeued_by < longest_staying.dequeued_from
+        ):
+            involved = longest_staying.enqueue, item.enqueue, item.dequeue
+            if longest_staying.dequeue is None:
                 return Conflict("lost element", involved)
-            return Conflict("out of order", (*involved, last.dequeue))
+            return Conflict("out of order", (*involved, longest_staying.dequeue))
     return None
 
 
@@ -178,6 +191,7 @@ def _in_queue_order(items: Sequence[Item], borders: Sequence[float]) -> Iterator
     indices = range(len(items))
     enqueued_by = [item.enqueued_by for item in items]
     dequeued_by = [item.dequeued_by for item in items]
+    # These four lists of item indices have the earliest item last, so that it can be popped.
     enqueue_blocked = sorted(indices, key=lambda i: items[i].enqueue.call, reverse=True)
     dequeue_blocked = sorted(indices, key=lambda i: items[i].dequeued_from, reverse=True)
     by_enqueue, by_dequeue = (sorted(indices, key=key.__getitem__, reverse=True) for key in (enqueued_by, dequeued_by))
@@ -195,6 +209,7 @@ def _in_queue_order(items: Sequence[Item], borders: Sequence[float]) -> Iterator
             by_enqueue.pop()
         while taken[by_dequeue[-1]]:
             by_dequeue.pop()
+        # An enqueue is unblocked if it is called by the earliest deadline of the remaining enqueues. Likewise dequeues.
         while enqueue_blocked and items[enqueue_blocked[-1]].enqueue.call <= enqueued_by[by_enqueue[-1]]:
             vote(enqueue_blocked.pop())
         while dequeue_blocked and items[dequeue_blocked[-1]].dequeued_from <= dequeued_by[by_dequeue[-1]]:

@@ -4,6 +4,9 @@ The search never guesses the queue's contents. For each rank n in turn, it choos
 state is the set of used operations, and the earliest times at which the last pair can take effect. A general search
 would instead try every order of the enqueues, long before a dequeue reveals the right one.
 
+For example, `enqueue a` overlaps `enqueue b`, another `enqueue a` follows, and the dequeues return b, a, a in turn. The
+first dequeue matches only `enqueue b`, so the order a, b is never tried. All times are indexes into the events.
+
 A *pending* operation has an unknown outcome, and ends at infinity. An *empty response* is a dequeue that found nothing.
 A *drain* removes all values; it arrives here as concurrent dequeues, whose *turns* give their order. `Used` is a set of
 list indices, and `used.first` is the lowest one that it lacks.
@@ -103,13 +106,13 @@ class _Side:
         Skip an operation if another with the same value was called and returned no later, because the two can be
         swapped. This does not apply to an operation of a drain.
         """
-        known = self._candidates_cache.get(used)
-        if known is not None:
-            return known
-        deadline = inf
+        cached = self._candidates_cache.get(used)
+        if cached is not None:
+            return cached
+        earliest_return = inf
         candidates: list[int] = []
         for i in range(used.first, len(self.calls)):
-            if self.calls[i] >= deadline:
+            if self.calls[i] >= earliest_return:
                 break
             if i not in used:
                 end, value, operation = self.ends[i], self.values[i], self.operations[i]
@@ -118,9 +121,9 @@ class _Side:
                         candidates.append(i)
                 elif all(self.values[each] != value or self.ends[each] > end for each in candidates):
                     candidates.append(i)
-                deadline = min(deadline, end)
-        candidates = [i for i in candidates if self.calls[i] < deadline]
-        self._candidates_cache[used] = sorted(candidates, key=self.ends.__getitem__), deadline
+                earliest_return = min(earliest_return, end)
+        candidates = [i for i in candidates if self.calls[i] < earliest_return]
+        self._candidates_cache[used] = sorted(candidates, key=self.ends.__getitem__), earliest_return
         return self._candidates_cache[used]
 
 
@@ -158,50 +161,57 @@ class _Search:
         """Return a linearization without unneeded pending operations, or None if there is none."""
         start = _State(Used(0, 0), Used(0, 0), 0, -1, -1)  # Nothing is used, and -1 precedes all events.
         path: list[_Points] = [()]
+        # For each state on the path, `stack` has its untried successors, and `path` the operations that led to it.
         stack = [self._successors(start)]
         while stack:
             if (move := next(stack[-1], None)) is None:
                 stack.pop()
                 path.pop()
                 continue
-            state, done = move
+            state, points = move
             if state is None:
-                whole = [each for part in (*path, done) for each in part]
-                return tuple(operation for _, operation in sorted(whole, key=lambda each: each[0]))
+                # Success. The sort is stable, so operations at one position stay in the order of the path.
+                all_points = [each for part in (*path, points) for each in part]
+                return tuple(operation for _, operation in sorted(all_points, key=lambda each: each[0]))
             if state not in self.seen:
                 self._meter.tick()
                 if len(self.seen) == self._max_states:
                     raise LimitReachedError(StopReason.CONFIGURATIONS)
                 self.seen.add(state)
-                path.append(done)
+                path.append(points)
                 stack.append(self._successors(state))
         return None
 
     def _successors(self, state: _State) -> Iterator[tuple[_State | None, _Points]]:
         """Yield each successor state with the operations that it linearizes. A state of None means success."""
-        producer, consumer = self._enqueues, self._dequeues
-        enqueues, enqueue_deadline = producer.candidates(state.enqueues)
-        dequeues, dequeue_deadline = consumer.candidates(state.dequeues)
-        for empties, since, empty_points in self._gaps(state, enqueue_deadline):
-            if empties == len(self._empties):
+        enqueue_side, dequeue_side = self._enqueues, self._dequeues
+        enqueues, enqueue_deadline = enqueue_side.candidates(state.enqueues)
+        dequeues, dequeue_deadline = dequeue_side.candidates(state.dequeues)
+        for empty_count, enqueue_from, empty_points in self._gaps(state, enqueue_deadline):
+            if empty_count == len(self._empties):
                 if dequeue_deadline == inf:  # Only pending dequeues remain, and they need not take effect.
-                    yield None, (*empty_points, *self._rest(state.enqueues, since))
-                until = dequeue_deadline
+                    yield None, (*empty_points, *self._rest(state.enqueues, enqueue_from))
+                dequeue_before = dequeue_deadline
             else:  # The next empty response's return is a deadline too.
-                until = min(dequeue_deadline, end_of(self._empties[empties]))
+                dequeue_before = min(dequeue_deadline, end_of(self._empties[empty_count]))
+
+            # Try each pair with matching values, as early as possible. It must precede the unused operations' returns.
             for enqueue in enqueues:
-                value = producer.values[enqueue]
-                enqueued_at = max(since, producer.calls[enqueue])
+                value = enqueue_side.values[enqueue]
+                enqueued_at = max(enqueue_from, enqueue_side.calls[enqueue])
                 for dequeue in dequeues:
-                    dequeued_at = max(state.dequeued_at, enqueued_at, consumer.calls[dequeue])
+                    dequeued_at = max(state.dequeued_at, enqueued_at, dequeue_side.calls[dequeue])
                     if (
-                        consumer.values[dequeue] in (value, ANYTHING)
+                        dequeue_side.values[dequeue] in (value, ANYTHING)
                         and enqueued_at < enqueue_deadline
-                        and dequeued_at < until
+                        and dequeued_at < dequeue_before
                     ):
                         used = state.enqueues.with_index(enqueue), state.dequeues.with_index(dequeue)
-                        pair = (enqueued_at, producer.operations[enqueue]), (dequeued_at, consumer.operations[dequeue])
-                        yield _State(*used, empties, enqueued_at, dequeued_at), (*empty_points, *pair)
+                        pair = (
+                            (enqueued_at, enqueue_side.operations[enqueue]),
+                            (dequeued_at, dequeue_side.operations[dequeue]),
+                        )
+                        yield _State(*used, empty_count, enqueued_at, dequeued_at), (*empty_points, *pair)
 
     def _gaps(self, state: _State, enqueue_deadline: float) -> Iterator[tuple[int, int, _Points]]:
         """Yield each choice of empty responses before the next pair: (total used, earliest enqueue, their points).

@@ -1,14 +1,15 @@
 """Checks a string with `put`, `append` and `get` in about linear time, if each text is written only once.
 
-Each returned string must split into the written texts in only one way. All results that begin with the same `put` (or
-with none) must be prefixes of the longest of them. That put, its appends and these reads form a block with a forced
-order (group_order.py). An acknowledged write that was never read is a separate block. Two blocks conflict if both must
-hold the string at the same instant. For speed, only a block's longest result is split; the others are compared with it.
+A result reveals the order of its writes. For example, `get → "a"` and `get → "ab"` force the *block* `put a, get → "a",
+append b, get → "ab"`, which no other write can interrupt.
 
-The *finders* of a string are the operations that returned it.
+1. Group the results by the `put` that they begin with, if any.
+2. Split each group's longest result into the written texts. The others must be prefixes of it, and need no splitting.
+3. Check that real time allows the order of the resulting block.
+4. Order the blocks (group_order.py). Two conflict if both must hold the string at the same instant.
 
-For example, `get → "a"` and `get → "ab"` force the block `put a, get → "a", append b, get → "ab"`. The anomaly name
-UNDECIDED means "stale read or lost write"; the verdict is invalid either way.
+`writers` maps each text to its write, and `finders` maps each result to the operations that returned it. The anomaly
+name UNDECIDED means "stale read or lost write"; the verdict is invalid either way.
 """
 
 from bisect import bisect_left
@@ -112,28 +113,29 @@ def _linearize(
     writers: Mapping[str, Operation],
     finders: Mapping[str, Sequence[Operation]],
     by_put: Mapping[str, Sequence[str]],
-    cut: Splitter,
+    split: Splitter,
 ) -> Solution:
     """Return a linearization or a conflict. `by_put` groups the returned strings by their leading put."""
-    unseen = dict(writers)
+    unread_writers = dict(writers)
     blocks: list[Block] = []
-    for begin, strings in by_put.items():
+    for put_text, strings in by_put.items():
+        # Step 2.
         longest = max(strings, key=len)
-        parts = cut(longest)
+        parts = split(longest)
         if parts is None:
             return Conflict("value nobody wrote", (finders[longest][0],))
-        conflict = _wrong_parts(parts, finders[longest][0], writers, unseen)
+        conflict = _wrong_parts(parts, finders[longest][0], writers, unread_writers)
         if conflict is not None:
             return conflict
-        ends = [0, *accumulate(map(len, parts))]
+        text_ends = [0, *accumulate(map(len, parts))]
         by_length: dict[int, Sequence[Operation]] = {}
         for string in strings:
             # Each result must be a prefix of the longest, and end where one of its texts ends.
-            if not longest.startswith(string) or ends[bisect_left(ends, len(string))] != len(string):
-                return _fork(string, longest, finders, cut)
+            if not longest.startswith(string) or text_ends[bisect_left(text_ends, len(string))] != len(string):
+                return _fork(string, longest, finders, split)
             by_length[len(string)] = finders[string]
-        # The empty prefix has no writer.
-        layers = _layers([None, *map(writers.__getitem__, parts)], [by_length.get(end, ()) for end in ends])
+        # Step 3. The None stands for the empty prefix, which has no writer.
+        layers = _layers([None, *map(writers.__getitem__, parts)], [by_length.get(end, ()) for end in text_ends])
         if isinstance(layers, Conflict):
             return layers
         disorder = first_disorder(layers)
@@ -141,8 +143,10 @@ def _linearize(
             return _disorder(*disorder, finders[longest][0])
         everything = [operation for layer in layers for operation in layer]
         # A block without a put holds the string from before the first event.
-        blocks.append(Block.of(everything) if begin else Block.of(everything, first=-1))
-    blocks += (Block.of((writer,)) for writer in unseen.values() if writer.return_ is not None)
+        blocks.append(Block.of(everything) if put_text else Block.of(everything, first=-1))
+
+    # Step 4. An acknowledged write that was never read is a block of its own.
+    blocks += (Block.of((writer,)) for writer in unread_writers.values() if writer.return_ is not None)
     arranged = arrange(blocks)
     return _exclusion(arranged) if isinstance(arranged, BlockConflict) else arranged
 
@@ -175,26 +179,26 @@ def _layers(
     return layers
 
 
-def _fork(string: str, longest: str, finders: Mapping[str, Sequence[Operation]], cut: Splitter) -> Conflict:
+def _fork(string: str, longest: str, finders: Mapping[str, Sequence[Operation]], split: Splitter) -> Conflict:
     """Classify the conflict of a result that is not a prefix of the longest result with the same put."""
-    parts = cut(string)
+    parts = split(string)
     if parts is None:
         return Conflict("value nobody wrote", (finders[string][0],))
     if len({*parts}) < len(parts):
         return Conflict("duplicate append", (finders[string][0],))
-    both = {*parts} & {*(cut(longest) or ())}
-    same_order = [part for part in parts if part in both] == [part for part in cut(longest) or () if part in both]
+    both = {*parts} & {*(split(longest) or ())}
+    same_order = [part for part in parts if part in both] == [part for part in split(longest) or () if part in both]
     name = "lost write" if same_order else "appends in two orders"
     return Conflict(name, (finders[string][0], finders[longest][0]))
 
 
-def _disorder(late: Operation, early: Operation, finder: Operation) -> Conflict:
-    """Classify the conflict in which `late` returned before the call of `early`, which must be linearized first."""
-    if early.f == "get":
-        return Conflict(UNDECIDED, (late, early))
-    if late.f == "get":
-        return Conflict("read before its write", (late, early))
-    return Conflict("appends out of order", (late, early, finder))
+def _disorder(returned_first: Operation, ordered_first: Operation, finder: Operation) -> Conflict:
+    """Name the conflict in which the results order two operations one way, and real time the other."""
+    if ordered_first.f == "get":
+        return Conflict(UNDECIDED, (returned_first, ordered_first))
+    if returned_first.f == "get":
+        return Conflict("read before its write", (returned_first, ordered_first))
+    return Conflict("appends out of order", (returned_first, ordered_first, finder))
 
 
 def _exclusion(exclusion: BlockConflict) -> Conflict:

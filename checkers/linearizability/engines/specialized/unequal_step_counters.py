@@ -1,14 +1,13 @@
-"""Checks a counter that only increases, or only decreases, in *steps* of any size.
+"""Checks a counter that only increases, or only decreases, by varying amounts. A *step* is one such update.
 
-Sorting the reads by result leaves *gaps* between them, and the results fix the sum of the steps in each gap. The search
-adds one step at a time, and never overshoots the next read's result. Its state is the set of used steps. A general
-search would instead follow every sum that the open steps allow.
+For example, two reads return 2 and 7, so the steps in the *gap* between them must sum to 5. If `add 1`, `add 3` and
+`add 4` overlap both reads, the search must pick 1 and 4. Gap n is just before the n-th smallest result, counted from 0.
 
-After a growing number of states, the search restarts with a different step order, because backtracking to an early
-wrong choice would take too long.
+A depth-first search adds one step at a time, and never overshoots the next read's result. A general search would
+instead follow every sum that the open steps allow. After a growing number of states, it restarts with a different step
+order, because backtracking to an early wrong choice would take too long.
 
-For example, between reads of 2 and 7, the steps must sum to 5. Gap n is just before the n-th smallest result, counted
-from 0. `Used` is a set of step indices, and `used.first` is the lowest one that it lacks.
+A search state is the set of the steps used so far, as indices (`Used`). `used.first` is the lowest one that it lacks.
 """
 
 from bisect import bisect_right
@@ -66,7 +65,11 @@ def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tup
 
 
 class _Search:
-    """A depth-first search over the sets of used steps."""
+    """A depth-first search over the sets of used steps.
+
+    `steps` are in call order, and `sizes` are their absolute amounts. `groups` maps each distance from the initial
+    value to the reads that saw it.
+    """
 
     def __init__(
         self, steps: list[Operation], sizes: list[int], groups: dict[int, list[Operation]], limits: Limits
@@ -104,35 +107,37 @@ class _Search:
         """
         durations = [end - call for call, end in zip(self._calls, self._ends, strict=True) if end < inf]
         mean_duration = sum(durations) / len(durations) if durations else 1
-        weight = self._random.choice((1, 2, 4, 8, 100)) * mean_duration / max(self._sizes, default=1)
+        # The lowest `_urgency` is tried first. The largest step counts as returning this many mean durations earlier:
+        # at 1, returns dominate the order, and at 100, sizes do. Each restart picks a balance at random.
+        size_weight = self._random.choice((1, 2, 4, 8, 100)) * mean_duration / max(self._sizes, default=1)
         self._urgency = [
-            end - weight * size + self._random.random() * mean_duration
+            end - size_weight * size + self._random.random() * mean_duration
             for end, size in zip(self._ends, self._sizes, strict=True)
         ]
 
     def _path(self, limit: int) -> list[int] | None:
         """Return the steps in order, followed by -1. Return [] if no order exists, or None after `limit` states."""
-        begun = self._visited
+        visited_at_start = self._visited
         used, total = Used(0, 0), 0
         path: list[int] = []
         stack = [(used, total, self._next_steps(used, total))]
         while stack:
-            used, total, following = stack[-1]
-            if following is None:
+            used, total, untried = stack[-1]
+            if untried is None:
                 return [*path, -1]  # The -1 distinguishes success without any steps from failure.
-            if not following:
+            if not untried:
                 stack.pop()
                 if path:
                     path.pop()
                 continue
-            step = following.pop()
+            step = untried.pop()
             used = used.with_index(step)
             if used in self._seen:
                 continue
             self._meter.tick()
             if self._visited >= self._max_states:
                 raise LimitReachedError(StopReason.CONFIGURATIONS)
-            if self._visited - begun >= limit:
+            if self._visited - visited_at_start >= limit:
                 return None
             self._visited += 1
             self._seen.add(used)
@@ -144,19 +149,23 @@ class _Search:
     def _next_steps(self, used: Used, total: int) -> list[int] | None:
         """Return the possible next steps, the most promising last, or None if all reads are satisfied."""
         gap = bisect_right(self._sums, total)
-        at_end = gap == len(self._sums)
+        all_reads_done = gap == len(self._sums)
+
+        # 1. Collect the unused steps that real time allows next.
         candidates: list[int] = []
         deadline = inf  # The first return of an unused step. A step that is called later cannot come next.
         for step in range(used.first, len(self._steps)):
-            if self._calls[step] >= deadline and not at_end:
+            if self._calls[step] >= deadline and not all_reads_done:
                 break
             if step not in used:
                 if self._windows[step][1] < gap:
                     return []  # This unused step precedes a read that is already linearized.
                 deadline = min(deadline, self._ends[step])
                 candidates.append(step)
-        if at_end:
+        if all_reads_done:
             return None
+
+        # 2. Keep those that fit into this gap. Backtrack at once if no subset can fill it exactly.
         room = self._sums[gap] - total
         candidates = [
             step
@@ -165,17 +174,17 @@ class _Search:
         ]
         if room <= MAX_SUBSET_SUM and not self._adds_up(used, gap, room):
             return []
-        # Equal steps can be swapped, so try only the one that was both called and returned first.
-        first: list[int] = []
+        # 3. Equal steps can be swapped, so skip one if another was called and returned no later.
+        distinct: list[int] = []
         for step in candidates:
             size, end = self._sizes[step], self._ends[step]
-            if not any(self._sizes[other] == size and self._ends[other] <= end for other in first):
-                first.append(step)
-        return sorted(first, key=self._urgency.__getitem__, reverse=True)
+            if not any(self._sizes[other] == size and self._ends[other] <= end for other in distinct):
+                distinct.append(step)
+        return sorted(distinct, key=self._urgency.__getitem__, reverse=True)
 
     def _adds_up(self, used: Used, gap: int, room: int) -> bool:
         """Return whether some unused steps that are allowed in the gap sum to `room`."""
-        sums = 1  # a bit for each sum
+        sums = 1  # Bit n is set if some of the steps so far sum to n.
         deadline = min(map(end_of, self._reads[gap]))
         for step in range(used.first, len(self._steps)):
             if self._calls[step] >= deadline or sums >> room & 1:
@@ -187,11 +196,11 @@ class _Search:
     def _linearization(self, path: list[int]) -> tuple[Operation, ...]:
         """Interleave the path's steps with the reads, and append the completed steps that no read observed."""
         order: list[Operation] = []
-        total = read = 0
+        total = gap = 0
         for step in path:
-            while read < len(self._sums) and self._sums[read] == total:
-                order += self._reads[read]
-                read += 1
+            while gap < len(self._sums) and self._sums[gap] == total:
+                order += self._reads[gap]
+                gap += 1
             if step >= 0:
                 order.append(self._steps[step])
                 total += self._sizes[step]

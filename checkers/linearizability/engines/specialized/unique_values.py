@@ -102,8 +102,11 @@ _Deadlines: TypeAlias = Mapping[int, int]
 class _Search:
     """Assigns timed-out pops to values that no client received. Without such pops, it runs the monitor once.
 
-    An earlier pop can do everything that a later one can. The search therefore begins with no assignment, and each
-    violation tightens the deadline of one of its values. Deadlines can be met if no n values share the first n-1 pops.
+    For example, the stack history `push 1, push 2, pop (timed out), pop → 1` fails at first, because 2 is still on top.
+    The search gives 2 the *deadline* 0, which means that timed-out pop number 0 takes it, and the monitor then passes.
+
+    A timed-out pop may take effect at any time after its call, so an earlier one can do everything that a later one
+    can. The search therefore begins without deadlines, and each violation lowers the deadline of one of its values.
     """
 
     def __init__(self, monitor: Monitor, whole: Part, timeouts: Sequence[Operation]) -> None:
@@ -113,12 +116,13 @@ class _Search:
         self._work = 0
 
     def run(self, limits: Limits) -> EngineResult:
-        waiting: list[tuple[_Deadlines, Part]] = [({}, Part(()))]
+        # Depth-first search. An entry has deadlines, and the violation that they should resolve (at first, none).
+        stack: list[tuple[_Deadlines, Part]] = [({}, Part(()))]
         seen: set[Hashable] = set()
         meter = Meter(limits)
         meter.track_memory(lambda: len(seen) * len(self._timeouts) * BYTES_PER_DEADLINE)
-        while waiting:
-            deadlines, violation = waiting.pop()
+        while stack:
+            deadlines, violation = stack.pop()
             if not self._fails(violation, deadlines):  # Recheck the whole history only once this violation is resolved.
                 result = self._check(self._whole, deadlines)
                 if not isinstance(result, Part):
@@ -129,13 +133,14 @@ class _Search:
             for tighter in self._tightened(violation, deadlines):
                 if (key := frozenset(tighter.items())) not in seen:
                     seen.add(key)
-                    waiting.append((tighter, violation))
+                    stack.append((tighter, violation))
             meter.check_limits()
             if limits.configurations is not None and self._work > limits.configurations:
                 raise LimitReachedError(StopReason.CONFIGURATIONS)
         return EngineResult(Validity.INVALID, work=self._work)
 
     def _check(self, part: Part, deadlines: _Deadlines) -> list[Operation] | Part:
+        """Run the monitor, with each deadline's pop as its value's pop. A `Part` as the result is a violation."""
         self._work += len(part.elements) + len(part.empties)
         pops = {push: self._timeouts[deadline] for push, deadline in deadlines.items()}
         elements = [
@@ -162,15 +167,16 @@ class _Search:
 
     def _tightened(self, violation: Part, deadlines: _Deadlines) -> Iterator[_Deadlines]:
         """For each value, yield its next deadline that could resolve the violation if all other values left early."""
-        earliest = self._earliest(violation)
+        best_case = self._earliest(violation)
 
         def fails_with(push: int, deadline: int) -> bool:
-            return self._fails(violation, {**earliest, push: deadline})
+            return self._fails(violation, {**best_case, push: deadline})
 
-        for push in earliest:
-            earlier = range(deadlines.get(push, len(self._timeouts)))
+        for push in best_case:
+            earlier_pops = range(deadlines.get(push, len(self._timeouts)))
             # The latest pop that resolves the violation. If there is none, this is -1, which the next test rejects.
-            tighter = {**deadlines, push: bisect_left(earlier, True, key=partial(fails_with, push)) - 1}
+            tighter = {**deadlines, push: bisect_left(earlier_pops, True, key=partial(fails_with, push)) - 1}
+            # Each value needs its own pop: the deadlines [0, 1] can be met, but [0, 0] cannot.
             if all(deadline >= rank for rank, deadline in enumerate(sorted(tighter.values()))):
                 yield tighter
 
