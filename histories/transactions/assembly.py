@@ -1,10 +1,15 @@
-"""Builds the `Transactions` columns incrementally. See `columns.py` for their meanings.
+"""Converts transactions to the integer columns that the isolation checker reads, and finds the writer of each value.
 
-As there, `t` is a transaction number and `k` a key number. `step_version` becomes the column `place`.
+Each read or write (a *step*) is stored as a key number `k` and a version of that key. Version 0 is the initial state,
+and -1 is undetermined. For a list, the longest read gives the order of the versions:
 
-A key's *versions* are numbered from 1, and 0 is its initial state. A read of the list `[7, 9]` sees version 2, whose
-writer appended 9. -1 is an undetermined version. *Canonical* values are tagged, as in `("float", 1.0)`, so that 1 and
-1.0 stay distinct.
+    transaction t    step            version
+    0                append x 9      2
+    1                append x 7      1
+    2                r x [7, 9]      2          so the writers of x's versions are [1, 0]
+
+A register's versions are numbered as its values appear, which implies no order. Values must be *canonical*: tagged, as
+in `("float", 1.0)`, so that 1 and 1.0 stay distinct. `columns.py` describes the resulting columns.
 """
 
 from array import array
@@ -82,9 +87,9 @@ class Assembly:
         key_column = self.key
         kinds = self.kind
         version_column = self.step_version
-        written = self.appends
-        slots: Any = self.version_numbers
-        ok = self.outcome[t] == OK
+        appends = self.appends
+        version_numbers: Any = self.version_numbers
+        is_committed = self.outcome[t] == OK
 
         self.first[t] = len(kinds)
         self.standing.append(t)
@@ -94,25 +99,25 @@ class Assembly:
                 if key in registers:
                     version_column.append(self._version_of(k, value))
                 else:
-                    written.append((t, len(kinds), value))
+                    appends.append((t, len(kinds), value))
                     version_column.append(0)  # `_resolve_appends` sets it, once the longest read is known.
                 kinds.append(WRITE)
                 key_column.append(k)
-            elif ok:  # Only committed reads are stored.
+            elif is_committed:  # Only committed reads are stored.
                 k = keys[key] if key in keys else self._new_key(key)
                 version = 0
                 if type(value) is AmbiguousRead:
                     version = self._add_ambiguous_read(t, value)
                 elif key in registers:
-                    version = 0 if value is None else slots[k].get(value) or self._version_of(k, value)
+                    version = 0 if value is None else version_numbers[k].get(value) or self._version_of(k, value)
                 elif value:
                     # Of this read and the longest one so far, one must be a prefix of the other.
                     version = len(value)
-                    order = values_by_key[k]
-                    if version <= len(order):
-                        if order[:version] != value:
+                    longest_read = values_by_key[k]
+                    if version <= len(longest_read):
+                        if longest_read[:version] != value:
                             version = self._add_incompatible_read(t)
-                    elif value[: len(order)] == order:
+                    elif value[: len(longest_read)] == longest_read:
                         values_by_key[k] = value
                     else:
                         version = self._add_incompatible_read(t)
@@ -135,12 +140,12 @@ class Assembly:
 
     def _version_of(self, k: int, value: Hashable) -> int:
         """Return the version number of a register's value, assigning the next one if the value is new."""
-        slots = self.version_numbers[k]
-        assert slots is not None
-        if value not in slots:
-            slots[value] = len(slots) + 1
+        version_by_value = self.version_numbers[k]
+        assert version_by_value is not None
+        if value not in version_by_value:
+            version_by_value[value] = len(version_by_value) + 1
             self.values_by_key[k].append(value)
-        return slots[value]
+        return version_by_value[value]
 
     def _add_ambiguous_read(self, t: int, read: AmbiguousRead) -> int:
         self.open.append((t, len(self.kind), read))
@@ -159,15 +164,15 @@ class Assembly:
     ) -> Transactions:
         """Resolve each version's writer and return the columns. Call this after adding all steps."""
         names = list(self.keys)
-        versions = array("i", [0])  # Where each key's versions start in `writers`.
-        for order in self.values_by_key:
-            versions.append(versions[-1] + len(order))
-        writers = array("i", [UNWRITTEN]) * versions[-1]
-        self._resolve_appends(versions, writers)
+        key_offsets = array("i", [0])  # The writer of version v of key k is `writers[key_offsets[k] + v - 1]`.
+        for values in self.values_by_key:
+            key_offsets.append(key_offsets[-1] + len(values))
+        writers = array("i", [UNWRITTEN]) * key_offsets[-1]
+        self._resolve_appends(key_offsets, writers)
         if self.registers:
-            self._resolve_writes(versions, writers)
+            self._resolve_writes(key_offsets, writers)
 
-        ordered = array("B", [LIST if slots is None else UNORDERED for slots in self.version_numbers])
+        key_kinds = array("B", [LIST if numbers is None else UNORDERED for numbers in self.version_numbers])
         return Transactions(
             process=self.process,
             outcome=array("B", self.outcome),
@@ -179,9 +184,9 @@ class Assembly:
             kind=array("B", self.kind),
             key=self.key,
             place=self.step_version,
-            versions=versions,
+            versions=key_offsets,
             writers=writers,
-            ordered=ordered,
+            ordered=key_kinds,
             odd=self.odd,
             steps_of=steps_of,
             key_named=lambda k: original(names[k]),
@@ -191,12 +196,12 @@ class Assembly:
             open=self.open,
         )
 
-    def _resolve_appends(self, versions: "array[int]", writers: "array[int]") -> None:
+    def _resolve_appends(self, key_offsets: "array[int]", writers: "array[int]") -> None:
         """Find each append's position in its list, and record it as that version's writer."""
         positions_by_key: list[dict[Hashable, int]] = []
-        for k, order in enumerate(self.values_by_key if self.appends else ()):
+        for k, elements in enumerate(self.values_by_key if self.appends else ()):
             positions = (
-                {element: index for index, element in enumerate(order, 1)} if self.version_numbers[k] is None else {}
+                {element: index for index, element in enumerate(elements, 1)} if self.version_numbers[k] is None else {}
             )
             positions_by_key.append(positions)
 
@@ -208,39 +213,43 @@ class Assembly:
             position = positions_by_key[k].get(element)
             if position is not None:
                 step_version[step] = position
-                version = versions[k] + position - 1
-                if writers[version] == UNWRITTEN and outcome[t] != FAIL:
-                    writers[version] = t
+                writer_index = key_offsets[k] + position - 1
+                if writers[writer_index] == UNWRITTEN and outcome[t] != FAIL:
+                    writers[writer_index] = t
                 else:
-                    self._record_writer(version, t, step, writers)
+                    self._record_writer(writer_index, t, step, writers)
 
         for k, positions in enumerate(positions_by_key):
             if len(positions) < len(self.values_by_key[k]) and self.version_numbers[k] is None:
-                self._find_duplicates(k, positions, versions[k], writers)
+                self._find_duplicates(k, positions, key_offsets[k], writers)
 
-    def _find_duplicates(self, k: int, positions: Mapping[Hashable, int], base: int, writers: "array[int]") -> None:
+    def _find_duplicates(
+        self, k: int, last_positions: Mapping[Hashable, int], key_offset: int, writers: "array[int]"
+    ) -> None:
         """Handle elements that occur twice in a list: an anomaly if appended once, and ambiguous if appended twice."""
         for position, element in enumerate(self.values_by_key[k], 1):
-            last = positions[element]
+            last = last_positions[element]
             if position != last:
-                if writers[base + last - 1] >= 0:  # UNWRITTEN and AMBIGUOUS are negative.
-                    self.odd.extend((Problem.DUPLICATE, writers[base + last - 1], k))
-                writers[base + position - 1] = AMBIGUOUS if writers[base + last - 1] != UNWRITTEN else UNWRITTEN
+                if writers[key_offset + last - 1] >= 0:  # UNWRITTEN and AMBIGUOUS are negative.
+                    self.odd.extend((Problem.DUPLICATE, writers[key_offset + last - 1], k))
+                writers[key_offset + position - 1] = (
+                    AMBIGUOUS if writers[key_offset + last - 1] != UNWRITTEN else UNWRITTEN
+                )
 
-    def _resolve_writes(self, versions: "array[int]", writers: "array[int]") -> None:
+    def _resolve_writes(self, key_offsets: "array[int]", writers: "array[int]") -> None:
         for t in self.standing:
             for step in range(self.first[t], self.last[t]):
                 k = self.key[step]
                 if self.version_numbers[k] is not None and self.kind[step] == WRITE:
-                    self._record_writer(versions[k] + self.step_version[step] - 1, t, step, writers)
+                    self._record_writer(key_offsets[k] + self.step_version[step] - 1, t, step, writers)
 
-    def _record_writer(self, version: int, t: int, step: int, writers: "array[int]") -> None:
+    def _record_writer(self, writer_index: int, t: int, step: int, writers: "array[int]") -> None:
         """Record a version's writer. It is ambiguous if more than one of its writes did not fail."""
-        previous_writer = writers[version]
+        previous_writer = writers[writer_index]
         if previous_writer == UNWRITTEN or (previous_writer >= 0 and self.outcome[previous_writer] == FAIL):
-            writers[version] = t
+            writers[writer_index] = t
         elif self.outcome[t] != FAIL:
-            writers[version] = AMBIGUOUS
+            writers[writer_index] = AMBIGUOUS
             self.odd.extend((Problem.AMBIGUOUS, t, step))
 
 

@@ -3,6 +3,9 @@
 {"session": 1, "start": 10, "end": 20, "ops": [{"t": "w", "k": "a", "v": 1}, {"t": "r", "k": "b", "v": null}]}
 {"session": 1, "start": 10, "end": 20, "ops": [["w", "a", 1], ["r", "b", null]]}
 {"session": 1, "start": 10, "end": 20, "reads": {"b": null}, "writes": {"a": 1}}
+
+In each of these three forms, the reads and writes (*steps*) are replaced by the fields `"f": "txn"`, `output` (the
+steps as lists, as in the second form) and `input` (the same, without the results of reads).
 """
 
 import re
@@ -38,31 +41,31 @@ def with_steps(data: bytes) -> bytes | None:
     if not _may_hold_steps(data):
         return None
     if not re.search(rb"\[\s*\{", data) and re.search(rb'"type"\s*:\s*"(?:invoke|ok)"', data[:1000]):
-        return None  # Elle's events
+        return None  # Elle's events need no rewriting.
     try:
         records = [*_lines(data)]
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return None
 
-    fields = {name for record in records for name, value in record.items() if _holds_steps(record, name, value)}
-    are_sets = all(stem(name) in SETS for name in fields)
+    step_fields = {name for record in records for name, value in record.items() if _holds_steps(record, name, value)}
+    are_read_write_sets = all(stem(name) in SETS for name in step_fields)
     if (
-        not fields
-        or (len(fields) > 1 and not are_sets)
+        not step_fields
+        or (len(step_fields) > 1 and not are_read_write_sets)
         or (len(records) == 1 and not fields_suggesting("client", records[0]))
     ):
-        return None  # lists of whole operations, by client or for the whole history
-    if are_sets:  # Include the set fields that are always empty.
-        fields = {name for record in records for name in record if stem(name) in SETS}
+        return None  # There are no steps, or the lists hold the operations of a client or of the whole history.
+    if are_read_write_sets:  # Include the set fields that are always empty.
+        step_fields = {name for record in records for name in record if stem(name) in SETS}
 
     lines = []
     for record in records:
         # Unless they are sets, there is only one field.
-        steps = _of_sets(record, fields) if are_sets else _steps(record.get(min(fields)))
+        steps = _of_sets(record, step_fields) if are_read_write_sets else _steps(record.get(min(step_fields)))
         if steps is None:
             return None
-        rest = {name: value for name, value in record.items() if name not in fields}
-        lines.append(msgspec.json.encode(_transaction(rest, steps)) if record else b"")
+        other_fields = {name: value for name, value in record.items() if name not in step_fields}
+        lines.append(msgspec.json.encode(_transaction(other_fields, steps)) if record else b"")
     return b"\n".join(lines)
 
 
@@ -113,8 +116,8 @@ def _holds_steps(record: _Record, name: str, value: Any) -> bool:
         return _pairs(value) is not None
     if isinstance(value, dict) or _steps(value) is None:
         return False
-    is_found = "txn" in record.values() and not candidate_meanings(name).keys().isdisjoint(("value", "input", "output"))
-    return isinstance(value[0], dict) or (record.get("type") not in EVENTS and not is_found)
+    is_known = "txn" in record.values() and not candidate_meanings(name).keys().isdisjoint(("value", "input", "output"))
+    return isinstance(value[0], dict) or (record.get("type") not in EVENTS and not is_known)
 
 
 def _steps(value: Any) -> list[Sequence[Any]] | None:
@@ -152,9 +155,9 @@ def _of_sets(record: _Record, fields: set[str]) -> list[Sequence[Any]] | None:
         if (pairs := _pairs(record.get(name) or [])) is None:
             return None
         steps[SETS[stem(name)]] += pairs
-    own = [pair for pair in steps["r"] if pair in steps["w"]]
-    reads = [["r", *pair] for pair in steps["r"] if pair not in own]
-    return [*reads, *(["w", *pair] for pair in steps["w"]), *(["r", *pair] for pair in own)]
+    reads_of_own_writes = [pair for pair in steps["r"] if pair in steps["w"]]
+    reads = [["r", *pair] for pair in steps["r"] if pair not in reads_of_own_writes]
+    return [*reads, *(["w", *pair] for pair in steps["w"]), *(["r", *pair] for pair in reads_of_own_writes)]
 
 
 def _pairs(entries: Any) -> list[Sequence[Any]] | None:

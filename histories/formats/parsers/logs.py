@@ -1,10 +1,14 @@
-"""Extracts records from log text: JSON objects, printed data structures, or `name=value` pairs.
+"""Extracts records (dicts of fields) from log text.
 
-    2024-05-01 12:00:00,123 INFO client-1: {"op": "write", "value": 3}
-    time=2024-05-01T12:00:00Z level=info msg=done op=write value=3
-    [Done(client=1, op='write', value=3), Done(client=2, op='read', value=3)]
+A file has one of two *notations*. `LOGGED` is log lines with JSON objects or `name=value` pairs, and `PRINTED` is data
+structures as a program prints them:
 
-A line may hold several records, and a record may span lines. The surrounding text becomes the field `logged`.
+    LOGGED    INFO client=1 {"op": "write", "value": 3}
+    LOGGED    INFO client=1 op=write value=3
+    PRINTED   [Done(client=1, op='write', value=3)]
+
+Each line above gives the record `{"client": 1, "op": "write", "value": 3}`. Any other text, such as `INFO`, goes into
+the extra field `logged`. A line may hold several records, and a record may span lines.
 """
 
 import json
@@ -30,7 +34,10 @@ LOGGED: Final = re.compile(
     rf"""(?m)$|="(?:[^"\\\n]|\\.)*"|(?P<record>{_OBJECT.pattern}|[\[({{] *[A-Za-z_][\w-]*=(?![=>]))"""
 )
 PRINTED: Final = re.compile(rf"(?m)$|(?P<record>{printed.RECORD_START.pattern})")
-"""Both match a line's end or a record's start. `LOGGED` treats other structures and quoted values as plain text."""
+"""Each notation is a pattern that finds the next record's start (the group `record`) or the line's end.
+
+`LOGGED` also matches a quoted value, so that the parser can skip the brackets inside it.
+"""
 
 _JOINED: Final = re.compile(
     rf"(?:(?:\w+\s*=\s*)?(?:\w*[\[({{]\s*)+(?:\w+\s*(?:=>|:)\s*)?|(?=.*[,\[({{]\s*\n))[\w.:&]*\s*{printed.RECORD_START.pattern}"
@@ -54,14 +61,16 @@ def notation_of(text: str) -> re.Pattern[str] | None:
     text = text.lstrip()[: 1 << 18]
     if _JOINED.match(text):
         return PRINTED
-    first, *_ = lines = re.sub(r"\{\s+", "{", text).split("\n")
+    first_line, *_ = lines = re.sub(r"\{\s+", "{", text).split("\n")
     for line in lines[:MAX_DETECTION_LINES]:
         if _OBJECT.search(line) or len(_PAIR.findall(line)) >= _MIN_PAIRS:
             # In a table, the first line has as many delimiters as this one.
-            is_table = line != first and any(first.count(sign) == line.count(sign) > 1 for sign in "\t;|")
-            return None if is_table or _is_header(first, line) else LOGGED
-    begin = printed.RECORD_START.search(text)
-    return PRINTED if begin and not header_of(text[: begin.start()].rpartition("\n")[0]) else None
+            is_table = line != first_line and any(
+                first_line.count(delimiter) == line.count(delimiter) > 1 for delimiter in "\t;|"
+            )
+            return None if is_table or _is_header(first_line, line) else LOGGED
+    record_start = printed.RECORD_START.search(text)
+    return PRINTED if record_start and not header_of(text[: record_start.start()].rpartition("\n")[0]) else None
 
 
 def _is_header(first: str, row: str) -> bool:
@@ -113,24 +122,25 @@ def parse_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tu
     plain_text = ""
     start = at
     is_list = False
-    while (begin := notation.search(text, at)) and begin[0]:  # An empty match is the line's end.
-        if not begin["record"]:  # A quoted value, as in `msg="{a=1}"`.
-            plain_text = plain_text + text[at : begin.end()]
-            at = begin.end()
+    while (token := notation.search(text, at)) and token[0]:  # An empty match is the line's end.
+        if not token["record"]:  # A quoted value, as in `msg="{a=1}"`.
+            plain_text = plain_text + text[at : token.end()]
+            at = token.end()
             continue
-        before = text[at : begin.start()]
-        printed_start = printed.RECORD_START.match(text, begin.start())
-        if printed_start or not begin[0].endswith('"'):
-            parsed, at = printed.parse_bracket(text, begin.start() + 1, printed_start["sign"] if printed_start else ":")
+        before = text[at : token.start()]
+        printed_start = printed.RECORD_START.match(text, token.start())
+        if printed_start or not token[0].endswith('"'):
+            parsed, at = printed.parse_bracket(text, token.start() + 1, printed_start["sign"] if printed_start else ":")
         else:
-            parsed, at = _from_json(text, begin.start())
+            parsed, at = _from_json(text, token.start())
+        # Only the end of `before` can open a list or name the record, so search just its last characters.
         is_list |= _LIST.search(before[-100:]) is not None
         if notation is PRINTED:
             return [_logged("" if is_list else before) | parsed], at
-        name = re.search(r"([\w.-]+)=[\w.&]*$", before[-100:])  # The `req` of `req=Put{key=1}`.
-        plain_text += before.removesuffix(name[0]) if name else before
-        if name:
-            objects.append({name[1]: parsed})
+        field_prefix = re.search(r"([\w.-]+)=[\w.&]*$", before[-100:])  # The `req` of `req=Put{key=1}`.
+        plain_text += before.removesuffix(field_prefix[0]) if field_prefix else before
+        if field_prefix:
+            objects.append({field_prefix[1]: parsed})
         elif isinstance(parsed, dict):
             objects.append(parsed)
 
@@ -141,18 +151,22 @@ def parse_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tu
 
 
 def _assembled(objects: list[Record], plain_text: str, *, is_object: bool) -> list[Record]:
-    """Combine a line's objects with the surrounding pairs and text. Objects with different fields are merged."""
-    texts = _PAIR.findall(plain_text)
-    names = [name for name, _ in texts]
-    are_several = len(names) - len({*names}) >= _MIN_PAIRS  # Repeated names mean several records.
-    are_separated = are_several or 2 * plain_text.count("; ") >= len(names) - 1  # else a semicolon is part of its value
-    pairs = [(name, _value(text.removesuffix(";") if are_separated else text)) for name, text in texts]
+    """Build a line's records from its bracketed `objects` and the `name=value` pairs in the text around them.
 
-    if are_several:  # each record begins with the same name
-        first = next(name for name in names if names.count(name) > 1)
-        begins = [index for index, name in enumerate(names) if name == first]
-        objects += [nested(dict(pairs[begin:end])) for begin, end in pairwise((*begins, len(pairs)))]
-        pairs = pairs[: begins[0]]
+    Fewer than `_MIN_PAIRS` fields are not a record, unless `is_object`: the line has an object with quoted names.
+    """
+    raw_pairs = _PAIR.findall(plain_text)
+    names = [name for name, _ in raw_pairs]
+    has_several_records = len(names) - len({*names}) >= _MIN_PAIRS
+    # A trailing `;` is a separator if at least half of the gaps between pairs have one, as in `a=1; b=2; c=3`.
+    semicolons_separate = has_several_records or 2 * plain_text.count("; ") >= len(names) - 1
+    pairs = [(name, _value(text.removesuffix(";") if semicolons_separate else text)) for name, text in raw_pairs]
+
+    if has_several_records:  # Split the pairs at the first name that repeats. Earlier pairs apply to all records.
+        leading_name = next(name for name in names if names.count(name) > 1)
+        record_starts = [index for index, name in enumerate(names) if name == leading_name]
+        objects += [nested(dict(pairs[begin:end])) for begin, end in pairwise((*record_starts, len(pairs)))]
+        pairs = pairs[: record_starts[0]]
 
     fields = nested(dict(pairs))
     # `{"op": "read"} -> {"value": 3}` is one record. Objects that share two fields are separate records.

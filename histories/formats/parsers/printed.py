@@ -7,6 +7,9 @@ Operation { client_id: 0, kind: Write, value: Some(3) }             Rust, with {
 [{'client': 0, 'op': 'write'}, Done(client=0, op='write')]          Python, with print
 Done{client=0, op=WRITE, value=3}                                   Java, Kotlin, C#
 {:client=>0, :op=>:write, "value"=>3}                               Ruby; Erlang and Elixir without the colon
+
+One recursive-descent parser handles them all, because they differ mainly in the `sign` between a field's name and its
+value (`:`, `=`, `=>` or `|->`). For example, `{Op:write Value:Some(3)}` gives `{"Op": "write", "Value": {"Some": 3}}`.
 """
 
 import re
@@ -28,8 +31,12 @@ _COLLECTIONS: Final = words("set frozenset list tuple deque array")
 
 @lru_cache
 def _tokens(sign: str) -> re.Pattern[str]:
-    """Return the tokenizer for records that separate field names from values with `sign`."""
-    # `==` and `::` are not separators. In the pattern, `kind` is the type name before a bracket, as in `Some(`.
+    """Return the tokenizer for records that separate field names from values with `sign`.
+
+    A token is an optional `comma`, and then one of: a closing bracket (`close`), a field `name` with its sign, a quoted
+    `text`, an opening bracket (`open`) with any type name before it (`kind`, as in `Some(`), or a bare `word`.
+    """
+    # These lookarounds keep `==` and `::` from counting as separators.
     before, after = {"=": ("(?<!=)", "(?!=)"), ":": (r"(?<!\w:)", "(?!:)")}.get(sign, ("", ""))
     return re.compile(
         rf"""\s*(?P<comma>,\s*)?(?:
@@ -44,29 +51,34 @@ def _tokens(sign: str) -> re.Pattern[str]:
 
 
 def parse_bracket(text: str, at: int, sign: str) -> tuple[Any, int]:
-    """Parse the bracket that opens just before `at`. Return its value and the next offset. Raises `ValueError`."""
+    """Parse the bracket that opens just before the offset `at`, and return its value and the offset after it.
+
+    The value is a dict if the bracket has named fields, and otherwise a list. An empty `{}` or `()` is None. Raises
+    `ValueError` if the closing bracket is missing.
+    """
     fields: dict[str, Any] = {}
     items: list[Any] = []
-    name = None  # The field whose value comes next. Values before any name are list `items`.
+    last_name = None  # The field whose value comes next. Values before any field are list `items`.
     is_list = text[at - 1] == "["
     while token := _tokens(sign).match(text, at):
         at = token.end()
         field_name = token["name"] and token["name"].strip("'\":")
         if (token["close"] == "]" and not is_list) or (field_name and field_name == next(iter(fields), None)):
-            break  # the list around the record ends, or the next record has begun
+            break  # Unterminated: the enclosing list ends, or the first field repeats in the next record.
         if token["close"]:
             return fields or items or ([] if token["close"] in ("]", ">>") else None), at
         if field_name:
-            name, fields[field_name] = field_name, ""  # Go prints nothing for an empty string.
-        elif not name:
+            last_name, fields[field_name] = field_name, ""  # Go prints nothing for an empty string.
+        elif not last_name:
             value, at = _value(text, token, sign)
             items.append(value)
-        elif fields[name] != "" and not token["text"] and ("\n" in token[0] or RECORD_START.match(text, at - 1)):
-            break  # a second value for this name belongs to the next record
-        elif token["word"] and fields[name] != "" and not token["comma"]:  # a text with blanks in Go
-            fields[name] = f"{fields[name]} {token['word']}"
+        elif fields[last_name] != "" and not token["text"] and ("\n" in token[0] or RECORD_START.match(text, at - 1)):
+            break  # Unterminated: the field already has a value, and a new line or record starts.
+        # Go prints strings without quotes, so a further word continues the value.
+        elif token["word"] and fields[last_name] != "" and not token["comma"]:
+            fields[last_name] = f"{fields[last_name]} {token['word']}"
         else:
-            fields[name], at = _value(text, token, sign)
+            fields[last_name], at = _value(text, token, sign)
     raise ValueError("the record is unterminated")
 
 
@@ -75,23 +87,24 @@ def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
     if not token["open"]:
         return unquoted(token["text"]) if token["text"] else value_of(token["word"]), token.end()
 
-    inner = RECORD_START.match(text, token.end() - 1)
-    kind = token["kind"]
-    if inner and inner["sign"] == ":" and token["open"] == "[":  # a list such as `[user:1, 5]` has no names
-        inner, sign = None, "|->"
+    nested_record = RECORD_START.match(text, token.end() - 1)
+    type_name = token["kind"]
+    # `[user:1, 5]` is a list, not a record. Switch to an unrelated sign, so that `user:1` stays one word.
+    if nested_record and nested_record["sign"] == ":" and token["open"] == "[":
+        nested_record, sign = None, "|->"
     is_numbered = token["open"] == "{" and re.match(r"\d+: ", text[token.end() : token.end() + 30])  # {0: 25, 1: 10}
-    if inner:
-        sign = inner["sign"]
+    if nested_record:
+        sign = nested_record["sign"]
     elif is_numbered:
         sign = ":"
     value, at = parse_bracket(text, token.end(), sign)
 
-    if kind in _COLLECTIONS:  # as in set([1, 2])
+    if type_name in _COLLECTIONS:  # as in set([1, 2])
         return value[0] if isinstance(value, list) and value and isinstance(value[0], list) else value or [], at
-    if kind and (token["open"].endswith("(") or kind == "Optional") and not inner:  # a variant such as Some(3)
-        return {kind: value[0] if isinstance(value, list) and len(value) == 1 else value}, at
+    if type_name and (token["open"].endswith("(") or type_name == "Optional") and not nested_record:  # Some(3)
+        return {type_name: value[0] if isinstance(value, list) and len(value) == 1 else value}, at
     # A type name is dropped, unless it names the operation, as in `Write { value: 3 }`.
-    return ({kind: value} if kind and operation(kind) in OPERATIONS else value), at
+    return ({type_name: value} if type_name and operation(type_name) in OPERATIONS else value), at
 
 
 def unquoted(literal: str) -> str:

@@ -1,8 +1,12 @@
-"""Reads records from any container: JSON Lines, a JSON array or enclosing object, YAML, a log or a table.
+"""Detects a file's syntax (JSON, YAML, a log or a table), and reads it as records: dicts of uninterpreted fields.
 
-A record is a dict of fields, which are interpreted later. `candidate_meanings` gives the roles that a field's name
-suggests, such as `f` (the operation name) or `call` (the start time). A *wrapper* is an object around records, as in
-`{"id": 1, "ops": [...]}`. A *variant* is a serialized enum, such as `{"Ok": 5}`.
+`Records.as_written` chooses the parser. Iterating over `Records` also simplifies each record, as in this JSON line:
+
+    as written   {"id": 1, "ops": [{"op": "read", "start": 0, "end": 2, "result": {"Ok": 5}}]}
+    iterated     {"client": 1, "op": "read", "start": 0, "end": 2, "result": {"value": 5}}
+
+The outer object is a *wrapper*, and `{"Ok": 5}` is an enum *variant*. To recognize operations, `candidate_meanings`
+gives the roles that a field's name suggests, such as `f` (the operation name) or `call` (the start time).
 """
 
 import json
@@ -58,8 +62,10 @@ class Records(Source):
     def with_whole_values(self) -> Iterator[Record]:
         """Yield the records, without treating an input or output such as `["ok", 5]` as a variant."""
         for record in _unwrapped(self.as_written()):
-            values = (name for name in record if candidate_meanings(str(name)).keys() & {"input", "output", "value"})
-            yield without_variants(record) | {name: record[name] for name in values}
+            value_fields = (
+                name for name in record if candidate_meanings(str(name)).keys() & {"input", "output", "value"}
+            )
+            yield without_variants(record) | {name: record[name] for name in value_fields}
 
     def as_written(self) -> Iterator[Record]:
         """Return the records as written, without extracting nested records or flattening variants."""
@@ -97,22 +103,22 @@ def head_records(data: bytes) -> list[Record]:
 
 
 def are_operations(records: Sequence[Record]) -> bool:
-    """Whether some of the first records name an operation, and a time or an invocation."""
+    """Guess whether the records are operations: one of the first has an operation name, and a time or an invocation."""
     for record in records[:HEAD_RECORD_COUNT]:
         fields = [*fields_of(without_variants(record))]
         texts = [value for _, value in fields if isinstance(value, str)]
-        is_named = any("f" in candidate_meanings(name) and isinstance(value, str | int) for name, value in fields)
-        is_known = any(operation(text) in OPERATIONS for text in texts if len(text) < 30)
-        times = {meaning for name, value in fields if is_time(value) for meaning in candidate_meanings(name)}
-        begins = "call" in times or any(normalize_name(text)[0] in INVOKE for text in texts if len(text) < 30)
-        is_timed = begins or "time" in times or sum(is_time(value) for _, value in fields) > 2
-        if (begins and is_named) or (is_known and is_timed):
+        has_name_field = any("f" in candidate_meanings(name) and isinstance(value, str | int) for name, value in fields)
+        has_known_name = any(operation(text) in OPERATIONS for text in texts if len(text) < 30)
+        time_roles = {meaning for name, value in fields if is_time(value) for meaning in candidate_meanings(name)}
+        has_start = "call" in time_roles or any(normalize_name(text)[0] in INVOKE for text in texts if len(text) < 30)
+        is_timed = has_start or "time" in time_roles or sum(is_time(value) for _, value in fields) > 2
+        if (has_start and has_name_field) or (has_known_name and is_timed):
             return True
     return False
 
 
 def fields_of(record: Record, outer: str = "") -> Iterator[tuple[str, Any]]:
-    """The name and the value of each field, nested ones too."""
+    """Yield (dotted name, value) for each field, up to three levels deep, as in `("args.key", "x")`."""
     for name, value in record.items():
         is_inner = isinstance(value, dict) and outer.count(".") < 2
         yield from fields_of(value, f"{outer}{name}.") if is_inner else [(f"{outer}{name}", value)]
@@ -140,7 +146,10 @@ def _unwrapped(records: Iterable[Record]) -> Iterator[Record]:
 
 
 def _nested_records(wrapper: Record, operation_shapes: set[tuple[str, ...]]) -> list[Record]:
-    """Return the operations in the wrapper's lists, or one of a known shape. They inherit its other fields."""
+    """Return the operations nested in the wrapper, each with the wrapper's other fields, or [] if there are none.
+
+    They are in its lists, or are a single object whose field names equal an earlier operation's (`operation_shapes`).
+    """
     lists = [name for name, value in wrapper.items() if _is_list_of(dict, value) and are_operations(value)]
     inherited = {("client" if name == "id" else name): value for name, value in wrapper.items() if name not in lists}
     records = [inherited | record for name in lists for record in wrapper[name]]
@@ -198,42 +207,42 @@ _CLIENT: Final = re.compile(r"(?:[cgpt]|client|process|proc|thread|worker|sessio
 """Matches the name of a list that holds one client's operations."""
 
 
-def _documents(source: Source, text: str, at: int) -> Iterator[Record]:
-    """Yield the objects from the offset `at`, whether concatenated or in arrays.
+def _documents(source: Source, text: str, offset: int) -> Iterator[Record]:
+    """Yield the objects from `offset` on, whether concatenated or in arrays. Parsing them one by one gives their lines.
 
-    An array may also hold a header followed by rows, or one list of objects per client.
+    An array may also be a table, `[["client", "op", "time"], [1, "read", 5]]`, or hold one list of objects per client.
     """
     header: Sequence[str] = ()
     in_array = False
-    counted = 0  # The offset up to which lines were counted.
-    index = 0
-    while begin := _NEXT.search(text, at):
-        source.number = source.number + text.count("\n", counted, begin.start())
-        counted = begin.start()
-        if begin[0] == ("]" if in_array else "["):
+    lines_counted_to = 0
+    item_index = 0
+    while next_char := _NEXT.search(text, offset):
+        source.number = source.number + text.count("\n", lines_counted_to, next_char.start())
+        lines_counted_to = next_char.start()
+        if next_char[0] == ("]" if in_array else "["):
             in_array = not in_array
-            at = begin.end()
+            offset = next_char.end()
             header = ()
-            index = 0
+            item_index = 0
             continue
         try:
-            item, at = _document(text, begin.start())
+            item, offset = _document(text, next_char.start())
         except UNDECODABLE as error:
-            why = describe_json_error(error, text[begin.start() :].encode())
+            why = describe_json_error(error, text[next_char.start() :].encode())
             source.number = source.number if why == CUT_OFF else getattr(error, "lineno", source.number)
             source.reject_record(why, is_truncated=why == CUT_OFF and not in_array)
             return
         if isinstance(item, dict):
             yield item
-        elif not index and _is_list_of(str, item) and len(item) > 2:
+        elif not item_index and _is_list_of(str, item) and len(item) > 2:
             header = item
         elif header and isinstance(item, list):
             yield dict(zip(header, item, strict=False))
         elif _is_list_of(dict, item):
-            yield from ({"client": index, **record} for record in item)
+            yield from ({"client": item_index, **record} for record in item)
         else:
             raise source.error_here(f"{shorten(json.dumps(item))} is not an object with fields")
-        index += 1
+        item_index += 1
     if in_array:
         raise source.error_here(CUT_OFF)
 

@@ -1,4 +1,10 @@
-"""Parses text tables: CSV, TSV, spreadsheet exports and printed tables."""
+"""Parses text tables into records: CSV, TSV, spreadsheet exports, and tables that a program has printed.
+
+    client,op,args.value
+    1,write,3                gives {"client": 1, "op": "write", "args": {"value": 3}}
+
+`header_of` detects the delimiter and the header line, `rows` yields the records, and `cell_of` gives each cell a type.
+"""
 
 import csv
 import re
@@ -40,15 +46,15 @@ def header_of(text: str) -> tuple[str, int] | None:
     Earlier lines with too few cells, such as a title, are skipped. A comment is the header if data follows, as in
     NumPy.
     """
-    beginning = [*islice(_lines(text), 20)]
-    lines = {number: line for number, line in enumerate(beginning) if line.strip() and not _COMMENT.match(line)}
+    first_lines = [*islice(_lines(text), 20)]
+    lines = {number: line for number, line in enumerate(first_lines) if line.strip() and not _COMMENT.match(line)}
     # Delimiters inside quotes and brackets do not count.
-    bare = [re.sub(r'"[^"]*"|\[[^][]*\]|\{[^{}]*\}', "", line) for line in lines.values()]
-    for delimiter in sorted(",\t;|", key=lambda candidate: _frequency(candidate, bare), reverse=True):
+    unquoted_lines = [re.sub(r'"[^"]*"|\[[^][]*\]|\{[^{}]*\}', "", line) for line in lines.values()]
+    for delimiter in sorted(",\t;|", key=lambda candidate: _frequency(candidate, unquoted_lines), reverse=True):
         for number, line in lines.items():
             cells = [cell.strip() for cell in line.split(delimiter) if cell.strip()]
             if len(cells) >= _MIN_COLUMNS:
-                counts = [text_line.count(delimiter) for text_line in beginning]
+                counts = [text_line.count(delimiter) for text_line in first_lines]
                 # A line with a number is data. Its header is the first line with as many delimiters.
                 return delimiter, counts.index(counts[number]) if any(map(str.isdecimal, cells)) else number
     # Any prose has spaces, so they delimit cells only if the header names an operation (`f`) and a client.
@@ -77,42 +83,45 @@ def rows(source: Source, text: str) -> Iterator[Record]:
     if not detected:
         return
 
-    delimiter, first = detected
+    delimiter, header_index = detected
     lines = [*_lines(text)]
     comment_lines = []
     csv.field_size_limit(_MAX_CELL_CHARS)
-    if initial := _INITIAL.search("".join(lines[:first])):
+    if initial := _INITIAL.search("".join(lines[:header_index])):
         yield {"initial": value_of(initial[1])}
 
-    reader = csv.reader(lines[first:], delimiter=delimiter, skipinitialspace=True)
+    reader = csv.reader(lines[header_index:], delimiter=delimiter, skipinitialspace=True)
     try:
         header = next(reader)  # The header may repeat in concatenated files.
         names = [name.strip("# ") for name in header]
-        first_row = "".join(lines[first + 1 : first + 2])
-        is_indented = delimiter == lines[first][0] == " "
+        first_row = "".join(lines[header_index + 1 : header_index + 2])
+        is_indented = delimiter == lines[header_index][0] == " "
         if is_indented and len(first_row.split()) > sum(map(bool, names)):
             names = ["", *filter(None, names)]  # pandas prints an index column without a name.
         has_dotted_names = any("." in name for name in names)
-        source.number = first + 1 + reader.line_num
+        source.number = header_index + 1 + reader.line_num
         names = _unique_names(names, delimiter)
         parsed_cells = _CellCache(delimiter)
         # `source.number` is the line on which the next row starts.
         for row in reader:
             # A multi-line row may be an unclosed quote, so parse it again strictly.
-            if source.number < first + reader.line_num:
-                next(csv.reader(lines[source.number - 1 : first + reader.line_num], reader.dialect, strict=True))
+            if source.number < header_index + reader.line_num:
+                next(csv.reader(lines[source.number - 1 : header_index + reader.line_num], reader.dialect, strict=True))
             cells = [*map(str.strip, row)]
-            # A usual row is certainly a record, so it skips the tests for comments, rules and footers.
-            is_usual = len(row) == len(names) and delimiter != " " and any(map(str.isalnum, cells)) and row != header
-            if not is_usual and _is_comment(row, len(names)):
+            # Fast path: most rows can skip the tests for comments, horizontal rules and footers.
+            is_clearly_record = (
+                len(row) == len(names) and delimiter != " " and any(map(str.isalnum, cells)) and row != header
+            )
+            if not is_clearly_record and _is_comment(row, len(names)):
                 comment_lines.append(source.number)
-            elif is_usual or (row != header and _has_record(source, row, len(names), delimiter)):
+            elif is_clearly_record or (row != header and _has_record(source, row, len(names), delimiter)):
                 record = dict(zip(names, map(parsed_cells.__getitem__, cells), strict=False))
                 record.pop("", None)
-                if not parsed_cells.spelled.isdisjoint(cells):  # Inference may need to tell `1.10` from `1.1`.
+                # Record spellings that parsing loses, because `1.10` and `1.1` may turn out to be different strings.
+                if not parsed_cells.spelled.isdisjoint(cells):
                     source.note_spellings(zip(names, cells, strict=False), record)
                 yield nested(record) if has_dotted_names else record
-            source.number = first + 1 + reader.line_num
+            source.number = header_index + 1 + reader.line_num
     except csv.Error as error:
         raise source.error_here(f"malformed table: {error}: close each quotation mark in this row") from None
     source.warnings += ignored_line_warnings(comment_lines)
@@ -164,8 +173,8 @@ def _unique_names(names: list[str], delimiter: str) -> list[str]:
     """
     unique_names: list[str] = []
     for index, name in enumerate(names):
-        is_edge = delimiter in " |" or not any(names[:index])
-        needs_name = name in unique_names if name else not is_edge
+        may_stay_unnamed = delimiter in " |" or not any(names[:index])
+        needs_name = name in unique_names if name else not may_stay_unnamed
         unique_names.append(f"column {index + 1}" if needs_name else name)
     return unique_names
 

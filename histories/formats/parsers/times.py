@@ -1,4 +1,8 @@
-"""Parses timestamps and durations: numbers in any unit, and dates.
+"""Converts recorded timestamps and durations to nanoseconds, and guesses their unit and their clock's resolution.
+
+    unit_of([1714564800000, 1714564800250])    "ms", because these look like Unix times in milliseconds
+    nanoseconds(1.5, unit=10**9)               1_500_000_000; it also accepts dates
+    resolution([1.25, 3.5], unit=10**9)        10_000_000, because the finest digit is worth 10 ms
 
 A `unit` is a name such as `ms` where it is a string, and the nanoseconds per unit where it is an integer.
 """
@@ -107,9 +111,10 @@ def unit_between(least: float, largest: float, count: int, *, fractions: bool = 
     # Here, SECOND is just 10**9: a Unix time in seconds has 10 digits, and one in nanoseconds has 19.
     if SECOND <= least < SECOND * SECOND <= largest:
         raise HistoryError(f"times are in different units: {least} and {largest}")
-    # Current Unix times lie between `size` and twice that.
-    for size, unit in ((10**9, "s"), (10**12, "ms"), (10**15, "us")):
-        if size <= least <= largest < 2 * size and (fractions or largest - least < MIN_MEAN_GAP_NS * count):
+    # Unix times from 2001 to 2033 lie between this number and twice that. Integers in such a range could also be
+    # nanoseconds since boot, so they count as Unix times only if the events would otherwise be implausibly close.
+    for year_2001, unit in ((10**9, "s"), (10**12, "ms"), (10**15, "us")):
+        if year_2001 <= least <= largest < 2 * year_2001 and (fractions or largest - least < MIN_MEAN_GAP_NS * count):
             return unit
     return "s" if fractions else "ns"
 
@@ -140,18 +145,19 @@ def duration_ns(duration: Any, unit: int) -> int:
 
 
 def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
-    """Return the value of the last significant digit of these times or durations, in nanoseconds.
+    """Estimate the resolution of the clock that produced these times or durations, in nanoseconds.
 
-    Trailing zeros that all of them share are not significant, up to a resolution of `zeros` nanoseconds.
+    It is the value of the last written digit, times 10 for each trailing zero that all times share. `zeros` is the
+    coarsest resolution, in nanoseconds, to infer from such zeros. So 1200 ms and 3400 ms give 1 ms by default, and 100
+    ms if `zeros` is at least that.
     """
-    # For 1200 ms and 3400 ms, `written` is 1 ms and `common` is 200, so the result is 100 ms if `zeros` allows it.
-    written = min((_last_digit_ns(_number(time), unit) for time in times), default=1)
-    common = gcd(*((duration_ns(time, unit) + written // 2) // written for time in times))
-    max_step = zeros if common else min(zeros, unit)  # `common` is 0 if all times are.
-    step = written
-    while 10 * step <= max_step and common % (10 * step // written) == 0:
-        step *= 10
-    return step
+    last_digit_ns = min((_last_digit_ns(_number(time), unit) for time in times), default=1)
+    common_divisor = gcd(*((duration_ns(time, unit) + last_digit_ns // 2) // last_digit_ns for time in times))
+    max_resolution_ns = zeros if common_divisor else min(zeros, unit)  # The divisor is 0 if all times are.
+    resolution_ns = last_digit_ns
+    while 10 * resolution_ns <= max_resolution_ns and common_divisor % (10 * resolution_ns // last_digit_ns) == 0:
+        resolution_ns *= 10
+    return resolution_ns
 
 
 def _last_digit_ns(time: Any, unit: int) -> int:

@@ -1,6 +1,13 @@
-"""Turns variants of enums, typed values and calls in one text into plain fields.
+"""Rewrites language-specific encodings in a record as ordinary fields, so that field inference need not know them.
 
-{"op": "put", "args": ["x", 3]}    {"op": {"Put": {"key": "x", "value": 3}}, "result": {"Ok": null}}
+    encoding        field     recorded value           rewritten value
+    enum variant    op        {"Put": {"key": "x"}}    {"op": "Put", "key": "x"}
+    enum variant    result    {"Ok": 5}                {"value": 5}
+    call as text    op        "SET x 3"                {"op": "SET", "args": ["x", 3]}
+    type wrapper    value     {"$numberInt": "5"}      5
+    boolean flag    is_read   true                     "read"
+
+`operation(name) in OPERATIONS` tests for a known operation name, and `known_meaning` for a known status word.
 """
 
 import re
@@ -59,7 +66,7 @@ def _plain(field: str, value: Any, record: Record) -> Any:
             return {"value" if kind == "ok" else "error": held}
         case [f, *args] if field in _OPERATION and isinstance(f, str) and operation(f) in OPERATIONS:
             return {"op": f, "args": args}
-        case [dict() as named] if field in ARGUMENT_LISTS and len(named) == 3:  # a transfer
+        case [dict() as named] if field in ARGUMENT_LISTS and len(named) == 3:  # the arguments of a transfer
             return named
         case [start, end] if field in ("interval", "span", "times"):
             return {"start": start, "end": end}
@@ -83,12 +90,13 @@ def _split_call(text: str, record: Record) -> Any:
     recorded_values = [
         value for name, value in record.items() if candidate_meanings(str(name)).keys() & {"input", "value"}
     ]
-    # The argument differs from the recorded value, so it is not what was written.
-    is_other = (
+    argument_is_not_value = (
         operation(f) in WRITE_OPS and len(args) == 1 and any(value not in (None, *args) for value in recorded_values)
     )
-    is_name = recorded_values and "".join(text.split()).isalpha() and (is_other or operation(text) in OPERATIONS)
-    return text if is_name else {"op": f, "args": [*map(value_of, args)]}
+    is_multi_word_name = (
+        recorded_values and "".join(text.split()).isalpha() and (argument_is_not_value or operation(text) in OPERATIONS)
+    )
+    return text if is_multi_word_name else {"op": f, "args": [*map(value_of, args)]}
 
 
 def _variant(field: str, name: str, payload: Any) -> Any:

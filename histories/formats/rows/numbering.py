@@ -1,7 +1,8 @@
-"""Builds `Columns` from recorded operations by assigning process numbers and interning values.
+"""Builds a history's `Columns` (integer arrays with a row per operation) from lists of Python values.
 
-An *interned* value is stored in `Columns.values`, and columns hold its index. In an event `order`, `n` is the call of
-operation n, and `~n` is its completion: `[0, 1, ~0, ~1]` has two overlapping operations.
+Clients become process numbers. Values are *interned*: the inputs `["a", None, "a"]` become the column `[1, 0, 1]`,
+whose numbers index the table `Columns.values`, here `[None, "a"]`. `combinations` and `recoded` inspect and rewrite
+such columns with one step per distinct value, instead of one per row.
 """
 
 from array import array
@@ -33,15 +34,17 @@ def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: 
 
     `convert` is called once per distinct combination of arguments.
     """
-    row_groups, first = group_equal_rows(*(getattr(columns, source) for source in sources or [name]))
-    new = [*map(convert, *(_values(columns, source, first) for source in sources or [name]))]
-    numbers = take_rows(getattr(columns, name), first)
+    row_groups, first_rows = group_equal_rows(*(getattr(columns, source) for source in sources or [name]))
+    converted = [*map(convert, *(_values(columns, source, first_rows) for source in sources or [name]))]
+    index_by_group = take_rows(getattr(columns, name), first_rows)
     values = [*columns.values]
     # Only the groups for which `convert` returned a different object need a new index.
-    changed = [*compress(count(), map(is_not, new, map(values.__getitem__, numbers)))]
-    for group, number in zip(changed, intern_values([*map(new.__getitem__, changed)], values, {None: 0}), strict=True):
-        numbers[group] = number
-    return replace(columns, **{name: take_rows(numbers, row_groups)}, values=values)
+    changed = [*compress(count(), map(is_not, converted, map(values.__getitem__, index_by_group)))]
+    for group, number in zip(
+        changed, intern_values([*map(converted.__getitem__, changed)], values, {None: 0}), strict=True
+    ):
+        index_by_group[group] = number
+    return replace(columns, **{name: take_rows(index_by_group, row_groups)}, values=values)
 
 
 def _values(columns: Columns, name: str, rows: "array[int]") -> Iterator[Any]:
@@ -62,7 +65,7 @@ def build_columns(
     Args:
         path: The file, for error messages.
         fields: A list for each field of `Operation` except the positions, and for `line` and `last line`.
-        order: The event order, as in `Layout`.
+        order: All events in order: `n` is the call of operation n, and `~n` its completion, as in `[0, 1, ~0, ~1]`.
         idle_clients: Clients without operations.
         abandons_pending: Whether an operation without a completion counts as abandoned, rather than pending.
         for_own_model: If true, no operation name is treated as a lock.
@@ -72,13 +75,14 @@ def build_columns(
     completed = fields["completed"]
     first_line = fields["line"]
     last_line = fields["last line"]
-    rows = [event for event in order if event >= 0]
+    call_order = [event for event in order if event >= 0]
     values: list[Value] = [None]
     numbers = {None: 0}
 
     def column(name: str) -> "array[int]":
+        """Intern one field, and validate the values that this adds to the table."""
         first_new = len(values)
-        cells = intern_values([*map(fields[name].__getitem__, rows)], values, numbers)
+        cells = intern_values([*map(fields[name].__getitem__, call_order)], values, numbers)
         for number in range(first_new, len(values)):
             if type(values[number]) in ATOMS:
                 continue
@@ -86,19 +90,22 @@ def build_columns(
                 values[number] = to_value(values[number])
             except HistoryError as error:
                 lines = last_line if name == "output" else first_line
-                raise HistoryError(error.reason, path, lines[rows[cells.index(number)]]) from None
+                raise HistoryError(error.reason, path, lines[call_order[cells.index(number)]]) from None
         return cells
 
     columns = Columns(
-        process=array("q", map(process.__getitem__, rows)),
+        process=array("q", map(process.__getitem__, call_order)),
         **{name: column(name) for name in ("f", "key", "input", "output", "node", "error")},
-        outcome=array("B", [OUTCOMES.index(outcome[row]) for row in rows]),
-        call=array("i", map(call.__getitem__, rows)),
-        return_=array("i", map(return_.__getitem__, rows)),
-        invoked=array("q", map(fields["invoked"].__getitem__, rows)),
-        completed=array("q", [NO_TIME if completed[row] is None else completed[row] for row in rows]),
+        outcome=array("B", [OUTCOMES.index(outcome[row]) for row in call_order]),
+        call=array("i", map(call.__getitem__, call_order)),
+        return_=array("i", map(return_.__getitem__, call_order)),
+        invoked=array("q", map(fields["invoked"].__getitem__, call_order)),
+        completed=array("q", [NO_TIME if completed[row] is None else completed[row] for row in call_order]),
         values=values,
-        lines=(array("i", [first_line[row] for row in rows]), array("i", [last_line[row] or 0 for row in rows])),
+        lines=(
+            array("i", [first_line[row] for row in call_order]),
+            array("i", [last_line[row] or 0 for row in call_order]),
+        ),
     )
     return columns, splits
 
@@ -117,14 +124,15 @@ def _assign_processes(
     After an indeterminate lock operation, the client keeps its process, because that identifies the holder.
     """
     clients, f, outcome, completed = (fields[name] for name in ("process", "f", "outcome", "completed"))
-    names = dict.fromkeys((*clients, *idle_clients))
-    largest = max((name for name in names if isinstance(name, int)), default=-1)
+    distinct_clients = dict.fromkeys((*clients, *idle_clients))
+    largest = max((name for name in distinct_clients if isinstance(name, int)), default=-1)
     first_fresh = largest + 1 if largest < 2**62 else 0  # Stay within 64 bits.
-    fresh = (number for number in count(first_fresh) if number not in names)
-    free_processes = {name: [name if isinstance(name, int) else next(fresh)] for name in names}
+    unused_numbers = (number for number in count(first_fresh) if number not in distinct_clients)
+    free_processes = {name: [name if isinstance(name, int) else next(unused_numbers)] for name in distinct_clients}
 
     pending_count = Counter[Any]()
-    after_unknown, while_open = [0], [0]  # The fields of `ProcessSplits`.
+    # For warnings, count the new processes by reason. Each list becomes [count, first line, first client].
+    after_unknown, while_open = [0], [0]
     process = [0] * len(f)
     call = [0] * len(f)
     return_ = [NEVER] * len(f)
@@ -134,18 +142,18 @@ def _assign_processes(
         free = free_processes[client]
         if event >= 0:
             if not free:
-                # Each list becomes [count, line of the first, client of the first].
+                # The client needs a new process.
                 split = while_open if pending_count[client] > 0 else after_unknown
                 split[0] += 1
                 if split[0] == 1:
                     split += fields["line"][index], client
-            process[index] = free.pop() if free else next(fresh)
+            process[index] = free.pop() if free else next(unused_numbers)
             call[index] = position
             pending_count[client] += 1
         elif outcome[index] != "info":
             return_[index] = position
 
-        # The operation ends here. An abandoned one ends at its own call.
+        # The operation ends here (an abandoned one, at its own call). A definite outcome frees its process for reuse.
         if event < 0 or (completed[index] is None and abandons_pending):
             pending_count[client] -= 1
             if return_[index] != NEVER or (not for_own_model and is_lock_operation(f[index])):

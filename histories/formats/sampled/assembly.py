@@ -1,8 +1,15 @@
-"""Builds the history of a scanned file, as `mapping/operations.py` does for a table.
+"""Builds the history of a large file, once its field mapping has been inferred from a sample.
 
-The `scan` has a row for each record, and the `timeline` has the rows and times of each operation. Operations that the
-mapping treats alike share a *shape*. The mapping runs on one example per shape, from the `excerpt`, and yields
-`templates`. `take_rows(per_shape, shapes)` then gives each operation its shape's entry.
+The result equals that of `mapping/operations.py`, but is computed on whole columns. Operations that differ only in
+ordinary values share a *shape*, and the mapping runs on one example of each:
+
+    operations                      write 7 ok, write 8 timeout, write 9 ok
+    shapes                          [0, 1, 0]
+    templates["outcome"]            ["ok", "info"]            one entry per shape
+    take_rows(outcomes, shapes)     ["ok", "info", "ok"]      like NumPy's `outcomes[shapes]`
+
+The `scan` has all records as columns, the `timeline` has each operation's records and times, and the `excerpt` is the
+parsed sample. If a `require` fails, the slower general reader takes over.
 """
 
 from array import array
@@ -48,23 +55,27 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
     shapes = selection.shapes
     cells = Cells(mapping, excerpt)
     require(CONNECT_ERROR not in excerpt.first_filled(cells.fields("type")), "clients that never connected")
+
+    # 1. Find each operation's outcome, end time and client.
     templates = templates_of(mapping, excerpt, timeline, selection)
     outcomes = take_rows(array("B", map(OUTCOMES.index, templates["outcome"])), shapes)
     completed = _end_times(timeline, outcomes)
-    clients, names = _clients(scan, timeline, cells.fields("client"))
+    clients, client_names = _clients(scan, timeline, cells.fields("client"))
     lines = timeline.at_invocation(scan.lines)
     keeps_process = take_rows(_keeps_process(mapping, templates["f"], templates["outcome"]), shapes)
 
-    # Only a log of separate invocation and completion events has `mapping.invocations`.
+    # 2. Order the events and assign processes. A sorted log of separate invocation and completion events
+    # (`mapping.invocations`) keeps its line order. Any other file is ordered by time.
     is_in_line_order = mapping.invocations and not timeline.unsorted_rows
     calls, returns = _line_order(scan, timeline) if is_in_line_order else (timeline.invoked, completed)
     ordered = _reader.order_operations(clients, calls, returns, lines, outcomes, keeps_process)
     if ordered is None:
         raise NeedsGeneralReaderError("an operation without a start, or a huge client number")
     call_order, process, call, return_ = map(array, "iqii", ordered[:4])  # The letters are array type codes.
-    splits, coarse, continued = ordered[4:]
+    splits, coarse, new_process_pairs = ordered[4:]
     del ordered, clients, calls, returns  # Free this memory before the values are decoded.
 
+    # 3. Build the columns, with the operations in call order.
     numbers, values = fill_templates(templates, shapes, scan, timeline)
     columns = Columns(
         process=process,
@@ -77,7 +88,9 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
         values=values,
         lines=(take_rows(lines, call_order), take_rows(timeline.at_completion(scan.lines), call_order)),
     )
-    named_splits = ProcessSplits(*((number, line, names.get(client, client)) for number, line, client in splits))
+
+    # 4. Add faults, warnings and labels. `splits` counts the operations that needed a new process.
+    named_splits = ProcessSplits(*((number, line, client_names.get(client, client)) for number, line, client in splits))
     warnings = [*excerpt.source.warnings, *cells.layout.warnings, *named_splits.warnings()]
     history = History.from_columns(_normalized(columns, cells), faults_in(cells), warnings, coarse=bool(coarse))
     # Whether each output came from a field of its own, rather than from the event's `value`.
@@ -85,7 +98,7 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
     history = with_value_conventions(cells, history, stated).with_source(process_splits=named_splits)
     require(malformed_comparison(mapping, history) is None, "a malformed compare-and-set")
     labels = labels_of(mapping, excerpt, cells.layout, (), ())
-    return history.with_labels(replace(labels, clients=_client_labels(names, array("q", continued))))
+    return history.with_labels(replace(labels, clients=_client_labels(client_names, array("q", new_process_pairs))))
 
 
 def _end_times(timeline: Timeline, outcomes: "array[int]") -> "array[int]":
@@ -101,6 +114,7 @@ def _end_times(timeline: Timeline, outcomes: "array[int]") -> "array[int]":
 
 
 def _line_order(scan: Scan, timeline: Timeline) -> "tuple[array[int], array[int]]":
+    """Return the record numbers of the invocations and the completions, for use instead of their times."""
     rows = positions(len(scan))
     return timeline.at_invocation(rows), timeline.at_completion(rows, NO_TIME)
 
@@ -126,9 +140,9 @@ def _clients(scan: Scan, timeline: Timeline, fields: Sequence[str]) -> "tuple[ar
     return column, {number: name for name, number in numbers.items()}
 
 
-def _client_labels(names: dict[int, str], continued: "array[int]") -> tuple[tuple[int, int | str], ...]:
-    """Return (process, client) pairs. In `continued`, each new process is followed by its client's number."""
-    fresh = zip(continued[::2], continued[1::2], strict=True)
+def _client_labels(names: dict[int, str], new_process_pairs: "array[int]") -> tuple[tuple[int, int | str], ...]:
+    """Return (process, client) pairs for reports. `new_process_pairs` is flat: process, client number, process, ..."""
+    fresh = zip(new_process_pairs[::2], new_process_pairs[1::2], strict=True)
     return (*names.items(), *((process, names.get(client, client)) for process, client in fresh))
 
 

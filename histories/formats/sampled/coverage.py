@@ -1,10 +1,12 @@
-"""Checks the few conclusions of the inference that depend on more than one operation of each shape.
+"""Checks that a field mapping which was inferred from a sample of a large file also holds for the whole file.
 
-`selection.py` defines shapes. Each `require_*` function raises NeedsGeneralReaderError if the rest of the file could
-change a conclusion that was drawn from the sample.
+The sample has an example of every form of operation, which settles most of the mapping. But some conclusions depend on
+particular values. For example, the unknown status `S1` may mean success if a read with that status returned a written
+value, and the only such read may be outside the sample. Each `require_*` function detects one such risk, and raises
+NeedsGeneralReaderError, so that the slower general reader reads all records instead.
 
-The `scan` and the `timeline` cover the whole file, while the `excerpt` and its `Cells` cover the sample. `indices` are
-the sampled operations. *Endings* are the status and error columns, and a *token* is a value in one of them.
+`scan` (records) and `timeline` (operations) cover the whole file. `excerpt` and `cells` cover the sample, and `indices`
+are the sampled operations' indices in the timeline.
 """
 
 from array import array
@@ -49,14 +51,14 @@ def require_same_layout(mapping: FieldMapping, excerpt: Excerpt, timeline: Timel
     require(len(layout.invocation_rows) == len(indices), "other operations in the sample")
     require(layout.has_times or not (layout.faults or mapping.fields.get("time")), "faults without times")
     sampled = zip(indices, layout.invocation_rows, layout.completion_rows, layout.invoked, strict=True)
-    for index, first, last, invoked in sampled:
-        rows = excerpt.rows[first], excerpt.rows[first if last is None else last]
+    for index, invocation_row, completion_row, invoked in sampled:
+        rows = excerpt.rows[invocation_row], excerpt.rows[invocation_row if completion_row is None else completion_row]
         require(rows == (timeline.invocations[index], timeline.completions[index]), "other pairs in the sample")
         require(invoked == timeline.invoked[index] or not layout.has_times, "other times in the sample")
 
 
 def require_exact_times(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline) -> None:
-    """Mirrors `infer_rounding`: starts and ends must have similar resolutions."""
+    """Require that the times do not look rounded, because only the general reader widens rounded intervals."""
     if mapping.invocations or "rounded" in mapping.fields:  # Event logs are never widened for rounding.
         return
     source = excerpt.scan.excerpt(excerpt.source.path, evenly_spaced(timeline.invocations))
@@ -72,7 +74,10 @@ def require_exact_times(mapping: FieldMapping, excerpt: Excerpt, timeline: Timel
 
 
 def require_one_spelling(mapping: FieldMapping, scan: Scan) -> None:
-    """Mirrors `infer_spellings`: a table must not have both `1.5` and `1.50`. The sample has the special values."""
+    """Require that no number in a CSV file has two spellings, such as `1.5` and `1.50`, which may be distinct strings.
+
+    Special values such as 0 and null need no check here, because the sample has all their spellings.
+    """
     require(not mapping.spellings, "several spellings of one value")
     if not scan.delimiter:
         return
@@ -87,21 +92,23 @@ def require_one_spelling(mapping: FieldMapping, scan: Scan) -> None:
 
 def messages_that_matter(cells: Cells, indices: Sequence[int]) -> Iterator[tuple[str, list[int]]]:
     """Each unused field that may explain failures, with the sampled operations for which its text matters."""
-    endings = [*cells.endings()]
-    if not endings or not cells.fields("none"):  # Unused fields have the meaning `none`.
+    status_columns = [*cells.endings()]
+    if not status_columns or not cells.fields("none"):  # Unused fields have the meaning `none`.
         return
     unsuccessful = []
-    for meaning, column in endings:
+    for meaning, column in status_columns:
         unsuccessful += [index for index, token in zip(indices, column, strict=True) if not _is_success(meaning, token)]
     for field in OutcomeEvidence(cells, ()).message_fields:
         yield field, [*indices] if "remark" in candidate_meanings(field) else unsuccessful
 
 
 def require_decided_statuses(cells: Cells, options: Options) -> None:
-    """Mirrors `OutcomeEvidence`: a status may mean success because any read in the file returned a written value."""
-    endings = [*cells.endings()]
-    if not endings:
+    """Require that no operation outside the sample could change the inferred meaning of a status or an error."""
+    status_columns = [*cells.endings()]
+    if not status_columns:
         return
+
+    # Reject `--answers [OPERATION:]TOKEN=MEANING` if it redefines a usual word for success.
     for (flag, key), user_meaning in options.items():
         is_success = flag == "answers" and known_meaning(key.rpartition(":")[2].strip('"')) == "ok"
         require(not is_success or user_meaning == "ok", "an option may be for a status or for a response")
@@ -116,15 +123,19 @@ def require_decided_statuses(cells: Cells, options: Options) -> None:
         if "remark" in candidate_meanings(field)
     ]
 
-    for meaning, column in (*endings, *remarks):
-        # A token is decided by a read that returned a written value (`proven`), or by a write whose value was read
-        # (`visible`). If the sample has neither, the rest of the file still might.
-        proven = {*compress(column, evidence.proven)}
-        undecided = {token for token in {*compress(column, reads_text)} - proven if known_meaning(token) != "ok"}
+    for meaning, column in (*status_columns, *remarks):
+        # Two things suggest that a status means success: a read with it returned a written value (`evidence.proven`),
+        # or a write with it was read (`evidence.visible`). If the sample has neither, the rest of the file might.
+        proven_by_read = {*compress(column, evidence.proven)}
+        undecided = {
+            status for status in {*compress(column, reads_text)} - proven_by_read if known_meaning(status) != "ok"
+        }
         if meaning == "outcome":
-            unread = {*compress(column, writes)} - {*compress(column, evidence.visible)} - proven
-            undecided |= {token for token in unread if not known_meaning(token) and not is_negative(token)}
-        are_user_specified = all(("answers", option_token(token)) in options for token in undecided)
+            only_on_unread_writes = {*compress(column, writes)} - {*compress(column, evidence.visible)} - proven_by_read
+            undecided |= {
+                status for status in only_on_unread_writes if not known_meaning(status) and not is_negative(status)
+            }
+        are_user_specified = all(("answers", option_token(status)) in options for status in undecided)
         require(are_user_specified, "a status that values may explain")
     require(any(evidence.proven) or not (any(reads_text) and evidence.message_fields), "a field may hold messages")
 

@@ -1,11 +1,12 @@
-"""Selects a sample from which the inference draws the same conclusions as from the whole file.
+"""Selects a sample of a large file, from which field inference draws the same conclusions as from the whole file.
 
-Operations have the same *shape* if their names and statuses are equal, and their other cells are of the same
-categories. `write 7 ok` and `write 8 ok` have one shape; `write 8 timeout` and `write null ok` each have another.
-The sample has an operation of every shape, wherever it is in the file.
+A random sample could miss the file's only timeout. Instead, operations are grouped by *shape*, and the sample has one
+of each. `write 7 ok` and `write 8 ok` have one shape, because they differ only in ordinary values of one type. `write 8
+timeout` and `write null ok` each have another. The sample also has the operations that inference would examine if it
+had the whole file (`inference/sample.py`).
 
-A *row* numbers a record of the file, and an *index* an operation, which has one or two records. Inference takes its own
-`Sample` of any table, so this one must include the operations that it would take from the whole file.
+A *row* numbers a record in the `scan`, and an *index* numbers an operation (one or two records) in the `timeline`.
+`group_equal_rows([5, 8, 5])` returns each entry's group, `[0, 1, 0]`, and each group's first entry, `[0, 1]`.
 """
 
 from array import array
@@ -24,7 +25,7 @@ MAX_RECORDS: Final = 5_000
 MAX_SHARE: Final = 0.25
 """A sample that exceeds both limits saves too little time."""
 _SPARE_VALUES: Final = 10
-"""A few different cells may be one value, as null and a missing field are."""
+"""Extra values to sample per field, because different cells may decode to one value, as null and a missing field do."""
 
 
 class Selection:
@@ -42,12 +43,14 @@ class Selection:
         self._timeline = timeline
         self._all_indices = row_numbers(len(timeline.invoked))
         self.literal_fields = {*mapping.fields["f"], *mapping.fields.get("type", ())}
-        of_records = self._record_shapes()
-        columns = [timeline.at_invocation(of_records)]
+        record_shapes = self._record_shapes()
+        columns = [timeline.at_invocation(record_shapes)]
         if mapping.invocations:  # Completions are separate records.
-            columns.append(take_rows(of_records, timeline.completions))
+            columns.append(take_rows(record_shapes, timeline.completions))
         self.shapes, self.examples = group_equal_rows(*columns)
         self.indices = {*self.examples}
+
+        # Add the operations that inference would examine in the whole file.
         self._add_rows(self._layout_rows())
         self._add_first_of_each_name(mapping)
         for field in scan.cells.keys() - scan.times.keys() - self.literal_fields:
@@ -84,6 +87,7 @@ class Selection:
         self.indices.update(take_rows(indices, first_of_each_value))
 
     def _record_shapes(self) -> "array[int]":
+        """Number each record's shape. Literal fields are compared by value, and others by category, such as integer."""
         scan = self._scan
         compared_by_cell = self.literal_fields | scan.times.keys()  # A time's cell holds only its type.
         columns = (
@@ -111,7 +115,7 @@ class Selection:
             self.indices.update(rows_with(column, {*rows}))
 
     def _add_first_of_each_name(self, mapping: FieldMapping) -> None:
-        """Mirrors `Sample`."""
+        """Add the first `OPERATIONS_PER_KIND` operations with each name."""
         names, first = group_equal_rows(
             *(self._timeline.at_invocation(self._scan.cells[field]) for field in mapping.fields["f"])
         )
@@ -120,9 +124,9 @@ class Selection:
             self.indices.update(indices[begin : min(end, begin + OPERATIONS_PER_KIND)])
 
     def _add_rare_values(self, field: str) -> None:
-        """Mirrors `Sample`, which takes the last occurrence of each of the first distinct values."""
-        numbers, first = group_equal_rows(self._timeline.at_completion(self._scan.cells[field]))
-        last = first[:]
-        scatter(last, numbers, self._all_indices)  # Later occurrences overwrite earlier ones.
+        """Add the first and the last operation with each of the field's first few distinct values."""
+        value_groups, first_uses = group_equal_rows(self._timeline.at_completion(self._scan.cells[field]))
+        last_uses = first_uses[:]
+        scatter(last_uses, value_groups, self._all_indices)  # Later occurrences overwrite earlier ones.
         count = VALUES_PER_FIELD + _SPARE_VALUES
-        self.indices.update(first[:count], last[:count])
+        self.indices.update(first_uses[:count], last_uses[:count])

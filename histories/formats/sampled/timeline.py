@@ -1,7 +1,14 @@
-"""Finds the records and the times of each operation in a scanned file, as `mapping/layout.py` does in a table.
+"""Finds the records and the times of each operation in a large file, working on whole columns for speed.
 
-A file has one record per operation or, if `mapping.invocations` is set, one per event. The scan's columns have a *row*
-per record, and hold numbers that stand for the cells' texts. If a `require` fails, the general reader takes over.
+A file has one record per operation or, if `mapping.invocations` is set, one per event. Events must be paired:
+
+    row 0: client 1 invokes at 10      invocations = [0, 1]    invoked   = [10, 20]
+    row 1: client 2 invokes at 20      completions = [2, 1]    completed = [30, NO_TIME]
+    row 2: client 1 completes at 30    incomplete  = [1]
+
+The `scan` has a column per field, whose numbers stand for the cells' texts. In NumPy's notation, `take_rows(a, rows)`
+is `a[rows]`, and `scatter(a, rows, b)` is `a[rows] = b`. `rows_with(a, values)` finds the rows with one of the values.
+If a `require` fails, the slower general reader (`mapping/layout.py`) takes over.
 """
 
 from array import array
@@ -91,32 +98,33 @@ def _event_timeline(
     types = _first_filled(scan, fields["type"])
     is_event = _event_flags(scan, mapping, types, has_name)
     rows = rows_with(is_event, {True})
-    invokes = take_rows(_flags(scan, types, lambda value: option_token(value) in mapping.invocations), rows)
+    is_invocation = take_rows(_flags(scan, types, lambda value: option_token(value) in mapping.invocations), rows)
     times = _event_times(scan, fields.get("time", ()), rows)
-    order = _indices(scan, fields["index"], rows) if fields.get("index") else times
+    sort_keys = _indices(scan, fields["index"], rows) if fields.get("index") else times
 
-    pairs = _reader.pair_events(_owners(scan, fields.get("id") or fields["client"], rows), invokes, order)
+    pairs = _reader.pair_events(_owners(scan, fields.get("id") or fields["client"], rows), is_invocation, sort_keys)
     if pairs is None:
         raise NeedsGeneralReaderError("events that do not pair")
-    first_bytes, last_bytes, is_sorted, has_abandoned = pairs
-    first = array("i", first_bytes)  # Each operation's invocation and completion, as indices into `rows`.
-    last = array("i", last_bytes)
+    raw_calls, raw_ends, is_sorted, has_abandoned = pairs
+    call_events = array("i", raw_calls)  # Each operation's invocation and completion, as indices into `rows`.
+    end_events = array("i", raw_ends)
     require(not has_abandoned or format != "events", "a process has several operations open")
 
-    incomplete = rows_with(compare_columns(last, first), {LESS})  # A missing completion is -1.
-    scatter(last, incomplete, take_rows(first, incomplete))
-    completed = take_rows(times, last)
+    # A missing completion is -1. Point it at the invocation instead, and give it no end time.
+    incomplete = rows_with(compare_columns(end_events, call_events), {LESS})
+    scatter(end_events, incomplete, take_rows(call_events, incomplete))
+    completed = take_rows(times, end_events)
     scatter(completed, incomplete, NO_TIME)
-    inversion = len(rows) if is_sorted else compare_columns(times[:-1], times[1:]).index(GREATER)
+    first_unsorted = len(rows) if is_sorted else compare_columns(times[:-1], times[1:]).index(GREATER)
 
     timeline = Timeline(
-        invocations=take_rows(rows, first),
-        completions=take_rows(rows, last),
-        invoked=take_rows(times, first),
+        invocations=take_rows(rows, call_events),
+        completions=take_rows(rows, end_events),
+        invoked=take_rows(times, call_events),
         completed=completed,
         incomplete=incomplete,
         other_rows=rows_with(is_event, {False}),
-        unsorted_rows=rows[inversion : inversion + 2],
+        unsorted_rows=rows[first_unsorted : first_unsorted + 2],
     )
 
     _require_matching_completions(timeline, names)
@@ -151,6 +159,7 @@ def _event_times(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "arra
 
 
 def _indices(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
+    """Return the events' recorded sequence numbers, which the scan stores like times. They must increase."""
     indices = take_rows(scan.times[fields[0]], rows)
     are_integers = distinct(take_rows(scan.cells[fields[0]], rows)) <= {TimeType.ZERO, TimeType.INTEGER}
     increases = len(rows_with(compare_columns(indices[:-1], indices[1:]), {LESS})) == len(rows) - 1
@@ -173,6 +182,7 @@ def _require_matching_completions(timeline: Timeline, column: "array[int]") -> N
 
 
 def _first_filled(scan: Scan, fields: Sequence[str]) -> "array[int]":
+    """Return each record's cell from the first of these fields that is neither missing nor null."""
     column = scan.column(fields[0])
     for field in fields[1:]:
         column, gaps = column[:], rows_with(column, {ABSENT, NULL})

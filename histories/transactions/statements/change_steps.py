@@ -1,14 +1,20 @@
-"""The steps of inserts, updates and deletes. A change also reads: it has found its rows, or has found none.
+"""Translates SQL inserts, updates and deletes (*changes*) into the reads and writes (*steps*) that the checker takes.
 
-insert into t values (1, 10)                                   r 1 null, w 1 10
-update t set v = 11 where id = 1               1               exists 1, w 1 11
-update t set v = 11 where id = 1               0               r 1 null
-update t set v = v + 1 where id = 1 returning *   [[1, 11]]    r 1 10, w 1 11
-delete from t where v > 5 returning *          [[1, 10]]       scan "value > 5" [[1, 10]], delete 1
+A change also reads, because its response shows whether it found its rows:
 
-The columns above are the statement, its row count or rows, and its steps. A step accesses a *register*, which is a row
-or one cell. Only *observed* columns, whose values affect some response, are checked. `computed.py` later resolves the
-placeholders `OLD` and `Computed`, and `uncounted.py` decides whether a change without a count found its row.
+    statement                                          response     steps
+    insert into t values (1, 10)                                    r 1 null, w 1 10
+    update t set v = 11 where id = 1                   1 row        exists 1, w 1 11
+    update t set v = 11 where id = 1                   0 rows       r 1 null
+    update t set v = v + 1 where id = 1 returning *    [[1, 11]]    r 1 10, w 1 11
+    update t set v = v + 1 where id = 1                1 row        r 1 OLD, w 1 Computed
+    delete from t where v > 5 returning *              [[1, 10]]    scan "value > 5" [[1, 10]], delete 1
+
+`computed.py` later replaces the placeholders `OLD` and `Computed`. If a response has no row count, `uncounted.py` later
+decides whether the change found its row.
+
+A step accesses a *register*, which is a row or one cell. Only the columns in `table.observed`, whose values affect some
+response, are checked.
 """
 
 import re
@@ -108,14 +114,15 @@ class Changes:
     def _is_duplicate_key(self, error: str) -> bool:
         """Whether an insert was refused because of its key. Another column may be unique too."""
         table = self.table
-        named = re.search(_CONSTRAINT, error)
-        if named:
+        constraint = re.search(_CONSTRAINT, error)
+        if constraint:
             may_be_key = any(
-                re.search(rf"(?i)(?<![a-z])(?:pk|{re.escape(column)})(?![a-z])", named[1].removesuffix("_key"))
+                re.search(rf"(?i)(?<![a-z])(?:pk|{re.escape(column)})(?![a-z])", constraint[1].removesuffix("_key"))
                 for column in table.key
             )
         else:
             may_be_key = not table.has_second_key
+        # In a table with more than two columns, trust only an error that explicitly names the primary key.
         is_of_key = (may_be_key and len(table.columns) <= 2) or re.search(r"(?i)primary|_pkey", error)
         return bool(is_of_key and re.search(DUPLICATE, error))
 
@@ -123,6 +130,8 @@ class Changes:
         """Return the reads of a change with a row count of 0. In MariaDB, matching rows may have had the new values."""
         if not self._may_be_unchanged(execution) or COUNTS_UNCHANGED.ask(self.builder):
             return self.reads.steps(execution, ())
+
+        # Unchanged rows are not counted, so `set v = 5` shows only that no row met both the condition and `v <> 5`.
         cells = [(name, value) for name, value in execution.assigned().items() if name in self.table.observed]
         tests = [{name: f"value <> {literal_of(value)}"} for name, value in cells if value is not None]
         return [step for test in tests for step in self.reads.steps(execution, (), test)]
@@ -141,8 +150,9 @@ class Changes:
                     return False
             elif (value := execution.value_of(term, name)) is not None:
                 is_created = self.table.has_primary_key is not None  # It is None without a `create table`.
-                is_new = is_created and not self.possible.was_written(name, value, execution.statement)
-                if is_new or holds(execution.test(name), value) is False:
+                no_row_had_value = is_created and not self.possible.was_written(name, value, execution.statement)
+                # The condition may also exclude the new value, as in `set v = 5 where v = 4`.
+                if no_row_had_value or holds(execution.test(name), value) is False:
                     return False
         return True
 
@@ -158,23 +168,32 @@ class Changes:
 
         updates = [_RowUpdate(execution, key, returned) for key, returned in matched]
         writes = [step for update in updates for step in update.writes()]
-        needed = [register for update in updates for register in update.needed]
+        unknown_registers = [register for update in updates for register in update.needed]
         if execution.statement.is_uncounted and writes:
-            return [*((READ, register, OLD) for register in needed), *writes]
+            return [*((READ, register, OLD) for register in unknown_registers), *writes]
         execution.statement.is_uncounted = False
         if not writes and execution.response.count is None and not execution.rows:
             return []  # It reveals nothing, and the changed columns are never observed.
 
         opaque = next((update.opaque for update in updates if update.opaque), "")
         reads = self.reads.steps(execution, [(update.key, update.old) for update in updates], opaque=opaque)
-        if needed:
-            implied = {(EXISTS, register, None) for register in needed}
-            reads = [*((READ, register, OLD) for register in needed), *(step for step in reads if step not in implied)]
+        if unknown_registers:
+            redundant = {(EXISTS, register, None) for register in unknown_registers}
+            reads = [
+                *((READ, register, OLD) for register in unknown_registers),
+                *(step for step in reads if step not in redundant),
+            ]
         return [*reads, *writes]
 
 
 class _RowUpdate:
-    """The update of one row. `old` has the known old cells, and `needed` the registers of missing ones."""
+    """Builds the writes for one updated row. `writes()` also fills in what the update shows about the old row.
+
+    Attributes:
+        returned: The row's cells in the result of `returning`.
+        old: The cells whose values before the update are known.
+        needed: The registers whose unknown old values the update used, as in `v = v + 1` without `returning`.
+    """
 
     def __init__(self, execution: Execution, key: Key, returned: Row) -> None:
         self.table = execution.table
@@ -215,9 +234,9 @@ class _RowUpdate:
         if name not in self.table.observed:
             return PRESENT  # Records only that the row exists.
 
-        line = term.linear_function(execution.constants) if isinstance(term, Formula) else None
+        function = term.linear_function(execution.constants) if isinstance(term, Formula) else None
         if name in self.returned:
-            old = line.invert(self.returned[name]) if line else None  # If `v + 1` returned 11, v was 10.
+            old = function.invert(self.returned[name]) if function else None  # If `v + 1` returned 11, v was 10.
             if isinstance(term, Formula) and old is not None and term.column not in (*self.table.key, *self.old):
                 self.old[term.column] = old
             elif not isinstance(term, Opaque) or term.reads_row:
@@ -226,27 +245,27 @@ class _RowUpdate:
 
         if execution.statement.outcome == "fail":
             return None
-        if line is None or not isinstance(term, Formula):
+        if function is None or not isinstance(term, Formula):
             raise _unknown_value(name)
-        return self._computed_from(term.column, line)
+        return self._computed_from(term.column, function)
 
-    def _computed_from(self, source: str, line: LinearFunction) -> Any:
-        """Apply `line` to the old value of column `source`, or return a `Computed` placeholder if that is not known.
+    def _computed_from(self, source: str, function: LinearFunction) -> Any:
+        """Apply the function to the old value of column `source`, or return a `Computed` if that is not known.
 
         The old value may be known from the key, the result, or a condition such as `v = 10`.
         """
         table = self.table
         indices = self.execution.query.where.listed.get(source, ())
-        tested = {source: self.execution.constants[indices[0]]} if len(indices) == 1 else {}
-        old = (tested | self.old | dict(zip(table.key, self.key, strict=True))).get(source)
-        if old is not None and float not in map(type, (old, line.factor, line.term)):
-            if (new := line.apply(old)) is None:
+        from_condition = {source: self.execution.constants[indices[0]]} if len(indices) == 1 else {}
+        old = (from_condition | self.old | dict(zip(table.key, self.key, strict=True))).get(source)
+        if old is not None and float not in map(type, (old, function.factor, function.term)):
+            if (new := function.apply(old)) is None:
                 raise _unknown_value(source)
             return new
         if source not in table.observed:
             raise _unknown_value(source)
         self.needed.append(table.register(self.key, source))
-        return Computed(self.needed[-1], line)
+        return Computed(self.needed[-1], function)
 
 
 def _new_row(table: Table, key: Key, row: dict[str, Any]) -> Iterator[Any]:

@@ -1,7 +1,10 @@
-"""Normalizes the values of a column to one type, because SQL and drivers spell them in several ways.
+"""Helps to compare the values that SQL statements wrote to a column with the values that a driver returned.
 
-`constants` are a column's values in statements, and `returned` its values in results. `NULL` is the string that stands
-for SQL's null.
+A written `100` may come back as `"100.00"`, and `true` as `"t"`. The checker would report these as values that nobody
+wrote. `converter_for` removes such differences, and most other functions detect those that cannot be removed safely.
+
+`constants` are a column's values in statements, `returned` its values in results, and `kind` its type, such as
+`NUMBER`. `NULL` is the string that stands for SQL's null.
 """
 
 import math

@@ -1,7 +1,10 @@
 """Finds failed commits that leave their transaction open.
 
 SQLite keeps a transaction open if it rejects the commit with `database is locked`. Some drivers then roll back
-automatically, which the log does not show.
+automatically, which the log does not show. The session's next statements (the commit's *sequel*) often reveal it:
+
+    begin, update, commit (locked), commit    the transaction stayed open, and the commit was retried
+    begin, update, commit (locked), begin     the transaction ended at the failed commit
 """
 
 from collections.abc import Sequence
@@ -47,5 +50,6 @@ def _transaction_continues(
         return False
     # If the log records begins, an end without a new `begin` must belong to the old transaction.
     only_reads = all(step[0] in QUERIES for statement in sequel for step in statement.steps)
-    is_evident = has_begins if sequel[-1].kind in ENDS else only_reads
-    return is_evident or commit.txn is not None or not ERRORS_ABORT.ask(builder)
+    needs_no_question = has_begins if sequel[-1].kind in ENDS else only_reads
+    # A shared transaction id settles it too. Otherwise, use the user's choice, or record an ambiguity.
+    return needs_no_question or commit.txn is not None or not ERRORS_ABORT.ask(builder)

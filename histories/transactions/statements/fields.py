@@ -1,8 +1,11 @@
-"""Finds the meaning of each field of a log. Options and times are left to the general reader.
+"""Infers the role (*meaning*) of each field of a statement log, from the field's name and its values.
 
-A *meaning* is a role in `--fields`: `f` is the statement's name or SQL, `low` and `high` are a scan's bounds, `type`
-tells requests from responses, and `none` is ignored. `builder.free` returns the fields that have no meaning yet. A
-statement's *kind* is in `STEPS` if it accesses rows, and is `SETTING` if it can be skipped.
+In `{"session": 1, "sql": "select * from t", "rows": [], "start": 3, "end": 4}`, the fields get the meanings `client`,
+`f` (the statement's SQL or name), `rows`, `call` and `return`. Among the other meanings, `low` and `high` are a scan's
+bounds, `type` tells requests from responses, and `none` is ignored. The user can set any of them with `--fields`.
+
+The `builder` collects the result, and `builder.free` returns the fields that have no meaning yet. A statement's *kind*
+is in `STEPS` if it accesses rows, and is `SETTING` if it can be skipped.
 """
 
 import re
@@ -116,16 +119,18 @@ def _find_times(log: Log, builder: MappingBuilder) -> None:
     """Find the time fields, if any. They may describe single statements or whole transactions."""
     search = EventSearch(builder, log.table)
     rows = range(min(len(log.records), SAMPLE_RECORDS))
+
+    # First, look for separate request and response records, which a field such as `type=invoke` tells apart.
     candidates = builder.free(fields_suggesting("type", log.names))
-    types = builder.fields_for("type") or [field for field in candidates if _has_invocations(log, builder, field)]
-    if types:
+    type_fields = builder.fields_for("type") or [field for field in candidates if _has_invocations(log, builder, field)]
+    if type_fields:
         # Events are paired by client. Without one, the transaction id serves instead.
         if not fields_suggesting("client", builder.free(log.names)) and not builder.is_user_specified("client"):
             builder.options = {**builder.options, **field_option("client", *builder.fields_for("txn"))}
             builder.fields["client"] = (*builder.fields_for("txn"),)
-        builder.fields["type"] = (types[0],)
+        builder.fields["type"] = (type_fields[0],)
         is_found = search.find_events(functions_of(builder.build(), log.table), by_word=True)
-        builder.fields["type"] = (types[0],) if is_found else ()
+        builder.fields["type"] = (type_fields[0],) if is_found else ()
         if is_found:
             return
 
@@ -146,14 +151,19 @@ def _has_invocations(log: Log, builder: MappingBuilder, field: str) -> bool:
 
 def _candidates(log: Log, builder: MappingBuilder, meaning: str) -> list[str]:
     """Return the fields whose names suggest the meaning, most likely first. SQL is recognized under any name."""
-    names = STATEMENT_NAMES.get(meaning, frozenset())
+    usual_names = STATEMENT_NAMES.get(meaning, frozenset())
     if meaning in SQL_NAMES and is_sql(log, builder):
-        names |= SQL_NAMES[meaning]
-    own = [name for name in log.names if stem(name) in names]
+        usual_names |= SQL_NAMES[meaning]
+    by_name = [name for name in log.names if stem(name) in usual_names]
     with_sql = [name for name in log.names if meaning == "f" and _has_sql(log, name)]
     return [
         *dict.fromkeys(
-            (*(name for name in own if name in with_sql), *with_sql, *own, *fields_suggesting(meaning, log.names))
+            (
+                *(name for name in by_name if name in with_sql),
+                *with_sql,
+                *by_name,
+                *fields_suggesting(meaning, log.names),
+            )
         )
     ]
 

@@ -1,7 +1,14 @@
-"""Converts non-SQL statements, with a name such as `read` or `scan` and key and value fields, to steps.
+"""Converts logged statements that have an operation name instead of SQL to `(kind, key, value)` steps for the checker.
 
-A step is `(kind, key, value)`. A change may also imply a read: `(READ, key, None)` asserts that the key had no row, and
-`(EXISTS, key, None)` that it had one. To *ask* is to record an ambiguity and continue with its default.
+A write or a delete may also imply a read, because its row count shows whether the row existed:
+
+    statement     response    steps
+    read x        5           (READ, x, 5)
+    update x 6    1 row       (EXISTS, x, None), (WRITE, x, 6)
+    delete x      0 rows      (READ, x, None), which asserts that x had no row
+
+The `builder` knows which fields hold the key, the value and so on. Its `ask` methods are not interactive: they record
+an ambiguity, and reading continues with the default.
 """
 
 import re
@@ -132,6 +139,8 @@ class _Reader:
 
         count = self._count(statement, response)
         needs_row = kind == DELETE or "update" in stems(statement.text)
+
+        # First the implied read, if any, and then the change itself, unless it affected no row.
         if kind == WRITE and self._needs_absence(statement.text):
             is_duplicate = statement.outcome == "fail" and re.search(DUPLICATE, statement.error or "")
             statement.duplicate = key if is_duplicate else None
@@ -166,10 +175,10 @@ class _Reader:
 
 def _decode_numbers(statements: Sequence[Statement], written: set[Value], builder: MappingBuilder) -> None:
     """Ask whether a read of "10" has seen the write of 10, or the other way round."""
-    by_number = {as_number(value): value for value in written}
+    written_by_number = {as_number(value): value for value in written}
 
     def as_written(value: Value) -> Value:
-        return value if value is None or value in written else by_number.get(as_number(value), value)
+        return value if value is None or value in written else written_by_number.get(as_number(value), value)
 
     def decoded_step(f: str, key: Value, found: Any) -> Any:
         if f == SCAN and isinstance(found, tuple) and all(isinstance(row, tuple) and len(row) == 2 for row in found):
@@ -183,5 +192,5 @@ def _decode_numbers(statements: Sequence[Statement], written: set[Value], builde
         # `--answers 'read:<all>=decoded'` says that it has, and `=value` compares the values as recorded.
         meaning = builder.user_meaning("read", ALL) or builder.choose_meaning(ALL, ("decoded", "value"), "read")
         if meaning == "decoded":
-            for statement, own in zip(statements, steps, strict=True):
-                statement.steps = own
+            for statement, decoded_steps in zip(statements, steps, strict=True):
+                statement.steps = decoded_steps

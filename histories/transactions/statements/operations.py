@@ -1,7 +1,11 @@
-"""Converts the transactions of a log to the operations of a history.
+"""Converts the transactions of a statement log to the operations of a history.
 
-A transaction is usually one *part*, which becomes one operation. The checker ignores the reads of failed operations, so
-with `uncommitted-reads=true`, they become additional, successful parts. `QUERIES` are the read-only step kinds.
+A transaction usually becomes one operation. But the checker ignores the reads of failed operations. To have them
+checked (`--answers uncommitted-reads=true`), a transaction is split into several *parts*, each of them an operation:
+
+    begin, r x 1, w y 2, rollback    becomes    fail [r x 1, w y 2]    and    ok [r x 1]
+
+A step such as `r x 1` is a (kind, key, value) tuple. `QUERIES` are the kinds that only read.
 """
 
 from collections.abc import Iterator, Sequence
@@ -87,17 +91,21 @@ def operations_of(
 def _drop_implied_exists(transactions: Sequence[Transaction]) -> None:
     """Drop each `exists` of a row that its transaction has read and that is never deleted. These are slow to check."""
     deleted = {
-        key for transaction in transactions for own in transaction.statements for f, key, _ in own.steps if f == DELETE
+        key
+        for transaction in transactions
+        for member in transaction.statements
+        for f, key, _ in member.steps
+        if f == DELETE
     }
     for transaction in transactions:
-        read = set()
+        keys_read = set()
         for statement in transaction.statements:
             if statement.outcome != "ok":
                 continue
             for f, key, value in statement.steps:
                 if f == READ and value is not None:
-                    read.add(key)
-                elif f == EXISTS and value is None and key in read and key not in deleted:
+                    keys_read.add(key)
+                elif f == EXISTS and value is None and key in keys_read and key not in deleted:
                     statement.steps = tuple(step for step in statement.steps if step != (f, key, None))
 
 
@@ -105,32 +113,35 @@ def _parts(transaction: Transaction, builder: MappingBuilder) -> Iterator[_Part]
     """Yield the transaction's operation. If uncommitted reads are checked, also yield them as read-only operations."""
     statements, outcome = transaction.statements, transaction.outcome
     steps = tuple(step for statement in statements for step in _steps(statement, outcome))
-    done = (
+    uncommitted_steps = (
         []
         if outcome == "ok"
         else [step for statement in statements if statement.outcome == "ok" for step in statement.steps]
     )
-    reads = reads_of(done) if done else ()
-    # The inserts that failed with a duplicate key error.
-    duplicates = [statement for statement in statements if statement.duplicate is not None]
-    if not (reads or duplicates) or not UNCOMMITTED_READS.ask(builder):
+    uncommitted_reads = reads_of(uncommitted_steps) if uncommitted_steps else ()
+    # An insert that failed with a duplicate key error is a read too: it saw that the row existed.
+    duplicate_inserts = [statement for statement in statements if statement.duplicate is not None]
+    if not (uncommitted_reads or duplicate_inserts) or not UNCOMMITTED_READS.ask(builder):
         yield _Part(statements, steps, outcome)
         return
 
-    if outcome == "ok":  # a refused insert has found a row
+    # The transaction itself. If it failed, its read-only part takes its place in the session.
+    if outcome == "ok":
         steps = tuple(step for statement in statements for step in _duplicate(statement) or _steps(statement, outcome))
     yield _Part(statements, steps, outcome, is_outside_session=outcome == "fail")
+
+    # Its uncommitted reads, as successful operations.
     if outcome == "fail" and _has_seen_conflict(statements):
         before_writes = takewhile(
             _only_reads, (statement for statement in statements if statement.outcome == "ok" and statement.steps)
         )
         yield from (_Part((statement,), statement.steps, "ok") for statement in before_writes)
-    elif reads:
-        yield _Part(statements, reads, "ok", is_outside_session=outcome == "info")
+    elif uncommitted_reads:
+        yield _Part(statements, uncommitted_reads, "ok", is_outside_session=outcome == "info")
 
     if outcome != "ok":
-        written = {step[1] for step in done if step[0] not in QUERIES}
-        for insert in duplicates:
+        written = {step[1] for step in uncommitted_steps if step[0] not in QUERIES}
+        for insert in duplicate_inserts:
             if insert.duplicate not in written:  # Otherwise, it may have hit the transaction's own row.
                 yield _Part((insert,), _duplicate(insert), "ok", is_outside_session=True)
 
@@ -160,6 +171,7 @@ def _steps(statement: Statement, outcome: Outcome) -> Sequence[Any]:
 
 
 def _duplicate(statement: Statement) -> tuple[Any, ...]:
+    """Return the `exists` step that a duplicate key error implies, or no steps for any other statement."""
     return () if statement.duplicate is None else ((EXISTS, statement.duplicate, None),)
 
 

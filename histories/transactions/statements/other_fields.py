@@ -1,6 +1,10 @@
-"""Examines the unmapped fields of a statement log. Each may be a time, an outcome, or part of the statement.
+"""Decides whether the fields of a statement log that were not recognized can safely be ignored.
 
-To *ask* is to record an ambiguity and continue with its first choice. An `UnsupportedChoice` cannot be tried
+Ignoring one could give a wrong verdict. For example, `limit` changes what a scan means, so the log is rejected. A field
+that is 0 on some commits and 1 on others may be their outcome, so it is reported as an ambiguity. A number that differs
+on every statement is taken for a measurement, and gets at most a warning.
+
+`builder.ask` records an ambiguity and continues with its first choice. An `UnsupportedChoice` cannot be tried
 automatically, so it carries advice. `candidate_meanings` gives the roles that a field's name suggests.
 """
 
@@ -39,38 +43,38 @@ def account_for_others(log: Log, builder: MappingBuilder, statements: Sequence[S
     Fields with texts get the meaning `remark`, because these may report a failure. Raises HistoryError for a field
     that is known to change what a statement means.
     """
-    others = builder.free(log.names)
-    if others and not builder.fields_for("client", "txn"):
-        advice = f"pass --fields client=FIELD or txn=FIELD, or none={'+'.join(others)} if there is one session"
+    unmapped = builder.free(log.names)
+    if unmapped and not builder.fields_for("client", "txn"):
+        advice = f"pass --fields client=FIELD or txn=FIELD, or none={'+'.join(unmapped)} if there is one session"
         raise HistoryError(f"no field identifies the session of a statement: {advice}", log.path)
     if statements[0].call is None:  # No time fields were recognized.
-        _ask_about_times(log, builder, others)
+        _ask_about_times(log, builder, unmapped)
 
     ignored = []
-    for field in others:
+    for field in unmapped:
         values = log.values(field)
         # A field such as `limit`, `condition` or `expected`.
         if (stem(field) in QUALIFIERS or "expected" in candidate_meanings(field)) and values:
             advice = f"if it changes no result, pass --fields none={field}"
             raise HistoryError(f"statements with the field {field} cannot be checked: {advice}", log.path)
         are_texts = str in map(type, values) and not is_time(values[0])
-        is_known = _is_ignorable(field) or (are_texts and all(map(reports_failure, values)))
-        if not is_known and _may_matter(field, statements):
+        is_understood = _is_ignorable(field) or (are_texts and all(map(reports_failure, values)))
+        if not is_understood and _may_matter(field, statements):
             builder.ask(f"what `{field}` is", {"irrelevant": field_option("none", field)}, _MEANS_MORE)
         elif not builder.fields_for("txn") and _may_group(field, statements):
             choices = {"irrelevant": field_option("none", field), "the transaction": field_option("txn", field)}
             builder.ask(f"what `{field}` is", choices)
         elif are_texts:
             builder.assign("remark", field)
-        elif not is_known:
+        elif not is_understood:
             ignored.append(field)
 
-    builder.fields["none"] = (*builder.fields_for("none"), *builder.free(others))
+    builder.fields["none"] = (*builder.fields_for("none"), *builder.free(unmapped))
     return [f"unknown fields were ignored: {', '.join(ignored)}"] if ignored else []
 
 
 def _ask_about_times(log: Log, builder: MappingBuilder, fields: Sequence[str]) -> None:
-    """Ask if a log without times has a clock, and a second field that may be one or a duration.
+    """Record an ambiguity if unmapped fields may hold start and end times: as a pair, or as a clock and a second field.
 
     A single clock orders nothing, since it may be read before a statement begins or after it has ended.
     """
@@ -79,11 +83,11 @@ def _ask_about_times(log: Log, builder: MappingBuilder, fields: Sequence[str]) -
         for field in fields
         if candidate_meanings(field).keys() <= _TIMES or _is_named_like_time(field)
     }
-    pairs = [field for field, values in columns.items() if values and all(map(_is_interval, values[:100]))]
+    interval_fields = [field for field, values in columns.items() if values and all(map(_is_interval, values[:100]))]
     columns = {field: values for field, values in columns.items() if values and all(map(_may_be_time, values[:100]))}
-    measured = [field for field, values in columns.items() if _is_named_like_time(field) or len({*values}) > 1]
-    has_clock = any(_is_named_like_time(field) or _is_clock(columns[field]) for field in measured)
-    if doubtful := pairs + (measured if has_clock and len(measured) > 1 else []):
+    time_like_fields = [field for field, values in columns.items() if _is_named_like_time(field) or len({*values}) > 1]
+    has_clock = any(_is_named_like_time(field) or _is_clock(columns[field]) for field in time_like_fields)
+    if doubtful := interval_fields + (time_like_fields if has_clock and len(time_like_fields) > 1 else []):
         subject = f"the meaning of {' and '.join(f'`{field}`' for field in doubtful)}"
         builder.ask(subject, {"irrelevant": field_option("none", *doubtful)}, _MEANS_TIMES)
 
@@ -132,6 +136,7 @@ def _may_matter(field: str, statements: Sequence[Statement]) -> bool:
     if on_steps <= {"null"}:
         return False
     has_lists = len(on_steps) > 1 and any(token.lstrip('"').startswith("[") for token in on_steps)
+    # It matters if some reads or writes lack it, it has few values, commits lack it, or it may hold rows.
     return "null" in on_steps or 1 < len(on_steps) <= MAX_CATEGORIES or on_commits == {"null"} or has_lists
 
 

@@ -1,14 +1,17 @@
-"""Builds the steps which assert that a statement matched certain rows and no others.
+"""Translates an SQL condition and the rows that it matched into read steps for the checker.
 
-    select * from t where v > 5        [[1, 10]]       scan "value > 5" [[1, 10]]
-    select id from t where v > 5       [[1]]           exists 1 "value > 5", scan "value > 5 and key <> 1" []
+The steps assert that these rows met the condition, and that no other row did:
 
-If each cell is a register, a checker predicate can test only one cell. Key conditions are therefore evaluated here, and
-every other row that could match gets an empty scan of the one cell that must have excluded it.
+    statement                       result       steps
+    select * from t where id = 1    [[1, 10]]    r 1 10
+    select * from t where v > 5     [[1, 10]]    scan "value > 5" [[1, 10]]
+    select id from t where v > 5    [[1]]        exists 1 "value > 5", scan "value > 5 and key <> 1" []
 
-A *register* is a key of the checker: a whole row if the table `is_plain`, and otherwise one cell. A scan step is
-`(SCAN, (low, high, predicate), rows)`, with None for no bound. A *test* is the condition on one column. The *opaque*
-part of a condition is in parentheses, which the checker cannot parse.
+The checker knows only keys with one value each (*registers*). If `table.is_plain`, as above, each row is a register.
+Otherwise, each cell is one. A scan step is `(SCAN, (low, high, predicate), rows)`, with None for no bound.
+
+`tests` maps each column to its part of the condition, as in `{"v": "value > 5"}`. The *opaque* part is the rest, such
+as `(a < b)`. The checker cannot parse it, and so cannot report the history as valid.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -42,7 +45,10 @@ class Reads:
     def steps(
         self, execution: Execution, found: MatchedRows, more: Mapping[str, str] = {}, opaque: str = ""
     ) -> list[Any]:
-        """The steps for exactly these rows. The condition may have `more` tests, and another `opaque` part."""
+        """Return the steps which assert that the statement matched exactly the `found` rows.
+
+        `more` (tests by column) and `opaque` are added to the statement's own condition.
+        """
         table, key = self.table, execution.only_key
         if key is not None and not more and not opaque:  # A lookup by key needs no scan.
             if not found:
@@ -78,6 +84,7 @@ class Reads:
         )
 
     def _row_steps(self, execution: Execution, key: Key, row: Row, tests: Mapping[str, str]) -> list[Any]:
+        """Assert that one row matched: read its returned cells, and require its other cells to pass their tests."""
         table = self.table
         steps = [(READ, table.register(key, name), row[name]) for name in table.observed if name in row]
         if tests:
@@ -95,6 +102,7 @@ class Reads:
             if key in seen:
                 return SCAN, (None, None, ""), (cell, cell)
             if any(holds(test, cells.get(name)) is False for name, test in all_tests.items()):
+                # Build a predicate that this row certainly fails.
                 return SCAN, (None, None, f"value <> {literal_of(cell[1])}"), (cell,)
             seen.add(key)
         return None
@@ -102,35 +110,42 @@ class Reads:
     def _exclusion_steps(
         self, execution: Execution, matched_keys: Sequence[Key], tests: Mapping[str, str]
     ) -> Iterator[Any]:
-        """Yield the steps which assert that no other row met the condition."""
+        """Yield the steps which assert that no other row met the condition.
+
+        If each cell is a register, a scan can test only one cell, so each other row gets its own empty scan. Suppose
+        that `a > 5 and b > 5` did not match row 2, and every value ever written to its `a` exceeds 5. Then the row was
+        absent or its `b` failed, which an empty scan of that cell with `value > 5` asserts.
+        """
         table = self.table
         listed = execution.listed_keys()
-        known = {*matched_keys}
-        if listed is not None and known.issuperset(listed):
+        matched = {*matched_keys}
+        if listed is not None and matched.issuperset(listed):
             return
         if table.is_plain:
             others = (f"key <> {literal_of(key[0])}" for key in matched_keys)
             yield SCAN, (None, None, all_of(execution.test(table.key[0], "key"), *tests.values(), *others)), ()
             return
 
-        of_key = [*map(execution.test, table.key)]
+        key_tests = [*map(execution.test, table.key)]
         for key in self.possible.keys_for(execution):
             self.covered += 1
-            results = {} if key in known else {n: self.possible.results(key, n, test) for n, test in tests.items()}
-            # No value ever written to some cell passes its test, so the row cannot match.
-            if key in known or {False} in results.values():
+            possible_results = (
+                {} if key in matched else {n: self.possible.results(key, n, test) for n, test in tests.items()}
+            )
+            # `{False}` means that every value ever written to a cell fails its test, so the row needs no step.
+            if key in matched or {False} in possible_results.values():
                 continue
-            doubtful = [name for name in tests if results[name] != {True}]
+            may_fail = [name for name in tests if possible_results[name] != {True}]
             # Steps cannot express that one of several cells failed its test.
-            if len(doubtful) > 1 or None in map(holds, of_key, key):
+            if len(may_fail) > 1 or None in map(holds, key_tests, key):
                 yield _uncheckable_scan(
                     all_of(*(f"({execution.test(name, name)})" for name in execution.query.where.tests))
                 )
                 return
-            column = doubtful[0] if doubtful else self._column(execution)
+            column = may_fail[0] if may_fail else self._column(execution)
             register: Any = table.register(key, column)
             # The upper bound sorts directly after the register, so the range holds only this cell.
-            yield SCAN, (register, (*register, 0), tests[column] if doubtful else ""), ()
+            yield SCAN, (register, (*register, 0), tests[column] if may_fail else ""), ()
         if self.covered > MAX_COVERED_ROWS:
             raise HistoryError(
                 f"the predicates up to this line cover more than {MAX_COVERED_ROWS:,} rows: check a shorter log"

@@ -1,4 +1,9 @@
-"""Detects failure messages in general-purpose text fields such as `msg` and `level`."""
+"""Detects failure messages in a statement log's free-text fields, such as `msg` and `level`.
+
+A recorder may log `msg="took 3 ms"` for most statements, and `msg="gave up"` for one, without any error field. Treating
+that one as a success could give a wrong verdict. So `Remarks` first learns which texts accompany successes, and
+`possible_failure` then picks out suspicious ones among the rest.
+"""
 
 import re
 from collections import Counter, defaultdict
@@ -30,24 +35,27 @@ class Remarks:
             self._form(record) for kind, record in responses if kind == BEGIN or has_succeeded(record)
         }
 
-        forms: dict[str, Counter[str]] = defaultdict(Counter)
+        forms_by_kind: dict[str, Counter[str]] = defaultdict(Counter)
         for kind, record in responses:
-            forms[kind][self._form(record)] += 1
-        everywhere = sum(forms.values(), Counter())
-        on_commits = forms[COMMIT]
-        if len(everywhere) == 1:  # A text on every statement distinguishes nothing. The form "" means no text.
-            self.success_forms |= everywhere.keys()
-        elif self.success_forms - {""} or "" not in everywhere:
-            # The recorder has texts for successes, perhaps one per kind.
+            forms_by_kind[kind][self._form(record)] += 1
+        all_forms = sum(forms_by_kind.values(), Counter())
+        commit_forms = forms_by_kind[COMMIT]
+        if len(all_forms) == 1:  # A text on every statement distinguishes nothing. The form "" means no text.
+            self.success_forms |= all_forms.keys()
+        elif self.success_forms - {""} or "" not in all_forms:
+            # Successes have texts too, so a text on most statements of one kind is taken for a success message.
             majority_forms = (
-                form for counts in forms.values() for form, count in counts.items() if 2 * count > counts.total()
+                form
+                for counts in forms_by_kind.values()
+                for form, count in counts.items()
+                if 2 * count > counts.total()
             )
             self.success_forms.update(form for form in majority_forms if not reports_failure(form))
 
-        # The field's name suggests a message (`remark`), or nothing at all.
+        # An unknown text may be a status only if the field has few forms, and its name suggests a message or nothing.
         is_message = candidate_meanings(field).keys() <= {"remark"} or "remark" in candidate_meanings(field)
         is_message = is_message and stem(field) not in IGNORABLE_FIELDS | CONTEXT_FIELDS
-        has_few_forms = len(self.success_forms) <= MAX_CATEGORIES or 1 < len(on_commits) <= MAX_CATEGORIES
+        has_few_forms = len(self.success_forms) <= MAX_CATEGORIES or 1 < len(commit_forms) <= MAX_CATEGORIES
         self.may_hold_statuses = is_message and has_few_forms
         """Whether an unrecognized text may be a status."""
 

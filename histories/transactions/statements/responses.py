@@ -1,11 +1,17 @@
-"""Interprets the response to a statement: its outcome, its row count and its result.
+"""Interprets the response to a logged statement: its outcome, its row count and its result.
 
-Drivers put these in any field: `UPDATE 1` may be a status or a result, and an error may replace the rows. An unknown
-status is reported as an ambiguity, and is never assumed to mean success.
+Drivers put these in any field, so each status, error or message (a *token*) is classified by its text:
 
-A *token* is a status, an error or a message. It means `ok`, `fail`, `info` (unknown outcome), `absent` (no row), `null`
-(nothing) or `value` (data). The `_*_meanings` methods list the possibilities: the first is applied, and the others
-become an ambiguity. `rollback_scope` is None unless a text is a known engine error.
+    token                         meaning
+    UPDATE 1                      ok, with a row count of 1
+    could not serialize access    fail: it had no effect
+    connection reset              info: the outcome is unknown
+    no rows in result set         absent: ok, with a row count of 0
+    an unknown status             info, ok or fail
+
+A token may also mean `null` (nothing) or `value` (ordinary data). The `_*_meanings` methods return all possible
+meanings. The first is applied, and the others are reported as an ambiguity, so an unknown status is never assumed to
+mean success. `rollback_scope(text)` is used here to test whether a text is a known database error.
 """
 
 import re
@@ -82,6 +88,7 @@ class ResponseReader:
             statement.outcome = "info"
             return result
 
+        # 1. Collect the result, the count and the tokens. Each token is paired with its source (see `_meaning`).
         tokens = [("error", _text(value)) for field in self.error_fields if (value := record.get(field))]
         tokens += [("outcome", value) for field in self.outcome_fields if (value := record.get(field)) is not None]
         result_fields = self.output_fields if has_input else self.result_fields
@@ -94,12 +101,14 @@ class ResponseReader:
             elif value is not None:
                 self._take(decoded(value), kind, result, tokens)
 
+        # 2. Derive the outcome. Unless it is a failure, also consult free-text fields such as `msg`.
         if tokens:
             self._conclude(statement, result, tokens)
         if self.remarks and statement.outcome != "fail" and kind in (*STEPS, COMMIT):
             texts = [text for remarks in self.remarks if (text := remarks.possible_failure(record))]
-            known = [text for text in texts if rollback_scope(text)]  # beside these, `level=error` adds nothing
-            self._conclude(statement, result, [*tokens, *(("note", text) for text in known or texts)])
+            # If there is a known database error, a text such as `level=error` adds nothing.
+            database_errors = [text for text in texts if rollback_scope(text)]
+            self._conclude(statement, result, [*tokens, *(("note", text) for text in database_errors or texts)])
         return result
 
     def ask(self) -> None:
@@ -145,8 +154,8 @@ class ResponseReader:
         """Derive the outcome and the row count from the tokens. A timeout or lost connection overrides a rejection."""
         failures: dict[str, str] = {}  # Text -> `fail`, `info`, or `open` for a timeout or a lost connection.
         for source, value in tokens:
-            is_remark = source in ("error", "note") and self._has_result(statement.kind, result, tokens)
-            meaning = self._meaning("remark" if is_remark else source, statement.kind, value_of(value))
+            is_error_with_result = source in ("error", "note") and self._has_result(statement.kind, result, tokens)
+            meaning = self._meaning("remark" if is_error_with_result else source, statement.kind, value_of(value))
             if meaning in ("fail", "info"):
                 is_open = meaning == "info" and _is_unsure(str(value))
                 failures[str(value)] = "open" if is_open else meaning
@@ -238,6 +247,8 @@ class ResponseReader:
         # For a begin or a rollback, the surrounding statements say more than the response.
         if kind not in (*STEPS, COMMIT):
             return ("fail",) if kind == BEGIN and rollback_scope(str(value)) else ("ok",)
+
+        # Numeric codes and `false`.
         is_http = source == "outcome" and known_meaning(value) is not None
         if type(value) is int and source != "error" and not is_http and not rollback_scope(str(value)):
             return ("ok",) if self._is_success(source, value) else ("info", "ok", "fail")
@@ -249,11 +260,12 @@ class ResponseReader:
             return ("ok", "info")
 
         known = _known(value, kind)
-        if known == "absent" and kind in ENDS:
+        if known == "absent" and kind in ENDS:  # A commit looks up no row, so "not found" is an error there.
             return ("info", "fail")
         if known in (None, "info") and kind in STEPS and re.search(MAYBE_NO_ROWS, str(value)):
             return ("info", "fail", "absent")
         if known == "info" or (source == "error" and (known is None or value is True)):
+            # Also offer the definite meanings that the text allows. A lost connection allows none.
             return ("info", *definite_meanings(value, "read" if kind in (READ, SCAN) else "txn"))
         if known is not None:
             return (known,)
@@ -264,6 +276,7 @@ class ResponseReader:
         if code == 0:
             return 1 not in self.codes  # If other commits return 1, then 0 may mean false.
         is_count = self.codes == {code} and abs(code) == 1
+        # Many different positive codes are taken for commit versions rather than statuses.
         is_version = code > 0 and len(self.codes) > MAX_SEPARATE_TOKENS
         return source == "result" and (is_count or is_version)
 

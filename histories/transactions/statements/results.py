@@ -1,7 +1,11 @@
-"""Reads the result of an SQL statement. A driver returns a list of rows, one row, or one value.
+"""Converts the recorded results of SQL statements to rows whose values can be compared with the written ones.
 
-`response.result` is the recorded result, and `execution.rows` its rows as maps from column names to values. There, `[]`
-means that no row matched, and None that the log does not show the rows.
+For `select id, v from t`, a driver may return `[[1, 10]]`, `[1, 10]` or `{"id": 1, "v": "10"}`.
+
+1. `read_result` turns each into a list of dicts, `execution.rows`. There, `[]` means that no row matched, and None
+   that the log does not show the rows.
+2. `unify_types` gives each column one type, so that the returned "10" equals a written 10.
+3. `require_same_spelling` rejects the log if the engine may have reformatted a value in some other way.
 """
 
 import re
@@ -66,23 +70,26 @@ def unify_types(executions: Sequence[Execution]) -> None:
     by_query: dict[Query, list[Execution]] = defaultdict(list)
     for execution in executions:
         by_query[execution.query].append(execution)
-    uses: dict[str, list[tuple[Query, int]]] = defaultdict(list)  # Where each column's constants are.
+    # By column: (query, index into the `constants` of each of its executions).
+    constant_locations: dict[str, list[tuple[Query, int]]] = defaultdict(list)
     for query in by_query:
         for index, name in _columns_of_constants(query, table.columns):
-            uses[name].append((query, index))
+            constant_locations[name].append((query, index))
 
     rows = [row for execution in executions for row in execution.rows or ()]
     defaults = dict(table.defaults)
     for name in table.columns:
         returned = [row[name] for row in rows if name in row]
-        constants = [execution.constants[index] for query, index in uses[name] for execution in by_query[query]]
-        kind = table.types.get(name) or undeclared_kind(name, constants, returned)
+        constants = [
+            execution.constants[index] for query, index in constant_locations[name] for execution in by_query[query]
+        ]
+        column_type = table.types.get(name) or undeclared_kind(name, constants, returned)
         is_ordered = any(re.search(" [<>]=? ", query.where.tests.get(name, "")) for query in by_query)
-        if is_mixed(kind, constants, returned, is_ordered=is_ordered):
+        if is_mixed(column_type, constants, returned, is_ordered=is_ordered):
             raise HistoryError(
                 f"engines differ on how they compare the values in the column {name}: use values of its type"
             )
-        convert = converter_for([*returned, *constants, defaults.get(name, NULL)], kind)
+        convert = converter_for([*returned, *constants, defaults.get(name, NULL)], column_type)
         if convert is None:
             continue
 
@@ -90,24 +97,28 @@ def unify_types(executions: Sequence[Execution]) -> None:
         for row in (*rows, defaults):
             if name in row:
                 row[name] = convert(row[name])
-        for query, index in uses[name]:
+        for query, index in constant_locations[name]:
             for execution in by_query[query]:
                 execution.constants[index] = convert(execution.constants[index])
     table.defaults = defaults
 
 
 def require_same_spelling(executions: Sequence[Execution], location: ErrorLocation) -> None:
-    """Raise HistoryError for an unwritten result value that may be a written one, as reformatted by the engine."""
+    """Raise HistoryError if a returned value was never written, but may be a written one that the engine reformatted.
+
+    For example, 1.239 may come back as 1.24, which the checker would wrongly report as a value that nobody wrote.
+    `loose_form` and `stored_forms` reduce values to forms that ignore rounding, padding and time zones.
+    """
     table = executions[0].table
     has_fractions = any(float in map(type, execution.constants) for execution in executions)
-    types = (str, float, int) if has_fractions or OTHER in table.types.values() else (str, float)
+    reformattable_types = (str, float, int) if has_fractions or OTHER in table.types.values() else (str, float)
     # Each returned cell, with the first execution that returned it.
     returned = {
         (name, value): execution
         for execution in reversed(executions)
         for row in execution.rows or ()
         for name, value in row.items()
-        if type(value) in types
+        if type(value) in reformattable_types
     }
     if not returned:
         return
@@ -122,12 +133,12 @@ def require_same_spelling(executions: Sequence[Execution], location: ErrorLocati
     }
 
     loose_forms = {(n, form) for n, v in written for form in stored_forms(v)} if unwritten else set()
-    printed = {name for name, value in written if is_printed_object(value)} if unwritten else set()
+    columns_with_reprs = {name for name, value in written if is_printed_object(value)} if unwritten else set()
     for (name, value), execution in unwritten.items():
         # `OTHER` is a type such as JSON, which engines reformat freely.
         kind = table.types.get(name) or (OTHER if is_structured(value) else None)
         may_be_written = (kind == OTHER and value != NULL) or (name, loose_form(value)) in loose_forms
-        if name in printed or (may_be_written and table.begins_empty):
+        if name in columns_with_reprs or (may_be_written and table.begins_empty):
             location.statement = execution.statement
             advice = "write the values of this column as the engine returns them"
             raise HistoryError(f"{value!r} in the column {name} may be another spelling of a written value: {advice}")
@@ -161,8 +172,8 @@ def _rows(execution: Execution) -> list[Row]:
     result = execution.response.result
     query = execution.query
     columns = execution.table.columns
-    is_whole = query.result_columns in ((), (STAR,))
-    names, labels = (columns, columns) if is_whole else (query.result_columns, query.labels)
+    has_all_columns = query.result_columns in ((), (STAR,))
+    names, labels = (columns, columns) if has_all_columns else (query.result_columns, query.labels)
     if result is None:
         return []
     if type(result) is list and "" not in names:  # The fast path. "" names a constant, as in `select 1`.
@@ -176,8 +187,8 @@ def _rows(execution: Execution) -> list[Row]:
         # A map is one row, or maps the keys of a two-column table to their values.
         result = [result] if is_row or len(columns) != 2 else [*result.items()]
     elif not isinstance(result, list | tuple):
-        may_be_other = type(result) is str or result in (0, 1)  # a printed row, or a count
-        result = [[]] if len(names) > 1 and may_be_other else [[result]]  # `_row` rejects the empty row.
+        may_not_be_cell = type(result) is str or result in (0, 1)  # a printed row, or a count
+        result = [[]] if len(names) > 1 and may_not_be_cell else [[result]]  # `_row` rejects the empty row.
     elif result and not isinstance(result[0], list | tuple | dict):
         result = [result] if len(names) > 1 else [[item] for item in result]
     return [_row(item, names, labels, execution) for item in result]
@@ -191,6 +202,7 @@ def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
     """Name the cells of one row. In `select v as x`, the name is `v` and the label is `x`."""
     columns = execution.table.columns
     if isinstance(cells, dict):
+        # Match the cells by the query's labels, or else by the table's column names, or else by position.
         by_label = {str(label).lower(): cell for label, cell in cells.items()}
         if by_label.keys() >= {*labels}:
             cells = [by_label[label] for label in labels]
@@ -219,15 +231,17 @@ def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
     return row
 
 
-def _require_all_rows(execution: Execution, rows: int) -> None:
+def _require_all_rows(execution: Execution, row_count: int) -> None:
     """Raise HistoryError if a `limit` or `offset` may have hidden rows."""
     query = execution.query
     constants = execution.constants
     keys = execution.listed_keys()
     limit = None if query.limit is None else as_number(constants[query.limit])
     # In SQLite, a negative limit means none.
-    is_below = not isinstance(limit, int) or limit < 0 or rows < limit or (keys is not None and len(keys) <= limit)
-    if not is_below or (query.offset is not None and as_number(constants[query.offset]) != 0):
+    limit_hides_nothing = (
+        not isinstance(limit, int) or limit < 0 or row_count < limit or (keys is not None and len(keys) <= limit)
+    )
+    if not limit_hides_nothing or (query.offset is not None and as_number(constants[query.offset]) != 0):
         raise HistoryError("unsupported SQL (its limit may hide rows): record the range that it covered")
 
 

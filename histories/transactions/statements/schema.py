@@ -49,8 +49,8 @@ def table_of(definition: Definition | None, executions: Sequence[Execution], loc
 def _undeclared_key(columns: Sequence[str], executions: Sequence[Execution]) -> tuple[str, ...]:
     """The first column that is never updated. If there is none, a single row needs no key."""
     assigned = {name for execution in executions for name in execution.query.assigned}
-    if steady := [name for name in columns if name not in assigned]:
-        return (steady[0],)
+    if never_updated := [name for name in columns if name not in assigned]:
+        return (never_updated[0],)
     return () if sum(len(execution.query.inserted) for execution in executions) == 1 else (columns[0],)
 
 
@@ -60,16 +60,16 @@ class _Usage:
     def __init__(self, queries: Sequence[Query], executions: Sequence[Execution]) -> None:
         self.queries = queries
         self.executions = executions
-        starred = [
+        select_star_rows = [
             row
             for execution in executions
             if execution.query.result_columns == (STAR,)
             for row in _result_rows(execution.response.result)
         ]
         names = [name for query in queries for name in (*query.names, query.order) if name]
-        labels = dict.fromkeys(name for row in starred if isinstance(row, dict) for name in row)
+        labels = dict.fromkeys(name for row in select_star_rows if isinstance(row, dict) for name in row)
         self.names = [*dict.fromkeys((*names, *(str(name).lower() for name in labels)))]
-        self.unnamed_rows = [row for row in starred if not isinstance(row, dict)]
+        self.unnamed_rows = [row for row in select_star_rows if not isinstance(row, dict)]
         """The rows of `select *` whose cells have no names."""
         # The numbers of values in inserts without a column list.
         self.insert_widths = {len(row) for query in queries if not query.insert_columns for row in query.inserted}
@@ -88,8 +88,8 @@ class _Usage:
 
         min_width = max(len(self.names), *map(len, self.unnamed_rows[:1]), 1 if self.unnamed_rows else 2)
         width = max(self.insert_widths, default=0) or min_width
-        is_usual = width <= 2 and not any(key in query.insert_columns[1:] for query in self.queries)
-        if key and not is_usual and 0 not in self._likely_positions(key, [*range(width)]):
+        is_key_value_table = width <= 2 and not any(key in query.insert_columns[1:] for query in self.queries)
+        if key and not is_key_value_table and 0 not in self._likely_positions(key, [*range(width)]):
             # The key is not first. Without names, `table_of` rejects the log.
             return tuple(map(str, range(1, width + 1)))
 
@@ -100,23 +100,23 @@ class _Usage:
             positions = [] if name == key else self._likely_positions(name, [*range(bool(key), width)])
             if len(positions) == 1:
                 columns.setdefault(positions[0], name)
-        names = [n for n in self.names if n not in columns.values()]
-        free = {*range(width)} - columns.keys()
-        if len(names) == len(free) == 1:
-            columns[free.pop()] = names[0]
+        unplaced_names = [n for n in self.names if n not in columns.values()]
+        free_positions = {*range(width)} - columns.keys()
+        if len(unplaced_names) == len(free_positions) == 1:
+            columns[free_positions.pop()] = unplaced_names[0]
         return tuple(columns.get(position, str(position + 1)) for position in range(width))
 
     def _key(self) -> str | None:
         """Guess the key column: a conventional name, one that an insert leaves to the engine, or an insert's first."""
         inserts = [query for query in self.queries if query.insert_columns]
-        chosen = [
+        engine_generated = [
             query.result_columns[0]
             for query in inserts
             if query.result_columns and query.result_columns[0] not in (STAR, *query.insert_columns)
         ]
         candidates = [
             *(name for name in KEYS if name in self.names),
-            *chosen,
+            *engine_generated,
             *(query.insert_columns[0] for query in inserts),
         ]
         uses_positions = self.insert_widths or self.unnamed_rows
@@ -140,15 +140,15 @@ class _Usage:
         values: dict[str | int, set[Any]] = defaultdict(set)
         for column, value in self._cells():
             values[column].add(as_number(value) if isinstance(value, str | int | float) else None)
-        shared = {position: len(values[name] & values[position]) for position in positions}
-        best = [position for position in positions if shared[position] == max(shared.values())]
+        shared_counts = {position: len(values[name] & values[position]) for position in positions}
+        best = [position for position in positions if shared_counts[position] == max(shared_counts.values())]
         # Break a tie by the order of an insert that lists all columns.
-        in_lists = (
+        insert_positions = (
             q.insert_columns.index(name)
             for q in self.queries
             if name in q.insert_columns and len(q.insert_columns) == positions[-1] + 1
         )
-        return [position for position in in_lists if position in best][:1] or best
+        return [position for position in insert_positions if position in best][:1] or best
 
     def _cells(self) -> Iterator[tuple[str | int, Any]]:
         """Yield all values, each with its column's name or position."""

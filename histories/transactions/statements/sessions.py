@@ -1,8 +1,15 @@
-"""Groups statements into transactions: by `begin`, `commit` and `rollback` in each session, or by an id.
+"""Groups logged statements into transactions, and decides whether each one committed.
 
-`STEPS` are the kinds of statements that access rows, and `ENDS` are commit and rollback. An error rolls back its
-`statement` or its `transaction`, or makes all statements fail `until the end`, as in PostgreSQL. An unknown error has
-the scope None. Where engines differ, `ask` returns the user's choice, or records an ambiguity and returns a default.
+Statements are grouped by their transaction id, or else by `begin`, `commit` and `rollback` within each session:
+
+    begin, update, commit                    ok
+    begin, update, rollback                  fail
+    begin, update (deadlock), commit         fail, because the error aborted the transaction
+    begin, update, and then the log ends     info (unknown)
+
+Engines differ, for example on a second `begin`. In such cases, a call such as `BEGIN_ENDS.ask` returns the user's
+choice, or records an ambiguity and returns a default. `STEPS` are the kinds of statements that access rows, and `ENDS`
+are commit and rollback.
 """
 
 import re
@@ -28,7 +35,10 @@ from .failed_commits import non_final_commits
 from .statement import AUTOCOMMIT_OFF, AUTOCOMMIT_ON, BEGIN, COMMIT, ENDS, ROLLBACK, STEPS, Statement
 
 _ROLLBACK_SCOPES: Final = ("statement", None, "until the end", "transaction")
-"""The rollback scopes of errors (see `rollback_scope`), narrowest first."""
+"""How much an error rolls back, narrowest first.
+
+None is an unknown error. `until the end` means that all further statements of the transaction fail, as in PostgreSQL.
+"""
 
 _NOT_SQLITE: Final = re.compile(r"(?i)%s\b|%\(|\$\d|\bfor (?:update|share)\b|^\s*set\s")
 
@@ -53,7 +63,12 @@ def transactions_of(statements: Sequence[Statement], builder: MappingBuilder, pa
 
 
 class _Sessions:
-    """Follows the sessions through a log. `running` has their open transactions, `loose` their other statements."""
+    """Groups the statements in one pass over the log.
+
+    Attributes:
+        running: The statements so far of each open transaction that has a `begin` or an id.
+        loose: Each session's statements outside these. They may be autocommitted, or form an implicit transaction.
+    """
 
     def __init__(self, statements: Sequence[Statement], builder: MappingBuilder, path: str) -> None:
         self.statements = statements
@@ -64,12 +79,11 @@ class _Sessions:
         self.has_begins = BEGIN in kinds
         self.has_commits = COMMIT in kinds
         self.has_ids = any(statement.txn is not None for statement in statements)
-        # Ids are global if none begins twice or ends twice.
-        ends = Counter(
+        # Ids are global if none begins twice or ends twice. Otherwise, each session may have its own numbering.
+        boundary_counts = Counter(
             (statement.txn, statement.kind == BEGIN) for statement in statements if statement.kind in (BEGIN, *ENDS)
         )
-        # Otherwise, each session may number its transactions independently.
-        self.are_ids_global = self.has_commits and max(ends.values()) == 1
+        self.are_ids_global = self.has_commits and max(boundary_counts.values()) == 1
         self.retried = non_final_commits(statements, builder)  # Failed commits that leave their transaction open.
         self.sessions_with_ends = {statement.session for statement in statements if statement.kind in ENDS}
         """The sessions that have a commit or a rollback."""
@@ -103,6 +117,7 @@ class _Sessions:
             return
 
         if statement.kind == BEGIN:
+            # A `begin` first closes whatever its session has left open.
             if owner == (None, None) and owner in self.running:
                 advice = "name the field of the session or transaction with --fields client=FIELD or txn=FIELD"
                 raise HistoryError(f"a transaction begins inside another one: {advice}", self.path, statement.line)
@@ -111,22 +126,23 @@ class _Sessions:
             elif owner in self.running:
                 if not BEGIN_ENDS.ask(self.builder):
                     return
-                end = replace(statement, kind=COMMIT if BEGIN_COMMITS.ask(self.builder) else ROLLBACK)
-                yield from self._split([*self.running.pop(owner), end])
+                implied_end = replace(statement, kind=COMMIT if BEGIN_COMMITS.ask(self.builder) else ROLLBACK)
+                yield from self._split([*self.running.pop(owner), implied_end])
                 statement = replace(statement, call=statement.return_ or statement.call)  # it begins after that end
             if session in self.loose:
                 yield from self._without_begin(self.loose.pop(session))
 
-        is_last = statement.kind in ENDS and id(statement) not in self.retried
+        # Add the statement to its group.
+        ends_transaction = statement.kind in ENDS and id(statement) not in self.retried
         if owner in self.running or statement.kind == BEGIN or statement.txn is not None:
             self.running.setdefault(owner, []).append(statement)
-            if is_last:
+            if ends_transaction:
                 yield from self._split(self.running.pop(owner))
         elif self.has_ids:
             yield from _autocommitted([statement])
         else:
             self.loose.setdefault(session, []).append(statement)
-            if is_last:
+            if ends_transaction:
                 yield from self._without_begin(self.loose.pop(session))
 
     def _owner(self, statement: Statement) -> _Owner:
@@ -145,10 +161,10 @@ class _Sessions:
         """Group statements that no `begin` precedes. They form one transaction, unless they are autocommitted."""
         if not any(statement.kind in STEPS for statement in group):
             return
-        alone = len(group) if self._are_autocommitted(group) else self._selects_before_begin(group)
-        yield from _autocommitted(group[:alone])
-        if any(statement.kind in STEPS for statement in group[alone:]):
-            yield from self._split(group[alone:])
+        autocommitted_count = len(group) if self._are_autocommitted(group) else self._selects_before_begin(group)
+        yield from _autocommitted(group[:autocommitted_count])
+        if any(statement.kind in STEPS for statement in group[autocommitted_count:]):
+            yield from self._split(group[autocommitted_count:])
 
     def _selects_before_begin(self, group: Sequence[Statement]) -> int:
         """How many of these statements precede their transaction. Python's sqlite3 begins one at the first change."""
@@ -170,9 +186,9 @@ class _Sessions:
         if not self.has_begins:
             return False
         done = [statement for statement in group if statement.kind in STEPS and statement.outcome != "fail"]
-        # Both choices give the same result, so there is nothing to ask.
-        is_same = not done or (len(done) == 1 and (group[-1].kind, group[-1].outcome) == (COMMIT, "ok"))
-        return is_same or AUTOCOMMIT.ask(self.builder)
+        # The log has begins, but this group has only an end. Ask, unless the choice makes no difference.
+        is_same_either_way = not done or (len(done) == 1 and (group[-1].kind, group[-1].outcome) == (COMMIT, "ok"))
+        return is_same_either_way or AUTOCOMMIT.ask(self.builder)
 
     def _split(self, group: Sequence[Statement]) -> Iterator[Transaction]:
         """Yield the statements as a transaction.
@@ -219,8 +235,8 @@ class _Sessions:
             why = f"cannot determine whether this write is part of the commit that follows: {advice}"
             raise HistoryError(why, self.path, unsure_writes[0].line)
 
-        is_open = unsure_writes or last.outcome == "info" or (needs_end and last.kind != COMMIT)
-        return "info" if is_open else "ok"
+        is_unknown = unsure_writes or last.outcome == "info" or (needs_end and last.kind != COMMIT)
+        return "info" if is_unknown else "ok"
 
 
 def _require_whole_batches(transaction: Transaction, path: str) -> None:

@@ -1,7 +1,12 @@
-"""Converts sqlglot's syntax trees to `Query` and `Definition` objects. Any clause not listed here is rejected.
+"""Parses SQL with sqlglot into `Query` (select, insert, update, delete) and `Definition` (`create table`) objects.
 
-A *shape* has `?` for each constant, as in `select * from t where v > ?`. These become `:p0`, `:p1`, ..., so that a
-query can refer to constants by index. In sqlglot, `node.this` is the main operand, and `unnest()` strips parentheses.
+A query is parsed from its *shape*, which has `?` for each constant, and refers to the constants by index:
+
+    update t set v = v + ? where id = ?
+    assigned = {"v": Formula("v", "+", operand=0)}    where.tests = {"id": "{column} = {1}"}
+
+To carry the indices through sqlglot, the `?` become `:p0`, `:p1`, and so on. Any clause that is not in `_CLAUSES` is
+rejected. In sqlglot's trees, `node.this` is the main operand, and `unnest()` strips parentheses.
 """
 
 import logging
@@ -65,7 +70,7 @@ _HARMLESS: Final = (
 """Built-in functions that change no row, in addition to the ones that sqlglot knows."""
 
 _Test = tuple[exp.Expression, str, Sequence[int]]
-"""A column or its remainder, a comparison operator, and the indices of the constants."""
+"""A comparison as (subject, operator, indices of the constants). The subject is `v` or `v % 3`, and `in` is `=`."""
 
 
 def query_of(shape: str) -> Query | None:
@@ -121,8 +126,8 @@ def _unsupported(why: str) -> HistoryError:
 
 
 def _query(tree: Any) -> Query:
-    table, *others = [node for node in tree.find_all(exp.Table) if not node.find_ancestor(exp.Lock)] or [None]
-    if table is None or others or any(select is not tree for select in tree.find_all(exp.Select)):
+    table, *other_tables = [node for node in tree.find_all(exp.Table) if not node.find_ancestor(exp.Lock)] or [None]
+    if table is None or other_tables or any(select is not tree for select in tree.find_all(exp.Select)):
         raise _unsupported("it has a join or a subquery")
     for node in (tree, table):
         if unknown := [name for name, part in node.args.items() if part and name not in _CLAUSES[type(node)]]:
@@ -131,8 +136,8 @@ def _query(tree: Any) -> Query:
         raise _unsupported("it skips locked rows")
 
     # Remove each unary minus from the tree. Its constant is negated instead.
-    signs = [node for node in tree.find_all(exp.Neg) if isinstance(node.this, exp.Placeholder)]
-    negated = tuple(_required_constant_index(sign.replace(sign.this)) for sign in signs)
+    negations = [node for node in tree.find_all(exp.Neg) if isinstance(node.this, exp.Placeholder)]
+    negated = tuple(_required_constant_index(sign.replace(sign.this)) for sign in negations)
     returning = tree if isinstance(tree, exp.Select) else tree.args.get("returning")
     parts: dict[str, Any] = {"table": _name(table), "negated": negated, "where": _where(tree.args.get("where"))}
     parts |= _result(returning.expressions if returning else [])
@@ -145,9 +150,9 @@ def _query(tree: Any) -> Query:
         return Query(DELETE, **parts)
     if not isinstance(tree.expression, exp.Values):
         raise _unsupported("it has no `values`")
-    named = tuple(column.name.lower() for column in tree.this.expressions)
+    column_names = tuple(column.name.lower() for column in tree.this.expressions)
     rows = tuple(tuple(_term(cell, in_row=False) for cell in row.expressions) for row in tree.expression.expressions)
-    return Query(INSERT, **parts, insert_columns=named, inserted=rows)
+    return Query(INSERT, **parts, insert_columns=column_names, inserted=rows)
 
 
 def _name(table: exp.Table) -> str:
@@ -257,11 +262,13 @@ def _where(clause: Any) -> Where:
             else:
                 opaque.append(f"({_text(part)})")
     # (column, sign, indices) of the tests without `%`. They give `Where.listed` and `Where.compared`.
-    plain = [(name, *test[1:]) for name, own in by_column.items() for test in own if _column(test[0])]
+    direct_tests = [
+        (name, *test[1:]) for name, column_tests in by_column.items() for test in column_tests if _column(test[0])
+    ]
     return Where(
-        {name: " and ".join(map(_template, own)) for name, own in by_column.items()},
-        {name: tuple(indices) for name, sign, indices in plain if sign == "=" and len(by_column[name]) == 1},
-        {index: name for name, _, indices in plain for index in indices if index != NULL_INDEX},
+        {name: " and ".join(map(_template, column_tests)) for name, column_tests in by_column.items()},
+        {name: tuple(indices) for name, sign, indices in direct_tests if sign == "=" and len(by_column[name]) == 1},
+        {index: name for name, _, indices in direct_tests for index in indices if index != NULL_INDEX},
         " and ".join(opaque),
         tuple(constant),
     )
@@ -320,6 +327,7 @@ def _as_in_list(alternatives: Sequence[list[_Test]]) -> list[_Test]:
 
 
 def _plain_tests(node: Any) -> list[_Test]:
+    """Convert `is null`, `in`, `between` or a comparison with a constant. `5 < v` becomes `v > 5`."""
     if isinstance(node, exp.Is) and isinstance(node.expression, exp.Null):
         return [(node.this.unnest(), "=", [NULL_INDEX])] if _column(node.this) else []
     if isinstance(node, exp.In) and node.expressions:
@@ -356,14 +364,14 @@ def _definition(schema: Any) -> Definition:
         *schema.find_all(exp.UniqueColumnConstraint),
     ]
     defaults = {name: value for name, column in columns.items() if (value := _default(column)) is not None}
-    changing = (exp.ComputedColumnConstraint, exp.OnUpdateColumnConstraint)
+    generated_constraints = (exp.ComputedColumnConstraint, exp.OnUpdateColumnConstraint)
     cascades = (node for node in schema.find_all(exp.Reference) if re.search(r"(?i)\b(?:cascade|set)\b", node.sql()))
     return Definition(
         _name(schema.this),
         tuple(columns),
         _columns_of_key(keys[0]) if keys else (),
         defaults,
-        frozenset(name for name, column in columns.items() if column.find(*changing)),
+        frozenset(name for name, column in columns.items() if column.find(*generated_constraints)),
         frozenset(_name(table) for reference in cascades for table in reference.find_all(exp.Table)),
         {name: _kind_of_type(declared) for name, column in columns.items() if (declared := column.args.get("kind"))},
         len({*map(_columns_of_key, keys)}) > 1,

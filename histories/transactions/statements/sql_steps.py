@@ -1,8 +1,11 @@
-"""Converts SQL statements and their responses to transaction steps.
+"""Runs the stages that convert SQL statements and their responses to the reads and writes (*steps*) of transactions.
 
-An `Execution` is a statement with its parsed query and its constants. A step reads or writes a *register*: a whole row
-if the table `is_plain`, and otherwise one cell. Only *observed* columns, whose values affect some response, are
-checked. Assigning to `location.statement` sets the line that a HistoryError will name.
+For example, `update t set v = 11 where id = 1` is parsed into an `Execution`: the query `update t set v = ? where id =
+?` with the constants 11 and 1. All executions on `t` together show that its key is `id`, and that `v` is read
+somewhere. With a row count of 1, the statement then gets the steps `exists 1, w 1 11`.
+
+A step accesses a *register*: a whole row if `table.is_plain`, and otherwise one cell. Assigning to `location.statement`
+sets the line that a HistoryError will name.
 """
 
 from collections import defaultdict
@@ -48,12 +51,15 @@ def add_steps(statements: list[Statement], builder: MappingBuilder, path: str) -
     """
     undo_escapes(statements, builder)
     with ErrorLocation(path) as location:
+        # Parse the statements and group them by table. Each name must refer to exactly one table.
         executions = _parse_executions(statements, builder, location)
         by_table: dict[str, list[Execution]] = defaultdict(list)
         for execution in without_setup(statements, executions, location):
             by_table[execution.query.table].append(execution)
         _require_distinct(by_table, location)
         require_one_scope(statements, by_table, location)
+
+        # For each table, find its schema, choose the columns to check, and build the steps.
         is_collated = has_collation(statements)
         definitions = definitions_in(statements, by_table, location)
         unchecked_reason = ""
@@ -73,7 +79,8 @@ def _parse_executions(statements: list[Statement], builder: MappingBuilder, loca
     parsed = cache(query_of)
     parameters = first_field(builder, "input")
     split = cache(sql.split)
-    batches: list[list[Execution] | None] = []  # Each statement's executions, or None for one such as `commit`.
+    # Each statement's executions: several for `executemany`, [] for `select 1`, and None for one such as `commit`.
+    batches: list[list[Execution] | None] = []
     for statement in with_deadline_checks(statements):
         if statement.kind in STEPS or is_select_without_table(statement, builder.options):
             location.statement = statement
@@ -138,14 +145,16 @@ def _split_batch(batch: Sequence[Execution], response: StatementResult) -> None:
     if not first.query.result_columns and results.count_in(result) is not None:
         result = None  # DuckDB's row has the count of the last execution only
     has_row_each = isinstance(result, list | tuple) and len(result) == len(batch)
-    share = len(first.query.inserted) or 1  # The rows per execution.
-    is_even = count in (None, 0, share * len(batch)) or (first.query.verb == INSERT and count == share)
-    if first.statement.outcome == "ok" and not (is_even and (has_row_each or not result)):
+    rows_per_execution = len(first.query.inserted) or 1
+    divides_evenly = count in (None, 0, rows_per_execution * len(batch)) or (
+        first.query.verb == INSERT and count == rows_per_execution
+    )
+    if first.statement.outcome == "ok" and not (divides_evenly and (has_row_each or not result)):
         raise HistoryError(UNEVEN_BATCH)
     for index, execution in enumerate(batch):
         execution.statement = replace(execution.statement, is_in_batch=True)
         # A total of None or 0 applies to each execution.
-        execution.response = StatementResult(count and share, [result[index]] if has_row_each else None)
+        execution.response = StatementResult(count and rows_per_execution, [result[index]] if has_row_each else None)
 
 
 def _require_distinct(by_table: dict[str, list[Execution]], location: ErrorLocation) -> None:
@@ -183,6 +192,7 @@ def _has_inserts(executions: Sequence[Execution]) -> bool:
 
 
 def _makes_keys(execution: Execution) -> bool:
+    """Whether the statement can create a key: it is an insert, or an update of a key column."""
     return execution.query.verb == INSERT or not execution.query.assigned.keys().isdisjoint(execution.table.key)
 
 
@@ -209,15 +219,19 @@ def _choose_columns(
     builder: MappingBuilder,
     location: ErrorLocation,
 ) -> str:
-    """Set `table.observed`. If some columns cannot be checked, return the reason, and otherwise ""."""
+    """Set `table.observed`, the columns to check: those whose values affect some response.
+
+    These are the columns that are returned or tested, and those from which they are computed. If some of them cannot be
+    checked, return the reason, and otherwise "".
+    """
     queries = {execution.query: execution for execution in executions}
     observed = {
         name for names in {tuple(execution.rows[0]) for execution in executions if execution.rows} for name in names
     }
     observed |= {name for query in queries for name in query.where.tests}
     # An update that counted no rows may have found its new values there already.
-    unchanged = {execution.query for execution in executions if execution.response.count == 0}
-    observed |= {name for query in unchanged for name, term in query.assigned.items() if type(term) is int}
+    zero_count_queries = {execution.query for execution in executions if execution.response.count == 0}
+    observed |= {name for query in zero_count_queries for name, term in query.assigned.items() if type(term) is int}
     # (query, target, source) for each assignment such as `a = b + 1`.
     formulas = [
         (query, name, term.column)
@@ -236,7 +250,8 @@ def _choose_columns(
                 f"the engine computes the column {name}, so it cannot be checked: select the other columns"
             )
 
-    # Without `returning`, a computed value is known only if the old value is.
+    # Without `returning`, a computed value is known only if the old value is. If that cannot be determined, stop
+    # checking the column, and all columns that are computed from it.
     computed = {name for query, name, _ in formulas if name in observed and not _returns(query, name)}
     unchecked_reason = ""
     if computed and (not table.begins_empty or COMPUTED_IN_ORDER.user_choice(builder) is False):
@@ -259,7 +274,8 @@ def _returns(query: Query, column: str) -> bool:
 
 
 def _add_steps(table: Table, executions: Sequence[Execution], builder: MappingBuilder, location: ErrorLocation) -> None:
-    # `has_primary_key` is None unless the log creates the table. If it also fills it, an extra row is a violation.
+    # If each cell is a register, all rows must come from the log's inserts. A row from elsewhere is a violation if the
+    # log creates the table (`has_primary_key` is not None) and fills it. Otherwise, the log is incomplete.
     is_set_up = table.begins_empty or (table.has_primary_key is not None and _has_inserts(executions))
     if not table.is_plain and not is_set_up and (older := _first_with_preexisting_row(executions, location)):
         location.statement = older.statement

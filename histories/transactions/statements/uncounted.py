@@ -1,4 +1,9 @@
-"""Decides whether an update or a delete found its row, if the log lacks the number of rows that it changed."""
+"""Decides whether an update or a delete found its row, if the log lacks the number of rows that it changed.
+
+`update t set v = 5 where id = 1` succeeds even if row 1 is missing, but then writes nothing. Assuming a write could
+give a false violation, so `_Rows.was_found` looks for evidence, such as a read of that 5. A statement's `steps` are its
+reads and writes, as (kind, key, value) tuples.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
@@ -39,7 +44,7 @@ def resolve_changes(transactions: Sequence[Transaction], builder: MappingBuilder
 
 
 class _Rows:
-    """The log's evidence of when each row existed."""
+    """Evidence of when each row existed. `writes` counts the written (key, value) pairs, and `seen` has those read."""
 
     def __init__(self, transactions: Sequence[Transaction]) -> None:
         self.writes: Counter[tuple[Value, Value]] = Counter()
@@ -75,10 +80,10 @@ class _Rows:
         # Its value was read, and no other statement wrote it.
         if f == WRITE and (key, value) in self.seen and self.writes[key, value] == 1:
             return True
-        if known := [*_presence(key, transaction, statement)]:
-            return known[-1]
-        others = (delete for delete in self.deletes[key] if delete is not statement)
-        if any(_begin(delete) <= _end(statement) for delete in others):  # The row may have been deleted first.
+        if presence_in_transaction := [*_presence(key, transaction, statement)]:
+            return presence_in_transaction[-1]
+        other_deletes = (delete for delete in self.deletes[key] if delete is not statement)
+        if any(_begin(delete) <= _end(statement) for delete in other_deletes):  # The row may have been deleted first.
             return None
         if key not in self.inserted:  # If the row was read but never inserted, it existed from the start.
             return True if key in self.keys_seen else None
@@ -92,10 +97,10 @@ def _presence(key: Value, transaction: Transaction, until: Statement) -> Iterato
         if statement is until:
             return
         steps: Any = statement.steps if statement.outcome == "ok" else ()
-        for f, on, value in steps:
+        for f, step_key, value in steps:
             if f == SCAN and key in dict(value):
                 yield True
-            elif f != SCAN and on == key:
+            elif f != SCAN and step_key == key:
                 yield f == EXISTS or value is not None
 
 
