@@ -1,4 +1,8 @@
-"""Counts the work of each search strategy, and picks the one that is furthest behind its share."""
+"""Counts the work of each search strategy, and picks the one that is furthest behind its share.
+
+For example, random faults have a share of 1 and quorum churn a share of 2. If they have cost 1,000 and 1,600 operations
+so far, their work per share is 1,000 and 800, so churn runs next.
+"""
 
 from collections import Counter
 from collections.abc import Collection, Sequence
@@ -39,7 +43,9 @@ class WorkLedger:
         self.kinds = kinds
         self._tried_sites = {*tried}
         self._point_weight = search_tuning.APPLICATION_CRASH_POINT_COST if is_application else 1
-        """The factor by which crash-point and suspension runs are charged. A larger one makes them rarer."""
+        """The cost factor of crash-point and suspension runs. It makes them rare for an application, whose files mostly
+        belong to a well-tested database.
+        """
         self._work: Counter[RunKind] = Counter()
         self._last_work: dict[RunKind, int] = {}
         # `has_sites`: some run changed a file, so crash points (*sites*) exist. `_is_exhausted`: few are left to try.
@@ -70,10 +76,11 @@ class WorkLedger:
         """Return the strategy furthest behind its share. An unfinished run is assumed to cost as much as the last."""
 
         def work(kind: RunKind) -> float:
-            so_far = self._work[kind] + (started_runs[kind] - self.runs[kind]) * self._expected_work(kind)
+            """Return the strategy's work per share."""
+            done_and_running = self._work[kind] + (started_runs[kind] - self.runs[kind]) * self._expected_work(kind)
             weight = self._point_weight if kind in ("aimed", "stall") else 1
-            head_start = (weight - 1) * self._expected_work("drawn")  # so that a rare kind does not come first
-            return head_start + weight * so_far / search_tuning.SHARES[kind]
+            handicap = (weight - 1) * self._expected_work("drawn")  # so that a rare kind does not come first
+            return handicap + weight * done_and_running / search_tuning.SHARES[kind]
 
         kinds: list[RunKind] = [kind for kind in self.kinds if kind not in self.avoided]
         # Without churn, a store gets at least as many crash-point runs as random ones while new points remain.
@@ -89,14 +96,12 @@ class WorkLedger:
         return min(kinds, key=work) if kinds else "drawn"
 
     def _has_few_sites_left(self, coverage: RunCoverage) -> bool:
-        """Return whether few crash points are left to try.
-
-        Early runs do not decide this, because the first omits some moves. Untried points may be unreachable.
-        """
-        new_sites = set(coverage.tried) - self._tried_sites
-        if coverage.untried:
-            return self.runs["aimed"] > search_tuning.UNTRIED_SITE_RUNS and not new_sites
-        return self.runs["aimed"] > 1 and len(new_sites) < search_tuning.MIN_FAULTS_PER_ROUND
+        """Return whether few crash points are left to try, given the latest crash-point run."""
+        newly_tried = set(coverage.tried) - self._tried_sites
+        if coverage.untried:  # Some known points remain. They may be unreachable, so give up once progress stops.
+            return self.runs["aimed"] > search_tuning.UNTRIED_SITE_RUNS and not newly_tried
+        # The first run does not decide this, because it skips the expensive ways to reach new points.
+        return self.runs["aimed"] > 1 and len(newly_tried) < search_tuning.MIN_FAULTS_PER_ROUND
 
     def _expected_work(self, kind: RunKind) -> int:
         return self._last_work.get(kind) or max(self._last_work.values(), default=1)

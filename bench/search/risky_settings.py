@@ -1,11 +1,13 @@
-"""Classifies failures that follow a *risky move*, which reaches rare code but may also break a correct server.
+"""Decides whether a failure is a bug, or only the effect of a *risky move* by the search.
 
-Skipping time can expire a lease, and a large value may not fit into a column. Reruns decide the outcome:
+There are two such moves. Skipping time triggers daily timers, but can expire a lease. Large values trigger compactions,
+but may not fit into a column. Either can thus hit a legitimate *limit* of a correct server. Reruns decide, in order:
 
-    the run also fails without the move      a failure
-    the move alone causes the failure        ignored, with a warning (but see `Risk.ignores_violations`)
-    no server limit can explain it           a failure
-    otherwise                                unknown
+    1. the run also fails without the move       a failure
+    2. the move alone causes the failure         ignored, with a warning (but see `Risk.ignores_violations`)
+    3. no server limit can explain it            a failure
+    4. another seed fails without the move       a failure
+    otherwise                                    unknown
 """
 
 from collections.abc import Callable
@@ -60,17 +62,25 @@ def assess_risk(result: RunResult, risk: Risk, run: Run) -> RiskAssessment:
     """Classify a failure after a risky move, using control runs."""
     failure = failure_of(result)
     assert failure is not None
+
+    # 1. Without the move.
     without_move = run(risk.without(result.test))
     if has_same_failure(result, without_move):
         return RiskAssessment("failure", without_move, without_move)
-    alone = run(risk.alone(result))
-    failures_alone = _all_failures(alone)
+
+    # 2. With only the move.
+    move_alone = run(risk.alone(result))
+    failures_alone = _all_failures(move_alone)
     if any(map(failure.is_related, failures_alone)):
         is_ignored = risk.ignores_violations or failure.kind != "answer"  # "answer": an incorrect response
-        return RiskAssessment("excused" if is_ignored else "unknown", alone, without_move)
-    if not failures_alone and not risk.may_be_limit(result, alone, run):
+        return RiskAssessment("excused" if is_ignored else "unknown", move_alone, without_move)
+
+    # 3. The move alone is harmless, and no limit fits this failure.
+    if not failures_alone and not risk.may_be_limit(result, move_alone, run):
         return RiskAssessment("failure", result, without_move)
-    for _ in range(OTHER_SEEDS):  # The run without the move may have passed by chance.
+
+    # 4. The run without the move may have passed by chance.
+    for _ in range(OTHER_SEEDS):
         if not without_move.found_by:
             without_move = run(replace(without_move.test, seed=without_move.test.seed + 1))
     if has_same_failure(result, without_move):
@@ -122,7 +132,11 @@ def _only_skips(result: RunResult) -> Test:
 
 
 def _may_be_deadline(result: RunResult, alone: RunResult, run: Run) -> bool:
-    """A deadline does not depend on the step at which a server was stopped. So plain restarts would show it too."""
+    """Return whether an expired deadline may explain the failure.
+
+    A deadline does not depend on the exact call at which a server was stopped. So it is ruled out if the run had
+    crash-point faults, and passes with plain restarts instead.
+    """
     if not any(effect.place for effect in faults_before_failure(result)):  # No fault began at a crash point.
         return True
     restart: tuple[Move, ...] = ("oversleep",)  # skips the time while a server is down

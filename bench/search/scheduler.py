@@ -1,15 +1,18 @@
-"""Divides a search among its strategies. The caller plans a run with `next_test`, and reports its result to `learn`.
+"""Chooses the strategy (*kind*) of each run in a search: the one that is furthest behind its share of the work.
 
-The next run uses the strategy (*kind*) that is furthest behind its share. Work is counted, not timed, and each run
-depends on a fixed set of earlier runs. A search is therefore reproducible on any machine and with any number of
-workers.
+For each run, the caller waits for `is_ready`, gets a plan from `next_test`, and reports the result to `learn`.
 
-Runs with certain fixed numbers are *independent*: they use random faults regardless of earlier results. Idle workers
-start them early, which changes the order of the runs but not their plans.
+Runs execute in parallel, but a search must be the same on any machine and with any number of workers. So work is
+counted, not timed, and each plan uses the results of a fixed set of earlier runs, even if more have finished:
 
-For example, the strategy of run 20 depends on the work of runs 0 to 14, so runs 15 to 19 may still be running. The
-ledger takes runs in order, so `ledger.runs.total()` is the number of the first run that it lacks. A crash-point run
-("aimed") also waits for earlier crash-point runs, whose points it needs in the table.
+- The *ledger* sums up each strategy's work. It lags behind: the strategy of run 20 depends on runs 0 to 14, so runs 15
+  to 19 may still be running.
+- The *table* counts the tries of each crash point. It lags too: the ninth crash-point run ("aimed") sees the first six.
+- Runs with certain fixed numbers are *independent*. They always use random faults ("drawn"), so idle workers can start
+  them early.
+
+The ledger and the table take runs in order. Their counts, `ledger.runs.total()` and `table.runs`, are therefore also
+the position of the next run to add: among all runs, and among the crash-point runs.
 """
 
 from collections.abc import Collection, Sequence
@@ -96,15 +99,15 @@ class Scheduler:
         return self._table
 
     def _kind_of(self, number: int) -> RunKind:
-        """Return a run's strategy. A resumed campaign recomputes the same strategies for its earlier runs."""
+        """Return a run's strategy, deciding earlier ones first if needed. A resumed campaign gets the same ones."""
         if self._is_independent(number):
             return "drawn"
         ledger = self._ledger
         for undecided in range(len(self._kinds), number + 1):
             for known in range(ledger.runs.total(), _known_run_count(undecided)):
                 ledger.add(self._kinds[known], *self._outcome(known))
-            begun = {kind: len(runs) for kind, runs in self._runs.items()}
-            self._kinds.append("drawn" if self._is_independent(undecided) else ledger.next_strategy(begun))
+            started_runs = {kind: len(runs) for kind, runs in self._runs.items()}
+            self._kinds.append("drawn" if self._is_independent(undecided) else ledger.next_strategy(started_runs))
             self._runs[self._kinds[-1]].append(undecided)
         return self._kinds[number]
 
@@ -122,7 +125,10 @@ class Scheduler:
         return self._kinds[-1:] == ["aimed"] and not all(run in self._outcomes for run in self._prerequisite_runs())
 
     def _prerequisite_runs(self) -> list[int]:
-        """Return the crash-point runs to add to the table before the latest is planned. Early runs need all of them."""
+        """Return the runs that the table still needs before the latest crash-point run can be planned.
+
+        These are the earlier crash-point runs, except the newest 1/OVERLAP of them, which may still be running.
+        """
         earlier = len(self._runs["aimed"]) - 1
         return self._runs["aimed"][self._table.runs : earlier - earlier // search_tuning.OVERLAP]
 

@@ -1,7 +1,9 @@
 """Runs candidate tests within the shrinking budget, and keeps the smallest run that reproduces the failure.
 
-In this module, a test *fails* if it reproduces the original failure, which is the desired outcome. `try_in_order` stops
-at the first such test. `run_reduction` continues, and sends each outcome back to the generator (see passes.py).
+In this module, a test *fails* if it reproduces the original failure, which is the desired outcome. For example,
+`try_in_order([a, b], seeds=2)` runs `a` with its own seed and the seeds 0 and 1, then `b` likewise, and stops at the
+first failure. `run_reduction` takes candidates from a generator instead, sends it each outcome, and continues after a
+failure. Both skip the tests that have already run.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -102,7 +104,7 @@ class ShrinkAttempts:
             for fails in self._with_each_seed(test, seeds, partial(copy, remaining)):
                 if fails:
                     return True
-                # A stale read may now look like a lost write. One more write and read can restore it.
+                # If shrinking made a stale read look like a lost write, retry with one more write and read.
                 if any(self._fails(extended, ()) for extended in with_later_value(self.original, self._latest)):
                     return True
         return False
@@ -119,7 +121,8 @@ class ShrinkAttempts:
         """Try the candidates of one reduction, each with the last failing seed and up to `seeds` others."""
         outcomes: list[bool] = []
 
-        def with_latest_seed(test: Test) -> Test:  # A step does not learn which seed made its proposal fail.
+        # The reduction does not know which seed made its last candidate fail.
+        def with_latest_seed(test: Test) -> Test:
             return replace(test, seed=self.smallest.test.seed)
 
         def later() -> Iterator[Test]:
@@ -144,11 +147,12 @@ class ShrinkAttempts:
         return (self._fails(candidate, upcoming()) for candidate in self._untried(test, seeds) if self.events_left > 0)
 
     def _untried(self, test: Test, seeds: int) -> Iterator[Test]:
-        """The test with its own seed, and with the others."""
+        """Yield the test with its own seed and with each seed below `seeds`, skipping those that have run."""
         seeded = (replace(test, seed=seed) for seed in dict.fromkeys((test.seed, *range(seeds))))
         return (candidate for candidate in seeded if run_id(candidate) not in self.checkpoint.tried)
 
     def _fails(self, test: Test, later: Iterable[Test]) -> bool:
+        """Run one attempt and charge it to the budget. If it fails, adopt it as the smallest run and return True."""
         cost = expected_cost(test, self.smallest)
         # Saving the smallest run takes one more rerun.
         reserve = cost if self.result is None else self.result.cpu_seconds

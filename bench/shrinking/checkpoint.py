@@ -1,4 +1,10 @@
-"""Stores shrinking progress in the run directory, so that a later command can resume it."""
+"""Saves the progress of shrinking in a run's `shrinking.json`, so that a later command can resume it.
+
+Shrinking applies a fixed list of *passes*, each of which tries smaller versions of a failing test. Suppose that time
+runs out in the fourth pass. The checkpoint then has `passes=3`, the `smallest` failing test, and the tests already
+`tried`. The next command reruns `smallest` to confirm that it still fails, and restarts the fourth pass without the
+tried tests.
+"""
 
 from contextlib import suppress
 from pathlib import Path
@@ -20,23 +26,23 @@ FORMAT: Final = 1
 
 
 class Checkpoint(msgspec.Struct, kw_only=True):
-    """The content of `shrinking.json`. It only saves work: the smallest test is run again before it is believed."""
+    """The content of `shrinking.json`. Its progress counts only while `provenance` and `event_log` match the run."""
 
     format: int = FORMAT
     provenance: Provenance | None = None  # the versions and hashes of the code under test
     event_log: str = ""
-    """The hash of the run that is shrunk."""
+    """The hash of the failed run's event log, which identifies that run."""
     smallest: Test | None = None
     original: Test | None = None
-    """The test that found the failure, if this run is itself a result of shrinking."""
+    """Set only in the directory of a shrunk run: the test that it was shrunk from. See `save_original`."""
     passes: int = 0
-    """The number of passes of the schedule that are complete."""
+    """The number of completed passes, in the order of pass_order.py."""
     tried: set[str] = set()
-    """The ids of the tests that have run."""
+    """The run ids of the candidate tests so far, whether they failed or passed."""
     seconds: float = 0.0
-    """The largest `--shrink-time` that was given to the run."""
+    """The largest `--shrink-time` so far. `splitbrain explain` shrinks the run again only if it has more time."""
     finished: bool = False
-    """Whether that time was enough."""
+    """Whether all passes completed, so that more time would not help."""
 
     def save(self, directory: Path) -> None:
         """Write the checkpoint. Ignore an unwritable directory, such as a CI artifact."""
@@ -54,7 +60,7 @@ def read_checkpoint(directory: Path) -> Checkpoint:
 
 
 def checkpoint_of(result: RunResult, directory: Path) -> Checkpoint:
-    """Return the stored checkpoint, or a new one if the code or the run has changed since it was written."""
+    """Return the checkpoint from which to shrink the run. Discard its progress if the code or the run has changed."""
     stored = read_checkpoint(directory)
     provenance = provenance_of(result.test)
     is_current = (stored.provenance, stored.event_log) == (provenance, result.record.event_log)
@@ -63,5 +69,5 @@ def checkpoint_of(result: RunResult, directory: Path) -> Checkpoint:
 
 
 def save_original(original: Test, directory: Path) -> None:
-    """Store the original test with a shrunk run, because `--emit-test` writes both."""
+    """Record the unshrunk test in a shrunk run's directory, so that a later `--emit-test` can write both tests."""
     msgspec.structs.replace(read_checkpoint(directory), original=original).save(directory)

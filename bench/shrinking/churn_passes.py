@@ -1,11 +1,15 @@
-"""Shrinks a quorum churn plan by removing and simplifying its steps, the *scenes* of `Plan.walk`.
+"""Proposes smaller versions of a failing quorum churn plan.
 
-Removing a fault changes all later elections, so faults with fixed times and servers would miss their targets. Scenes
-still work, because they wait for packets and select servers by role. They are therefore reduced first, and the other
-passes start from a small run.
+Such a plan (`Plan.walk`) is a list of *scenes*. In each, clients may write, and then one server leaves and another
+returns. If a run fails after scene 30 of 70, the candidates include:
 
-A *tail* is the last few scenes before the failure. A *lighter* scene has fewer writes, including the `stranded` ones
-that go to the server that is cut off.
+- a *tail*, such as scenes 27 to 30;
+- a *window*, such as scenes 9 to 16, around the write that was lost;
+- *lighter* scenes with fewer writes, including the `stranded` ones that go to the server that is cut off.
+
+This comes before the other passes, which pin each fault's time and server. Removing such a fault changes all later
+elections, so the remaining faults miss their targets. Scenes still work, because they wait for packets and select
+servers by role.
 """
 
 from bisect import bisect_left
@@ -53,6 +57,7 @@ def tails_before_damage(result: RunResult, fails: Callable[[Test], bool]) -> lis
     """
     scenes = result.plan.walk
     lengths = range(completed_scene_count(result))
+    # The keys should read False, …, False, True, …, True, so this finds the first length that fails.
     shortest = bisect_left(lengths, True, lo=1, key=lambda length: fails(_with_scenes(result, scenes[:length])))
     return [
         _with_scenes(result, _startable(scenes[:shortest][-length:])) for length in search_tuning.LOCALIZATION_TAILS
@@ -73,8 +78,8 @@ def churn_windows(result: RunResult) -> Iterator[Test]:
     failure = failure_of(result)
     if len(scenes) <= MAX_SHORT_SCENES or failure is None:
         return
-    suspects = [_scenes_until(result, op.completed or op.invoked) for op in failure.operations]
-    for middle in (*suspects, *range(completed_scene_count(result), 0, -WINDOW_RADIUS)):
+    suspect_positions = [_scenes_until(result, op.completed or op.invoked) for op in failure.operations]
+    for middle in (*suspect_positions, *range(completed_scene_count(result), 0, -WINDOW_RADIUS)):
         yield _with_scenes(result, _startable(scenes[max(0, middle - WINDOW_RADIUS) : middle + WINDOW_RADIUS]))
 
 
@@ -147,13 +152,16 @@ def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:
         if len(tail := _startable(scenes[-length:])) < len(scenes):
             yield from ((tail, seed + offset) for offset in range(search_tuning.LOCALIZATION_SEEDS))
     failure = failure_of(result)
-    # The failure showed only after all faults had ended.
+
+    # If the failure showed only after all faults had ended, any scene may have caused it. Try each half.
     shows_late = failure is not None and failure.time > (result.record.healed_at or failure.time)
-    if shows_late and len(scenes) > 1:  # Any scene may have done the harm.
+    if shows_late and len(scenes) > 1:
         yield scenes[: len(scenes) // 2], seed
         yield _startable(scenes[len(scenes) // 2 :]), seed
-    if len(scenes) < len(all_scenes):
+    if len(scenes) < len(all_scenes):  # Drop only the scenes after the failure.
         yield scenes, seed
+
+    # Only a short plan is also tried with lighter scenes, and without each single scene.
     if len(scenes) > MAX_SHORT_SCENES:
         return
     for max_writes in search_tuning.LOCALIZATION_WRITES:

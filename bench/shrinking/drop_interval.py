@@ -40,6 +40,7 @@ def fault_intervals(hints: FailureHints, test: Test) -> list[Interval]:
     for start, stop in sorted(hints.spans.values()):
         if start >= busy_until and 0 <= start - started_at < test.time:
             starts.append(start - started_at)
+        # A kill's span includes the restart, so ignore an overlap in the last LEAD_NS of a span.
         busy_until = max(busy_until, start + 1, stop - LEAD_NS)
     return list(pairwise((*starts, test.time)))
 
@@ -83,6 +84,7 @@ def without_intervals(hints: FailureHints, test: Test, intervals: Collection[Int
         return not any(begin <= time < end for begin, end in removed)
 
     def shifted(time: int) -> int:
+        """Subtract the time removed before `time`. Without the interval (2, 5), 7 becomes 4, and 3 becomes 2."""
         return time - sum(min(time, end) - begin for begin, end in removed if begin < time)
 
     def start_of(fault: Fault) -> int:
@@ -94,9 +96,9 @@ def without_intervals(hints: FailureHints, test: Test, intervals: Collection[Int
         return replace(fault, at=at, lasts=max(1, shifted(start + fault.lasts) - shifted(start)))
 
     # Faults during startup (`in_first_start`) always stay. Those during recovery (`after_heal`) are not moved.
-    plain = with_timed_faults(hints, test).schedule
+    timed = with_timed_faults(hints, test).schedule
     faults = tuple(
-        fault if fault.after_heal else moved(fault) for fault in plain if fault.in_first_start or stays(start_of(fault))
+        fault if fault.after_heal else moved(fault) for fault in timed if fault.in_first_start or stays(start_of(fault))
     )
     remaining = (request for request in test.requests if request.at is None or stays(request.at))
     requests = tuple(

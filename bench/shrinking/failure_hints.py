@@ -1,8 +1,11 @@
-"""Locates the failure in a run: its operations, its time interval and its faults.
+"""Works out which operations, times and faults of a run probably matter to its failure, so that shrinking keeps them.
 
-Shrinking uses these hints to guess what to keep. A *pinned* test lists its faults and requests explicitly. Its requests
-without a time (`at`) are sent after the faults. A *request fault* delays or drops one request of an application. A
-failure of the kind "check" comes from one of the system's own checks, so it has a message but no counterexample.
+For example, a write at 4.0 s is missed by a read that returns at 4.6 s. These two operations are the `evidence`, and
+the failure lies between `begin` = 4.0 s and `end` = 4.6 s. Hints are only guesses: a rerun confirms each smaller test.
+
+A *pinned* test lists its faults and requests explicitly. Running a request produces an operation. Requests without a
+time (`at`) are sent after the faults. A failure of the kind "check" comes from one of the system's own checks, so it
+has a message but no counterexample.
 """
 
 from collections import defaultdict, deque
@@ -55,8 +58,8 @@ def hints_of(result: RunResult) -> FailureHints:
     begun = sorted(
         (effect for effect in record.effects if effect.started is not None), key=lambda effect: effect.started or 0
     )
-    before_history = {fault.unit for fault in result.plan.faults if fault.in_first_start}
-    begun = [effect for effect in begun if effect.unit not in before_history]
+    startup_faults = {fault.unit for fault in result.plan.faults if fault.in_first_start}
+    begun = [effect for effect in begun if effect.unit not in startup_faults]
     spans = {effect.unit: (effect.started or 0, effect.stopped or record.ended_at) for effect in begun}
     failure = failure_of(result)
     evidence, end = _locate(failure, result, spans)
@@ -66,13 +69,14 @@ def hints_of(result: RunResult) -> FailureHints:
         last_fault_start, _ = spans[point_faults[-1]]
         begin = min(begin, last_fault_start)
     delays = {fault.unit: fault.delay for fault in result.plan.faults if fault.family in REQUESTS}
-    # A request fault ends `delay` after it hits. Its `count` is 0 if it never did.
-    caught = {
+    # A *request fault* delays or drops one request of an application, and ends `delay` after it hits. Its `count` is 0
+    # if it never did.
+    hit_at = {
         effect.unit: spans[effect.unit][1] - delays[effect.unit]
         for effect in begun
         if effect.count and effect.unit in delays
     }
-    return FailureHints(result, failure.kind if failure else None, evidence, begin, end, spans, point_faults, caught)
+    return FailureHints(result, failure.kind if failure else None, evidence, begin, end, spans, point_faults, hit_at)
 
 
 def suspected_requests(hints: FailureHints) -> Iterator[set[int]]:
@@ -90,14 +94,16 @@ def suspected_requests(hints: FailureHints) -> Iterator[set[int]]:
     yield probes if hints.kind == "liveness" else requests_where(lambda op: op.index in evidence)
     if hints.kind == "check":  # The operation may have raced with another.
         yield requests_where(lambda op: any(_overlap(op, named) for named in hints.evidence))
-    # A fault may have caught the messages of an operation. After a refusal, a client may turn to another server.
-    caught = requests_where(lambda op: any(op.invoked <= time <= (op.completed or time) for time in fault_boundaries))
-    yield caught | requests_where(lambda op: op.process in clients and bool(op.error))
-    # With fewer requests another server may be elected, and then another client's request shows the failure.
+    # Requests in flight as a fault began or ended. Also errors, after which a client may turn to another server.
+    in_flight = requests_where(
+        lambda op: any(op.invoked <= time <= (op.completed or time) for time in fault_boundaries)
+    )
+    yield in_flight | requests_where(lambda op: op.process in clients and bool(op.error))
+    # Later requests on the same keys. If a smaller test elects another leader, one of them may show the failure.
     yield requests_where(lambda op: op.key in keys and op.invoked >= hints.begin)
-    # The requests under a fault decide at which server each client waits.
+    # Requests during any fault. They decide at which server each client waits.
     yield requests_where(lambda op: any(start <= op.invoked <= stop for start, stop in hints.spans.values()))
-    # Writes bring a server to the point at which it was stopped, for example to a snapshot.
+    # All writes. They bring a server to the point at which it was stopped, for example to a snapshot.
     yield requests_where(lambda op: op.f not in READS)
 
 
@@ -168,7 +174,7 @@ def operations_of_requests(result: RunResult, test: Test) -> dict[int, Operation
 def _locate(
     failure: Failure | None, result: RunResult, spans: Mapping[int, tuple[int, int]]
 ) -> tuple[Sequence[Operation], int]:
-    """The operations and the end of the run's failure."""
+    """Return the `evidence` and the `end` of the run's failure."""
     operations = result.history.operations
     if failure is None:
         return (), result.record.ended_at
@@ -178,20 +184,23 @@ def _locate(
         evidence = (*proof.operations, *_witnesses(proof, operations))
         return evidence, _end_of(evidence)
     if isinstance(failure.source, Finding) and failure.kind == "check":
-        for named in operations_by_mentioned_value(failure.source.sentence, operations).values():
-            # A check looks only after the heal. The work of an operation is most likely lost in the next fault.
-            last = _end_of(named)
-            return named, min((stop for start, stop in spans.values() if start >= last), default=last)
+        for mentioned in operations_by_mentioned_value(failure.source.sentence, operations).values():
+            # Use the first value that the message mentions. A check runs only after the faults, so its own time is no
+            # hint. The work of these operations was most likely lost in the next fault.
+            last = _end_of(mentioned)
+            return mentioned, min((stop for start, stop in spans.values() if start >= last), default=last)
     return (), failure.time
 
 
 def _stalled_at(failure: Failure, result: RunResult, spans: Mapping[int, tuple[int, int]]) -> int:
-    """A time by which the harm was probably done: one timeout into the first fault after the last success."""
+    """Guess when the system got stuck: one timeout into the first fault after the last success."""
     operations = result.history.operations
-    kinds = {op.f for op in operations if op.invoked >= failure.time and op.outcome != "ok"}
-    successes = (op.invoked for op in operations if op.outcome == "ok" and op.f in kinds)
-    served = max(successes, default=result.record.started_at)
-    return min((start for start, _ in spans.values() if start >= served), default=served) + result.test.timeout
+    stuck_types = {op.f for op in operations if op.invoked >= failure.time and op.outcome != "ok"}
+    successes = (op.invoked for op in operations if op.outcome == "ok" and op.f in stuck_types)
+    last_success = max(successes, default=result.record.started_at)
+    return (
+        min((start for start, _ in spans.values() if start >= last_success), default=last_success) + result.test.timeout
+    )
 
 
 def _counterexample(failure: Failure | None) -> Evidence | None:

@@ -1,12 +1,19 @@
-"""Reductions that use the location of the failure to make large cuts in few attempts.
+"""Shrinks a test in few attempts, by guessing from its failure which requests and faults matter.
 
-They yield candidates as in `passes.py`, but take the `FailureHints` of the smallest run so far. A *core* is a small set
-of the most suspect requests.
+For example, a run with 500 requests and 12 faults has a stale read. The first guess keeps only the counterexample's
+write and read, and the faults active at that time. If that passes, further groups of suspect requests are added. Such a
+small set of requests is a *core*.
 
-`(yield test)` is true if the test still fails. `hints.evidence` has the counterexample's operations, `begin` and `end`
-bound the failure, and `spans` maps each fault id (`unit`) to its start and end. Subtracting `started_at` turns these
-times into those of the test. A *pinned* test lists its faults (`schedule`) and requests; a request without a time is
-sent after the faults. `without_orphans` drops the faults that refer to a removed one.
+Each public function is one way to propose smaller tests, and pass_order.py orders them. In those that return
+`Candidates`, `(yield test)` is true if the test still fails. All take the `FailureHints` of the smallest run so far:
+
+    hints.run.test           a *pinned* test: it lists its faults (`schedule`) and `requests`
+    hints.evidence           the counterexample's operations
+    hints.begin, hints.end   the time interval of the failure
+    hints.spans              the start and end of each fault, by fault id (`unit`)
+
+Subtracting `started_at` turns these times into those of the test. A request without a time (`at`) is sent after the
+faults. `without_orphans` drops the faults that refer to a removed one.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -71,14 +78,15 @@ def guesses(hints: FailureHints) -> Iterator[Test]:
     for test in islice(_with_suspects(hints), MAX_GUESSES):
         units = {fault.unit for fault in schedule} & {fault.unit for fault in test.schedule}
         guess = replace(test, schedule=without_orphans(tuple(fault for fault in schedule if fault.unit in units)))
-        near = changed(hints, spans={unit: span for unit, span in hints.spans.items() if unit in units})
-        yield next(chain(late_excerpt(near, guess), early_excerpt(near, guess)), guess)
+        guess_hints = changed(hints, spans={unit: span for unit, span in hints.spans.items() if unit in units})
+        yield next(chain(late_excerpt(guess_hints, guess), early_excerpt(guess_hints, guess)), guess)
 
 
 def until_first_symptom(hints: FailureHints, test: Test) -> Test:
     """Make a pinned test stop as soon as its failure can be classified."""
     if hints.kind == "liveness" and not any(fault.after_heal for fault in test.schedule):
-        probes = [request for request in test.requests if request.at is None]  # Each would wait for the whole time.
+        # Keep only one of the final requests, because each would wait for the whole recovery time.
+        probes = [request for request in test.requests if request.at is None]
         return replace(test, requests=(*(request for request in test.requests if request.at is not None), *probes[:1]))
     if not runtime_kind_for(test).is_expensive or test.goal != "all":
         return test
@@ -135,8 +143,8 @@ def fewer_fault_intervals(hints: FailureHints) -> Candidates:
 
 def timed_faults(hints: FailureHints) -> Candidates:
     """Replace triggers with recorded times, so that each fault can be removed independently."""
-    if (plain := with_timed_faults(hints, hints.run.test)) != hints.run.test:
-        yield plain
+    if (timed := with_timed_faults(hints, hints.run.test)) != hints.run.test:
+        yield timed
 
 
 def each_timed_fault(hints: FailureHints) -> Candidates:
@@ -144,8 +152,8 @@ def each_timed_fault(hints: FailureHints) -> Candidates:
     test = hints.run.test
     if len(test.schedule) > MAX_INDIVIDUAL_ITEMS:
         return
-    for index, plain in enumerate(with_timed_faults(hints, test).schedule):
-        proposal = replace(test, schedule=(*test.schedule[:index], plain, *test.schedule[index + 1 :]))
+    for index, timed in enumerate(with_timed_faults(hints, test).schedule):
+        proposal = replace(test, schedule=(*test.schedule[:index], timed, *test.schedule[index + 1 :]))
         if proposal != test and (yield proposal):
             test = proposal
 
@@ -155,10 +163,10 @@ def last_fault_by_site(hints: FailureHints) -> Candidates:
     test = hints.run.test
     for fault in test.schedule:
         if fault.unit in hints.point_faults[-1:] and isinstance(fault.at, Trigger) and fault.at.type:
-            by_site = replace(fault, at=replace(fault.at, after=0, n=1))
+            at_first_visit = replace(fault, at=replace(fault.at, after=0, n=1))
             # First try the fault alone, and then with the faults that target no point.
-            moves = tuple(fault for fault in test.schedule if fault.unit not in hints.point_faults)
-            for schedule in dict.fromkeys(((by_site,), (*moves, by_site))):
+            other_faults = tuple(fault for fault in test.schedule if fault.unit not in hints.point_faults)
+            for schedule in dict.fromkeys(((at_first_visit,), (*other_faults, at_first_visit))):
                 if schedule == test.schedule or (yield replace(test, schedule=without_orphans(schedule))):
                     return
 
@@ -222,17 +230,22 @@ def rerolled_cores(hints: FailureHints) -> Iterator[Test]:
     random = stream(hints.run.test.seed, "shrinking", "padding")
     max_requests = int(MAX_RETAINED_SHARE * len(test.requests))
     evidence, *groups = islice(suspected_requests(hints), MAX_GUESSES)
-    if drawing := _requests_sharing_randomness(hints):
-        groups.insert(0, drawing)
+    if sharing_randomness := _requests_sharing_randomness(hints):
+        groups.insert(0, sharing_randomness)
     # Each core is the previous one plus the next group.
     cores = [core for core in accumulate((evidence, *groups), or_) if 0 < len(core) <= max_requests]
     for seed, core in enumerate(islice(cycle(cores), REROLLS)):
+        # 1. The smallest core, plus one request just before each fault.
         in_flight = (_with_requests_in_flight(hints, test, cores[0], random) for _ in range(NEARBY_REQUESTS))
         yield from (candidate for candidate in in_flight if len(candidate.requests) <= max_requests)
+
+        # 2. This core, padded with a few of the other requests, and then with a quarter of them.
         others = [index for index in range(len(test.requests)) if index not in core]
         for size in (random.randint(1, MAX_PADDING_REQUESTS), len(others) // 4):
             padding = random.sample(others, min(size, max_requests - len(core)))
             yield _with_only_requests(hints, test, core.union(padding))
+
+        # 3. This core alone, with another seed.
         yield replace(_with_only_requests(hints, test, core), seed=seed)
 
 
@@ -387,8 +400,8 @@ def _requests_sharing_randomness(hints: FailureHints) -> set[int]:
 
 def _spans(hints: FailureHints, *, by_chance: bool) -> list[tuple[int, int]]:
     """The starts and ends of the faults that hit a random share of the messages, or else of all other faults."""
-    partial = {fault.unit for fault in hints.run.test.schedule if 0 < fault.rate < 1}
-    return [span for unit, span in hints.spans.items() if (unit in partial) == by_chance]
+    probabilistic = {fault.unit for fault in hints.run.test.schedule if 0 < fault.rate < 1}
+    return [span for unit, span in hints.spans.items() if (unit in probabilistic) == by_chance]
 
 
 def _active_faults(hints: FailureHints) -> list[int]:
@@ -406,7 +419,10 @@ def _with_dependencies(test: Test, units: Collection[int]) -> tuple[Fault, ...]:
 
 
 def _priors(weights: Mapping[T, int]) -> dict[T, float]:
-    """Scale weights to the probability that each item is required, so that they sum to at most EXPECTED_REQUIRED."""
+    """Turn relative weights into the probability that each item is required.
+
+    The probabilities sum to at most EXPECTED_REQUIRED. Each is capped, because an item at 1 would never be removed.
+    """
     total = sum(weights.values())
     return {item: min(0.5, EXPECTED_REQUIRED * weight / total) for item, weight in weights.items()}
 

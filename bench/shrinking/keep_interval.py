@@ -1,10 +1,13 @@
-"""Keeps only one time interval of a test (an *excerpt*), and moves it to the start.
+"""Shrinks a test to the time interval around its failure (an *excerpt*), and moves that interval to the start.
 
-A `test` argument must be a pinned version of `hints.run` (see pinned_test.py).
+    test      startup ── kill ──── pause ──── [ write ── partition ── stale read ] ──── kill ──
+    excerpt   startup [ write ── partition ── stale read ]
+
+A `test` argument must list the faults and requests of `hints.run` explicitly (see pinned_test.py). Its requests without
+a time and its `after_heal` faults belong to the recovery, and `in_first_start` faults to the startup.
 
 `hints.begin` and `hints.end` bound the failure, and `hints.spans` maps each fault id (`unit`) to its start and end.
-These times are on the mode's clock; subtracting `started_at` gives a time of the test. Requests without a time and
-`after_heal` faults belong to the recovery, and `in_first_start` faults to the startup.
+These times are on the mode's clock; subtracting `started_at` gives a time of the test.
 """
 
 from collections import Counter
@@ -45,11 +48,11 @@ def late_excerpt(hints: FailureHints, test: Test) -> Iterator[Test]:
         if start - LEAD_NS < begin <= stop:
             begin = start - LEAD_NS
     started_at = hints.run.record.started_at
-    served = _first_success_at(hints)
+    first_success = _first_success_at(hints)
     time_to_failure = min(hints.end - started_at, test.time)
-    saved_time = begin - served
-    if saved_time > max(LEAD_NS, time_to_failure // 4):
-        yield from _excerpt(hints, test, begin - started_at, served - started_at)
+    saved_time = begin - first_success
+    if saved_time > max(LEAD_NS, time_to_failure // 4):  # A smaller gain is not worth an attempt.
+        yield from _excerpt(hints, test, begin - started_at, first_success - started_at)
 
 
 def excerpt_of_last_faults(hints: FailureHints, test: Test) -> Iterator[Test]:
@@ -73,6 +76,8 @@ def requests_before_fault(hints: FailureHints, test: Test) -> Iterator[Test]:
     record = hints.run.record
     if not any(finding.is_check for finding in record.findings):
         return
+
+    # 1. Find the successful requests of the suspect types, and their durations by request index.
     suspect_types = {op.f for op in hints.evidence}
     durations = {
         index: (op.completed or 0) - op.invoked
@@ -83,10 +88,13 @@ def requests_before_fault(hints: FailureHints, test: Test) -> Iterator[Test]:
         return
     median_duration = median_low(durations.values())
 
+    # 2. For each of the next faults, move the first few of those requests to different distances before it.
     started_at = record.started_at
     earliest = _first_success_at(hints) - started_at
-    since = min((op.invoked for op in hints.evidence), default=started_at)
-    later_faults = [(start, stop) for start, stop in hints.spans.values() if since <= start < started_at + test.time]
+    evidence_start = min((op.invoked for op in hints.evidence), default=started_at)
+    later_faults = [
+        (start, stop) for start, stop in hints.spans.values() if evidence_start <= start < started_at + test.time
+    ]
     timed_test = with_timed_faults(hints, test)
     final_requests = [request for request in test.requests if request.at is None]
 

@@ -1,12 +1,15 @@
-"""Orders the shrinking passes: first the guided cuts, and then, if attempts are cheap, rounds of all reductions.
+"""Decides in which order to try the ways of shrinking a failing test. Start at `ordered_passes`.
 
-Once faults and requests are pinned, the seed determines only message delays and the random choices within a fault. A
-failure that needs a certain message order is lost with any change, but often returns with another seed. With external
-programs, another seed elects another leader, so it rarely helps once few clients are left.
+A *pass* proposes smaller tests to `attempts`, which runs them and keeps the `smallest` that still fails. Large gains
+come first, because they make all later attempts cheaper. Most passes are built from:
 
-To *pin* a test is to list the run's faults and requests explicitly. A *cut* (guided_passes.py) uses the location of the
-failure and keeps the seed. A *round* applies the reductions of passes.py, which see only the test, with extra seeds. A
-churn plan (`plan.walk`) is shortened before it is pinned.
+- *cuts* (guided_passes.py), which guess from the failure what to remove, and keep the seed;
+- *rounds* of the reductions in passes.py, which remove parts systematically, and also try other seeds.
+
+`seeds` is always the number of extra seeds per candidate. Once faults and requests are fixed, the seed determines only
+message delays and the random choices within a fault. A failure that needs a certain message order is lost with any
+change, but often returns with another seed. With external programs, another seed elects another leader, so it rarely
+helps once few clients are left.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -63,8 +66,10 @@ FEW_REQUESTS: Final = 8
 def ordered_passes(seeds: int) -> list[Pass]:
     """Return the passes in order. `seeds` is the affordable number of extra seeds per candidate."""
     passes: list[Pass] = [
+        # 1. Shorten a quorum churn plan (`plan.walk`). Then *pin* the test: list its faults and requests explicitly.
         partial(_shrink_cheap_churn, seeds=seeds) if seeds else _shrink_costly_churn,
         _pin_test,
+        # 2. Cut away the time, faults and requests that seem unrelated to the failure.
         _cuts(
             guided_passes.without_long_waits,
             guided_passes.last_fault_by_site,
@@ -77,6 +82,7 @@ def ordered_passes(seeds: int) -> list[Pass]:
         _cuts(guided_passes.fewer_requests_of_check, guided_passes.fewer_fault_intervals),
         _cuts(guided_passes.timed_faults, guided_passes.fewer_faults),
         _cuts(guided_passes.shorter_run, guided_passes.fewer_requests_until_stuck),
+        # 3. If many requests remain, the failure probably depends on their timing.
         _specific_messages,
         _restart_while_large,
     ]
@@ -85,6 +91,7 @@ def ordered_passes(seeds: int) -> list[Pass]:
     few = min(FEW_SEEDS, seeds)
     return [
         *passes,
+        # 4. Reduce systematically, with more and more seeds.
         _round(SIZE_REDUCTIONS, 0),
         _round(SIZE_REDUCTIONS, few),
         _rare_race,
@@ -109,7 +116,7 @@ def _shrink_costly_churn(attempts: ShrinkAttempts) -> None:
     with attempts.separate_budget(CHURN_BUDGET):
         while len(attempts.smallest.plan.walk) > 1:
             batches = (light_tails, FEW_SEEDS), (shorter_churn_tests, 0), (shorter_churn_tests, FEW_SEEDS)
-            if not any(attempts.try_in_order(step(attempts.smallest), seeds) for step, seeds in batches):
+            if not any(attempts.try_in_order(propose(attempts.smallest), seeds) for propose, seeds in batches):
                 return
 
 
@@ -122,26 +129,26 @@ def _shrink_cheap_churn(attempts: ShrinkAttempts, seeds: int) -> None:
         is_short = len(attempts.smallest.plan.walk) <= MAX_SHORT_SCENES
         if not is_short and not attempts.try_in_order(churn_tails(attempts.smallest), 1):
             _find_churn_excerpt(attempts, seeds)
-        for count in (0, few, seeds):
-            attempts.try_in_order(churn_tails(attempts.smallest), count)
+        for seed_count in (0, few, seeds):
+            attempts.try_in_order(churn_tails(attempts.smallest), seed_count)
     with attempts.separate_budget(SIMPLER_CHURN_BUDGET):
-        for step in (simpler_scenes, fewer_churn_scenes):
+        for reduction in (simpler_scenes, fewer_churn_scenes):
             if attempts.smallest.plan.walk:  # An attempt may have turned it into fixed requests.
-                attempts.run_reduction(partial(step, attempts.smallest), few)
+                attempts.run_reduction(partial(reduction, attempts.smallest), few)
 
 
 def _find_churn_excerpt(attempts: ShrinkAttempts, seeds: int) -> None:
     """Find a few consecutive steps of a long churn plan that fail alone."""
     suspects = tails_before_damage(attempts.smallest, attempts.has_related_failure)
-    for count in (0, min(FEW_SEEDS, seeds), seeds):
-        if attempts.try_in_order(suspects, count):
+    for seed_count in (0, min(FEW_SEEDS, seeds), seeds):
+        if attempts.try_in_order(suspects, seed_count):
             return
-        if attempts.try_in_order(churn_windows(attempts.smallest), count // FEW_SEEDS):
+        if attempts.try_in_order(churn_windows(attempts.smallest), seed_count // FEW_SEEDS):
             return
 
 
 def _specific_messages(attempts: ShrinkAttempts) -> None:
-    """Keep the messages that were lost. Their delays still change, so the race needs some seeds."""
+    """Try only the most suspect requests, with faults that hit the same messages. Delays change, so vary the seed."""
     if not _is_large(attempts):
         return
     cores = list(guided_passes.cores_with_specific_messages(hints_of(attempts.smallest)))
@@ -151,7 +158,7 @@ def _specific_messages(attempts: ShrinkAttempts) -> None:
 
 
 def _rare_race(attempts: ShrinkAttempts) -> None:
-    """The other requests may only select the delays of a race. A test without them is cheap enough for many seeds."""
+    """Try only the racing requests, with very many seeds. The other requests may merely have shifted their delays."""
     if not _is_large(attempts):
         return
     hints = hints_of(attempts.smallest)
@@ -178,7 +185,7 @@ def _reroll(attempts: ShrinkAttempts) -> None:
 
 
 def _restart_while_large(attempts: ShrinkAttempts) -> None:
-    """A request that seemed necessary may only have changed the timing of a larger test, so it gets another attempt."""
+    """Change the timing and cut again, while that helps enough. A request may have been needed only for its timing."""
     while _is_large(attempts):
         before = len(attempts.smallest.test.requests)
         _reroll(attempts)
@@ -199,8 +206,8 @@ def _pin_test(attempts: ShrinkAttempts) -> bool:
 def _first_attempts(hints: FailureHints) -> Iterator[tuple[Sequence[Test], int]]:
     """Yield batches of pinned tests that may reproduce the failure, the cheapest first, each with a seed count.
 
-    Even the complete pinned test differs in timing from the run, because only an outage polls roles so often. If it
-    passes, the failure depends on chance, and a short attempt is as likely to hit it as a long one.
+    Even the complete pinned test may pass, because its timing differs: the run polled server roles more often while it
+    waited for a failover. The failure then depends on chance, and a short attempt is as likely to hit it as a long one.
     """
     full_tests = sorted(pinned_tests(hints.run), key=lambda test: not has_evidence(hints, test))
     late_excerpts: list[Test] = []
@@ -209,16 +216,24 @@ def _first_attempts(hints: FailureHints) -> Iterator[tuple[Sequence[Test], int]]
         early = list(early_excerpt(hints, complete))
         late_excerpts = list(late_excerpt(hints, complete))
         from_start = early[0] if early else complete
+
+        # 1. Only a few requests.
         guesses = list(guided_passes.guesses(changed(hints, run=changed(hints.run, test=complete))))
         yield guesses, 0
         yield list(with_frequent_resets(guesses)), FEW_SEEDS
         yield [*concurrent_requests(hints, complete), *requests_before_fault(hints, complete)], 0
+
+        # 2. Only the time just before the failure.
         late_excerpts = [*excerpt_of_last_faults(hints, complete), *late_excerpts]
         for late in late_excerpts:
             # Together, these attempts cost no more than one attempt from the start.
             yield [late], min(FEW_SEEDS, len(from_start.requests) // len(late.requests) - 1)
+
+        # 3. The run from its start, with less and less removed.
         yield [*prefixes_with_end(hints, from_start), *with_short_waits(hints, from_start)], 0
         yield [*early, *with_short_waits(hints, complete), complete], 0
+
+    # 4. The complete tests, and then other seeds.
     yield full_tests, 0
     yield late_excerpts[-1:], MANY_SEEDS
     yield full_tests, FEW_SEEDS
@@ -239,8 +254,8 @@ def _round(reductions: Sequence[Reduction], seeds: int) -> Pass:
     def run_pass(attempts: ShrinkAttempts) -> None:
         if _has_requests(attempts):
             attempts.run_reduction(partial(guided_passes.each_timed_fault, hints_of(attempts.smallest)), seeds)
-            for step in reductions:
-                attempts.run_reduction(partial(step, attempts.smallest.test), seeds)
+            for reduction in reductions:
+                attempts.run_reduction(partial(reduction, attempts.smallest.test), seeds)
 
     return run_pass
 

@@ -1,7 +1,14 @@
-"""Converts a run into a *pinned test*, whose faults and requests are fixed data while its delays stay random.
+"""Converts a run into a *pinned test*, which lists its faults and requests so that shrinking can remove single ones.
 
-After the fault phase, *probes* test that each client is served again. An *absence* then stops some servers, to test
-that the others still serve. An *outage* is a fault that lasts until a failover, and postpones the other faults.
+For example, "seed 7 with random faults" becomes "c0 writes x at 0.1 s, the leader is killed at 0.3 s, …". Message
+delays stay random. A run has three phases, and a pinned test may omit the later ones:
+
+- The fault phase. An *outage* in it is a fault that lasts until a failover, and postpones the other faults.
+- The recovery, from `healed_at`. *Probe* requests test that each client is served again. An *absence* then stops some
+  servers, to test that the others still serve.
+- The final requests, such as a read of each key.
+
+A `Fault` is what was planned, and the `Effect` with the same id (`unit`) is what happened.
 """
 
 import dataclasses
@@ -116,14 +123,15 @@ def _timed_requests(
 def _with_recorded_timing(fault: Fault, effect: Effect, result: RunResult, healed_at: int) -> Fault:
     """Delay the fault as the warm-up or an outage did in the run. An outage becomes a timed fault."""
     started_at = result.record.started_at
-    if fault.family in REQUESTS:  # With other requests, it would choose another kind.
+    if fault.family in REQUESTS:  # Name the kind of request that it hit, or it could choose another in a smaller test.
         fault = replace(fault, type=effect.kind)
     if fault.outage or fault.in_outage:
         start = (effect.started or 0) - started_at
         return replace(
             fault, at=start, lasts=result.timing.lasted(effect, healed_at), outage=False, linger=0, until=None
         )
-    if result.plan.chooses_faults and effect.place is None:  # A controller ended it.
+    # If a crash-point or churn run decided when to end this fault, use the recorded duration.
+    if result.plan.chooses_faults and effect.place is None:
         fault = replace(fault, lasts=result.timing.lasted(effect, healed_at))
     due = result.timing.due_at[fault.unit] - started_at
     at = due if isinstance(fault.at, int) else replace(fault.at, after=max(0, due))
@@ -132,13 +140,14 @@ def _with_recorded_timing(fault: Fault, effect: Effect, result: RunResult, heale
 
 
 def _self_contained(plan: Sequence[Fault], effects: Mapping[int, Effect], started_at: int) -> Iterator[Fault]:
-    """Yield the started faults with durations capped by their deadlines, and without waits for unstarted faults.
+    """Yield the started faults in a form that survives shrinking.
 
-    `started_at` is the run's start time on the mode's clock.
+    A deadline (`by`) becomes a limit on the duration. An end trigger (`until`) is dropped if it follows a fault that
+    never started. `started_at` is the run's start time on the mode's clock.
     """
     for fault in plan:
         max_duration = fault.by + started_at - (effects[fault.unit].started or 0) if fault.by else fault.lasts
-        ends = fault.until is None or fault.until.follows is None or fault.until.follows in effects
+        keeps_end_trigger = fault.until is None or fault.until.follows is None or fault.until.follows in effects
         at = fault.at
         effect = effects[fault.unit]
         # This trigger waits for any rare sequence of disk writes.
@@ -150,9 +159,13 @@ def _self_contained(plan: Sequence[Fault], effects: Mapping[int, Effect], starte
             elif at.wait and fault.on != "trigger":
                 at = started  # It came after the handler, and not between its writes.
             else:
-                continue
+                continue  # It interrupted no writes, and a fixed time cannot replace its trigger.
         yield replace(
-            fault, at=at, lasts=max(1, min(fault.lasts, max_duration)), by=0, until=fault.until if ends else None
+            fault,
+            at=at,
+            lasts=max(1, min(fault.lasts, max_duration)),
+            by=0,
+            until=fault.until if keeps_end_trigger else None,
         )
 
 
@@ -168,14 +181,14 @@ def _in_fault_phase(absence: Fault, effect: Effect, started_at: int) -> Fault:
 
 def _final_count(result: RunResult) -> int:
     """Count the final operations that are pinned without a time, including retried reads."""
-    test, first = result.test, result.timing.first_final
+    test, first_final = result.test, result.timing.first_final
     _, workload = resolve(test)
     calls = workload.calls(test, stream(test.seed, "workload", "calls"))
-    if first is None:
+    if first_final is None:
         return len(calls.final) if isinstance(calls.final, tuple) else 0
     # Other generators, such as the drain of a queue, depend on the responses. Their requests keep their times.
     is_fixed = isinstance(calls.final, tuple) or test.workload == STALE_READS
-    return len(result.history) - first if is_fixed else 0
+    return len(result.history) - first_final if is_fixed else 0
 
 
 def _operations_on_new_clients(operations: Sequence[Operation], clients: int) -> set[int]:

@@ -1,10 +1,14 @@
-"""Indexes a runs directory for the browser: saved runs, and campaign results as they arrive.
+"""Builds the run list of `splitbrain serve` from a runs directory, even while a campaign writes to it.
 
-The page has a `History` for each campaign name, from its latest failure database. It also has a `Section` for each
-campaign run, and one for all other runs. A section sorts its runs (`Entry`) into a `Group` per outcome.
+Start at `RunIndex.listing`. The page consists of:
 
-A *kind* is a `GroupKey`. A failure is *known* if the campaign lists it as one that does not fail the campaign. The
-*failure database* tracks failure groups across the runs of a campaign. `History` is unrelated to operation histories.
+    History       the failure groups of all campaigns with one name, such as "nightly" (not an operation history)
+    Section       one campaign, such as "nightly-7", or all runs outside campaigns
+      Group       its runs of one *kind* (`GroupKey`), such as the stale reads of raft
+        Entry     one run
+
+A `History` comes from the *failure database*, which tracks failure groups from one campaign to the next. A failure is
+*known* if the campaign lists it as one that does not fail the campaign.
 """
 
 import threading
@@ -175,13 +179,13 @@ class Campaign:
 
     def section(self, saved: Sequence[Entry]) -> Section:
         """Combine the results so far with the saved runs, listing each run once."""
-        # Earlier versions stored no options with the results, so a run takes the kind that its test has there.
-        kinds = {kind._replace(options=""): kind for kind in self.counts}
+        # Earlier releases stored campaign results without options. Match a saved run to those by ignoring its options.
+        by_optionless_kind = {kind._replace(options=""): kind for kind in self.counts}
         entries = []
         for entry in saved:
             kind = entry.kind
             if kind not in self.counts:
-                kind = kinds.get(kind._replace(options=""), kind)
+                kind = by_optionless_kind.get(kind._replace(options=""), kind)
             entries.append(replace(entry, kind=kind))
 
         saved_runs = {(entry.kind, entry.seed, entry.operations) for entry in entries}
@@ -337,12 +341,12 @@ class RunIndex:
             examples=[(first.seed, self._url(report))],
         )
 
-    def _history(self, folder: Path, failure_db: FailureDatabase, causes: Sequence[TrackedFailure]) -> History:
+    def _history(self, folder: Path, failure_db: FailureDatabase, failures: Sequence[TrackedFailure]) -> History:
         groups = []
-        for cause in in_order(each for each in causes if each.failed):
-            saved = cause.examples[0].directory
+        for failure in in_order(each for each in failures if each.failed):
+            saved = failure.examples[0].directory
             report = self.find(folder.parent / saved / REPORT) if saved else None
-            groups.append(tracked_group_row(cause, failure_db, saved_example(report), self._url(report)))
+            groups.append(tracked_group_row(failure, failure_db, saved_example(report), self._url(report)))
         name = failure_db.name or failure_db.campaign_runs[0].directory
         return History(name, failure_db.campaign_runs[-1], self._relative(folder / PAGE), groups)
 
@@ -353,11 +357,11 @@ class RunIndex:
         """Return the failure database, or None if the campaign is unfinished or the file is unreadable."""
         if (path := self.find(folder / FAILURE_DB)) is None:
             return None
-        changed = path.stat().st_mtime_ns
-        if folder not in self._database_cache or self._database_cache[folder][0] != changed:
-            self._database_cache[folder] = changed, None
+        modified_at = path.stat().st_mtime_ns
+        if folder not in self._database_cache or self._database_cache[folder][0] != modified_at:
+            self._database_cache[folder] = modified_at, None
             with suppress(RunDirectoryError):
-                self._database_cache[folder] = changed, read_failure_db(folder)
+                self._database_cache[folder] = modified_at, read_failure_db(folder)
         return self._database_cache[folder][1]
 
     def _read_campaigns(self) -> Iterator[tuple[Path, Campaign]]:
@@ -380,9 +384,9 @@ class RunIndex:
             if folder.name == SHRUNK_DIR or (results is None and (folder / RESULTS).exists()):
                 continue
             with suppress(OSError):
-                changed = (results or folder / TEST).stat().st_mtime_ns
-                if folder not in self._run_cache or self._run_cache[folder][0] != changed:
-                    self._run_cache[folder] = changed, load_saved_run(folder)
+                modified_at = (results or folder / TEST).stat().st_mtime_ns
+                if folder not in self._run_cache or self._run_cache[folder][0] != modified_at:
+                    self._run_cache[folder] = modified_at, load_saved_run(folder)
                 if (run := self._run_cache[folder][1]) is not None:
                     cause = run.cause or ("" if run.exit_code == VALID else normalize_message(run.sentence))
                     name = run.failure or stored_text.name_of(cause, ())

@@ -1,8 +1,10 @@
-"""Signs that a history was recorded in a way that makes verdicts wrong or weak. Warnings, never a verdict.
+"""Warns about recording mistakes that make a history's verdict wrong or weak. Warnings never change the verdict.
+
+For example, a client records a timed-out write as failed. If the write took effect, a correct read looks like a bug.
 
 For speed, the lints use `Columns`: one integer array per field, with one row per operation. `f`, `key`, `input`,
-`output` and `error` hold *ids*, which are indices into `columns.values`. Equal values may have different ids. `call`
-and `return_` are positions in the event order, while `invoked` and `completed` are timestamps.
+`output` and `error` hold *ids*, so the key of operation 3 is `columns.values[columns.key[3]]`. Equal values may have
+different ids. `call` and `return_` are positions in the event order, while `invoked` and `completed` are timestamps.
 """
 
 import re
@@ -128,6 +130,7 @@ def failures_that_were_seen(columns: Columns) -> Iterator[str]:
     """Warn about reads of a value that only failed operations wrote. The system or the recorder is wrong."""
     if FAIL not in columns.outcomes or columns.functions.isdisjoint(("write", "cas")):
         return
+    # Renumber the ids so that equal values share a number. The collections below hold (key, value) as such numbers.
     numbers: dict[Hashable, int] = {}
     canonical_ids = [numbers.setdefault(canonical(value), len(numbers)) for value in columns.values]
     names = {each: columns.values[each] for each in distinct(columns.f)}
@@ -183,7 +186,7 @@ def values_reused(columns: Columns) -> Iterator[str]:
     # `written` has one value per distinct id, and `group_of_row` has each write's index into it.
     group_of_row, first_rows = group_equal_rows(input_ids)
     written = all_canonical([columns.values[number] for number in take_rows(input_ids, first_rows)])
-    if len({*written}) < len(written):  # Equal values have different ids.
+    if len({*written}) < len(written):  # Some equal values have different ids, so give each value a single one.
         numbers = {value: number for number, value in enumerate(written)}
         input_ids = take_rows(array("i", map(numbers.__getitem__, written)), group_of_row)
     elif len(written) == len(rows):  # Every write has its own value.
@@ -231,9 +234,9 @@ def clock_backwards(columns: Columns) -> Iterator[str]:
     if index is None:
         return
     intervals = list(islice(zip(columns.call, columns.return_, strict=True), MAX_SAMPLED_OPERATIONS))
-    # `ranks[i]` is the position of the event with the timestamp `times[i]`.
-    ranks = sorted({rank for each in intervals for rank in each} - {NEVER})
-    row = next(row for row, (call, end) in enumerate(intervals) if ranks[index] in (call, end))
+    # Find the operation of that event. `positions[i]` belongs to the event with the timestamp `times[i]`.
+    positions = sorted({position for interval in intervals for position in interval} - {NEVER})
+    row = next(row for row, (call, end) in enumerate(intervals) if positions[index] in (call, end))
     yield (
         f"the clock went back by {(times[index - 1] - times[index]) / 1e6:.3g} ms at operation {row}; the checker "
         "uses event order, not timestamps, so make sure that events are listed in the order they happened"

@@ -1,10 +1,10 @@
-"""Checks a guarantee when reads do not identify their writes, as after a delete or a repeated value.
+"""Checks a consistency guarantee when a read could have observed any of several writes.
 
-A *read map* assigns a source write to each read. The guarantee holds if it holds under some read map. Assigning another
-read can only add violations, so the search assigns one read at a time, and backtracks at the first violation.
+For example, after `write 1`, `write 2`, `write 1`, a read of 1 has two possible *sources*. The guarantee is violated
+only if both choices lead to a violation.
 
-For example, after `write 1`, `write 2`, `write 1`, a read of 1 has two possible sources. The source None is the initial
-value. Each `Versions` in `registers` holds the operations of one key.
+A *read map* records such choices as {index of the read: source}, where None is the initial value. A depth-first search
+assigns one read at a time. Assigning another read can only add violations, so it backtracks at the first one.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -55,21 +55,23 @@ def decide(
 ) -> Finding:
     """Decide whether some read map satisfies `check`, which covers the reads whose source is known.
 
-    `is_implied` returns whether a stronger guarantee holds, in which case the search is skipped.
+    `registers` has the operations of each key. `is_implied` returns whether a stronger guarantee holds, in which case
+    the search is skipped.
     """
     search = _Search(model, ReadMaps(registers), check, budget)
-    certain, unclear = search.check_read_map({})
-    if certain.validity is not Validity.VALID or not unclear:
-        return certain
-    if certain.holds:  # The reads with a single source pass, so the others decide.
+    base_finding, ambiguous = search.check_read_map({})
+    if base_finding.validity is not Validity.VALID or not ambiguous:
+        return base_finding
+    if base_finding.holds:  # The reads with a single source pass, so the others decide.
         if is_implied():
-            return certain
+            return base_finding
         with suppress(_LimitReachedError):
-            finding = search.run(unclear)
+            finding = search.run(ambiguous)
             if not finding.lacks_premise:
                 return finding
     return Finding(
-        Validity.UNKNOWN, f"{len(unclear):,} responses cannot be matched to a single write: write each value only once"
+        Validity.UNKNOWN,
+        f"{len(ambiguous):,} responses cannot be matched to a single write: write each value only once",
     )
 
 
@@ -128,9 +130,13 @@ class _Search:
         return self.check_read_map(chosen)
 
     def _search_extensions(self, chosen: ReadMap) -> Finding:
-        """Return the best finding among the read maps that extend `chosen`."""
-        finding, unclear = self._attempt(chosen)
-        return self._try_sources(unclear[0], chosen, self._search_extensions) if finding.holds and unclear else finding
+        """Search depth-first for a complete read map that extends `chosen` and holds. `_try_sources` recurses."""
+        finding, unassigned = self._attempt(chosen)
+        return (
+            self._try_sources(unassigned[0], chosen, self._search_extensions)
+            if finding.holds and unassigned
+            else finding
+        )
 
     def _try_sources(self, read: Operation, chosen: ReadMap, check: Callable[[ReadMap], Finding]) -> Finding:
         """Extend `chosen` with each source of the read. Return the first finding that holds, or why none does."""
@@ -149,10 +155,11 @@ class _Search:
         return self._explain_cases(read, len(failures), cases[:MAX_EXPLAINED_SOURCES])
 
     def _explain_cases(
-        self, read: Operation, sources: int, cases: Sequence[tuple[Operation | None, Evidence]]
+        self, read: Operation, count: int, cases: Sequence[tuple[Operation | None, Evidence]]
     ) -> Finding:
+        """Combine the counterexamples for the read's sources, given as (source, counterexample), into one."""
         sentences = [
-            f"{describe_operation(self._model, read)} matches {sources} versions, and each one leads to a violation"
+            f"{describe_operation(self._model, read)} matches {count} versions, and each one leads to a violation"
         ]
         operations = [read]
         for source, evidence in cases:

@@ -51,7 +51,11 @@ class CausalChains:
         self._past = CausalPast(self._steps)
 
     def finding(self, required: Guarantee) -> Finding:
-        """Check whether a chain violates the `required` write guarantee. If that is 0 or ALL, any chain counts."""
+        """Check whether a chain violates the `required` write guarantee. If that is 0 or ALL, any chain counts.
+
+        Otherwise only a chain that relies on this guarantee alone proves a violation. The result is unknown if a chain
+        relies on both guarantees, or if a cycle or MAX_CHAINS may hide such a proof.
+        """
         inconclusive_reason = ""
         for number, chain in enumerate(self._chains()):
             if number == MAX_CHAINS:
@@ -70,17 +74,18 @@ class CausalChains:
         return Finding(Validity.UNKNOWN if inconclusive_reason else Validity.VALID, inconclusive_reason)
 
     def _is_relied_on(self, guarantee: Guarantee) -> bool:
-        """Whether the guarantee orders any two steps."""
-        earlier = "write" if guarantee == Guarantee.MONOTONIC_WRITES else "read"
+        """Whether some process writes after a write (monotonic writes), or after a read (writes-follow-reads)."""
+        earlier_type = "write" if guarantee == Guarantee.MONOTONIC_WRITES else "read"
         processes = set()
         for step in self._steps:
             if step.f == "write" and step.process in processes:
                 return True
-            if step.f == earlier:
+            if step.f == earlier_type:
                 processes.add(step.process)
         return False
 
     def _chains(self) -> Iterator[_Chain]:
+        """Yield one cycle if there is any. Otherwise yield, for each stale read: its source → a newer write → it."""
         past = self._past
         if past.unordered:
             cycles = components(sorted(past.unordered), past.following.__getitem__)
@@ -138,5 +143,5 @@ def _traced_steps(register: Versions) -> Iterator[Operation]:
         if access.reads in register.writers:  # It read a value with a single source.
             writer = register.writers[access.reads]  # None for the initial value
             yield structs.replace(operation, f="read", output=writer and writer.index)
-        if access.writes is not ANY:
+        if access.writes is not ANY:  # ANY means that the operation writes nothing.
             yield structs.replace(operation, f="write", input=operation.index)

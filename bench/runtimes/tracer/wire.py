@@ -1,11 +1,18 @@
 """Applies network faults to a *wire*: one direction of the link between two traced machines.
 
-While a wire has no fault, the native loop delivers its TCP packets without calling Python (_native/loop/).
+While a wire has no fault, the native loop delivers its TCP packets without calling Python. Otherwise:
 
-The base class `Link` stores the active faults by id (`unit`): `cuts` has the partitions, `_rules` the packet delays,
-losses, resets and bandwidth limits, and `valve` the `links.hold` faults, which buffer data and may then release it at a
-limited rate. Its `stops()` and `rejects()` also count the current packet as affected. A partition queues TCP packets,
-because TCP would retransmit them, but drops datagrams.
+    depart ──► latency ──► arrive ──► _queue ──► _release ──► _deliver
+
+`depart` applies delays, losses, resets and bandwidth limits (`_rules`). After `arrive`, a packet waits in the queue:
+
+- during a partition (`cuts`) or while the receiver has no power, because TCP would retransmit it;
+- after a long partition, until TCP's next retransmission (`_backoffs`);
+- during a `links.hold` fault (`valve`), which may then release the data at a limited rate (*pacing*);
+- while `hold` delays the data for its `receiver`, the number of one connection end.
+
+Datagrams never queue: a partition drops them. The base class `Link` stores `_rules`, `cuts` and `valve` by fault id
+(`unit`). Its `stops()` and `rejects()` test for a partition, and also count the current packet as affected.
 """
 
 from collections.abc import Callable, Sequence
@@ -163,6 +170,7 @@ class Wire(Link):
         packets, self._queue = self._queue, []
         for packet in packets:
             is_unsent = self.is_blocked or packet.receiver in self._backoffs
+            # Keep control packets, data that has left the sender, and data for other receivers.
             if packet.is_control or not is_unsent or receiver not in (None, packet.receiver):
                 self._queue.append(packet)
             else:
@@ -256,8 +264,8 @@ class Wire(Link):
         """Return whether a backoff, hold or rate limit delays the packet. Holds pass handshakes, as in real mode."""
         if packet.receiver in self._backoffs:
             return packet.flag != Flag.ACK
-        is_late = packet.receiver in self._held_receivers
-        return not packet.is_control and (is_late or self._is_pacing or self.valve.holds(packet.receiver))
+        is_on_hold = packet.receiver in self._held_receivers
+        return not packet.is_control and (is_on_hold or self._is_pacing or self.valve.holds(packet.receiver))
 
     def _release(self) -> None:
         """Deliver the packets that are no longer held, oldest first."""

@@ -1,12 +1,15 @@
-"""Generates quorum churn steps (`Scene`) for Python nodes and asyncio services.
+"""Generates the random steps of a quorum churn run for Python nodes and asyncio services.
+
+In each step (`Scene`), one server leaves the cluster and an absent one returns. For example:
+
+    Scene(writes=1, ends_at="response", stranded=2, hides=True)
+
+This waits for one acknowledged write, and cuts off the leader from its peers at its next response to a client. That
+server gets two *stranded* writes, which it cannot commit, and is then hidden from clients. A step can also end at the
+"broadcast" of a newly elected server, or after a number of any "packets".
 
 Consecutive steps share a *style*, a set of probabilities, because a deep bug usually needs the same kind of step
 several times in a row.
-
-A step waits for `writes` writes, and then for an event (`ends_at`): a server's "broadcast" as it is elected, its
-"response" as it commits, or any "packets". Then one server leaves, and an absent one `returns`. The one that left still
-gets `stranded` writes, and then `hides` from clients. A `rule` adds a fault during the step, such as a restart after
-each reply of one class. With `races`, all servers first pause, so that their timers fire together.
 """
 
 from collections.abc import Collection, Iterator
@@ -35,14 +38,14 @@ def node_scenes(
         yield from _with_rule(scenes, random.choice(rules), families, random)
 
 
-def _plain_style(endings: dict[Ending, int], servers: int, random: Random) -> Iterator[Scene]:
-    """Isolate one leader after another."""
+def _plain_style(ending_weights: dict[Ending, int], servers: int, random: Random) -> Iterator[Scene]:
+    """Yield the steps of one style that isolates leader after leader. `ending_weights` chooses each `ends_at`."""
     write_probability = random.choice(search_tuning.SERVED_SCENES)
     hide_probability = random.choice(search_tuning.HIDES)
     max_writes = random.choice(search_tuning.NODE_WRITES)
     stranded = random.choice(search_tuning.NODE_STRANDED)
     for _ in range(search_tuning.NODE_STEPS_PER_STYLE):
-        ending = weighted(endings, random)
+        ending = weighted(ending_weights, random)
         yield Scene(
             writes=random.randint(1, max_writes) if random.random() < write_probability else 0,
             ends_at=ending,
@@ -56,7 +59,7 @@ def _plain_style(endings: dict[Ending, int], servers: int, random: Random) -> It
 
 
 def _mixed_style(families: Collection[str], servers: int, random: Random) -> Iterator[Scene]:
-    """Add kills, pauses and restarts, also of followers."""
+    """Yield the steps of a plain style, varied with kills, pauses, restarts and departures of followers."""
     fault_weights = {
         fault_type: weight
         for fault_type, weight in random.choice(search_tuning.DEPARTURE_WEIGHTS).items()
@@ -79,7 +82,11 @@ def _mixed_style(families: Collection[str], servers: int, random: Random) -> Ite
 
 
 def _with_rule(scenes: Iterator[Scene], rule: Rule, families: Collection[str], random: Random) -> Iterator[Scene]:
-    """Restarts come with more races, because a forgotten vote matters only if there is a second candidate."""
+    """Add a rule to all steps, and an election race to some: all servers pause, so that their timers fire together.
+
+    A *rule* is an extra fault during a step, such as a restart after each reply of one message class. That rule gets
+    the most races, because a forgotten vote matters only if there is a second candidate.
+    """
     reply_class = random.choice(search_tuning.REPLY_CLASSES) if rule in ("restart", "redeliver") else 0
     race_probability = max(search_tuning.RACES) if rule == "restart" else random.choice(search_tuning.RACES)
     for scene in scenes:

@@ -1,9 +1,16 @@
-"""Plans a quorum churn run by generating its steps: the `Scene`s of `Plan.walk`.
+"""Decides whether quorum churn suits a test, and generates the random steps of a churn run.
 
-A step waits for `writes` writes and then for `packets` packets. Then one server `leaves`, and an absent one `returns`.
-The one that left still gets `stranded` writes, which it cannot commit. A step without writes is *cut short*: it may end
-in the middle of an election. With *triggers*, only packets that cause an election or a commit count (`ends_at`). This
-module generates the steps for external (`traced`) programs, and node_planning.py the others.
+Quorum churn finds election and replication bugs by changing the majority again and again. In each step, one server
+leaves the cluster and an absent one returns. A step is a `Scene`, and `Plan.walk` lists them. For example:
+
+    Scene(writes=2, packets=3, stranded=1)   Wait for 2 acknowledged writes and 3 more packets. Cut off the leader, and
+                                             send it 1 *stranded* write, which it cannot commit.
+    Scene(writes=0, packets=6)               Wait only for 6 packets of the election, and cut off the candidate. Such a
+                                             step without writes is *cut short*.
+    Scene(ends_at="response")                Cut off the leader just as it responds to a client. This is a *trigger*.
+                                             The other one, "broadcast", also fires when a server is elected.
+
+This module generates the steps for external (`traced`) programs, and node_planning.py those for Python code.
 """
 
 from collections import Counter
@@ -59,22 +66,24 @@ def with_churn_plan(test: Test, scenes: int, *, has_triggers: bool = False) -> T
     model = resolve(test)[0].fault_model
     random = stream(test.seed, "nemesis", "walk")
     if model.traced and has_triggers:
-        steps = _triggered_scenes(size, random)
+        endless_scenes = _triggered_scenes(size, random)
     elif model.traced:
-        steps = _scenes(_families(test), size, random)
+        endless_scenes = _scenes(_families(test), size, random)
     else:
         families = _families(test)
         # Asyncio services exchange bytes over `sockets`. Only Python nodes have message classes.
-        steps = node_scenes(families, size, random, has_message_classes=not model.sockets)
+        endless_scenes = node_scenes(families, size, random, has_message_classes=not model.sockets)
         if test.rules.varies_node_search:
-            steps = with_variations(steps, families, size, test.seed, has_message_classes=not model.sockets)
-    planned_scenes = tuple(replace(scene, group=group) for scene in islice(steps, scenes))
+            endless_scenes = with_variations(
+                endless_scenes, families, size, test.seed, has_message_classes=not model.sockets
+            )
+    planned_scenes = tuple(replace(scene, group=group) for scene in islice(endless_scenes, scenes))
     return replace(test, plan=Plan((), Outline(test.time), walk=planned_scenes))
 
 
 def _supports_node_churn(test: Test) -> bool:
     """Churn sends its own reads and writes, so it needs a key-based workload, and no fixed run length or rate."""
-    # `rules` turns features off for earlier releases. A test is `open_ended` unless it sets its time or requests.
+    # `walks_nodes` is off in runs of earlier releases. A test is `open_ended` unless it sets its time or requests.
     if not test.rules.walks_nodes or not test.open_ended or {"operations", "rate"}.intersection(explicit_sizes(test)):
         return False
     if is_users(test.workload):  # It may rely on the order of its requests.
@@ -88,9 +97,9 @@ def _churn_groups(test: Test) -> list[tuple[str, int]]:
     """The names and sizes of the groups of three or more servers. The only group of a system needs no name."""
     system, _ = resolve(test)
     sizes = Counter(deploy(system, test).groups.values())
-    declared = system.database.groups if system.database else {}
-    if declared and not any(group.clients for group in declared.values()):
-        return []
+    declared_groups = system.database.groups if system.database else {}
+    if declared_groups and not any(group.clients for group in declared_groups.values()):
+        return []  # Clients connect to none of the groups.
     return [
         (name if len(sizes) > 1 else "", size)
         for name, size in sizes.items()
@@ -103,41 +112,49 @@ def _families(test: Test) -> set[str]:
     """Return the fault types that the test selects and the system tolerates."""
     system, _ = resolve(test)
     model = system.fault_model.among(deploy(system, test).groups)
-    names = set(parse(test.faults, model))
-    if is_swarm(test.faults):  # the default selection
-        names.update(("kill", "pause", "power"))
+    selected = set(parse(test.faults, model))
+    if is_swarm(test.faults):  # The test has the default `--faults`.
+        selected.update(("kill", "pause", "power"))
     if not model.traced:
-        names.update(demanded(test.faults, model))  # such as `old-messages`
-    if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
-        names.discard("power")
-    return names.intersection(allowed(model))
+        # Add the selected fault types that test stronger guarantees, such as `old-messages`.
+        selected.update(demanded(test.faults, model))
+    # A Maelstrom program needs no power failures: a kill already loses its unsynced writes.
+    if system.database is None:
+        selected.discard("power")
+    return selected.intersection(allowed(model))
 
 
 def _triggered_scenes(servers: int, random: Random) -> Iterator[Scene]:
-    """Strand writes at a leader, and then isolate a few of its successors as each is elected or commits."""
+    """Yield endless steps with triggers: strand writes at a leader, and then cut off its next few successors."""
     while True:
+        # WRITES lists the possible limits on writes per step. The lowest is cheap, but tests no long catch-up.
         writes = random.randint(1, min(search_tuning.WRITES))
         yield Scene(writes=writes, ends_at="response", stranded=random.choice(search_tuning.TRIGGERED_STRANDED))
-        rounds = random.choice(search_tuning.ELECTION_ROUNDS)
+
+        # Each successor leaves either as it is elected, or as it first commits.
+        broadcasts_per_election = random.choice(search_tuning.ELECTION_ROUNDS)
         for _ in range(random.choice(search_tuning.INTERRUPTED_LEADERS)):
-            scene = random.choice((Scene(ends_at="broadcast", packets=rounds), Scene(ends_at="response")))
+            scene = random.choice(
+                (Scene(ends_at="broadcast", packets=broadcasts_per_election), Scene(ends_at="response"))
+            )
             yield replace(scene, returns=random.choice(("first", "last")) if servers > 4 else "first")
 
 
 @dataclass(frozen=True)
 class _Style:
-    """The probabilities and limits that several consecutive steps share (see search_tuning.py)."""
+    """The settings that several consecutive steps share, because a bug often needs the same type of step twice."""
 
-    cuts_short: float
-    restarts: float
-    fault_weights: dict[DepartureFault, int]
+    cuts_short: float  # the base probability that a step has no writes
+    restarts: float  # the base probability that a step also restarts a server
+    fault_weights: dict[DepartureFault, int]  # how a server leaves: by a partition, kill or pause
     max_writes: int
-    floods: float
+    floods: float  # the probability of so many writes that the absent server may need a snapshot
     max_stranded: int
-    keeps_key: bool
+    keeps_key: bool  # whether all writes go to one key, which exposes a write that is applied twice
 
 
 def _scenes(families: Collection[str], servers: int, random: Random) -> Iterator[Scene]:
+    """Yield endless steps that end after a random number of packets. Every few steps, pick a new style."""
     scene = None
     while True:
         style = _Style(
@@ -155,45 +172,51 @@ def _scenes(families: Collection[str], servers: int, random: Random) -> Iterator
         )
         for _ in range(search_tuning.STEPS_PER_STYLE):
             scene = _scene(style, scene, servers // 2, random)
-            chance = style.restarts * (search_tuning.AFTER_WHOLE if scene.writes else 1)
-            if scene.by == "partition" and random.random() < chance:
+            # Restarts are costly, so favor steps without writes, in which a server may have just voted.
+            restart_chance = style.restarts * (search_tuning.AFTER_WHOLE if scene.writes else 1)
+            if scene.by == "partition" and random.random() < restart_chance:
                 scene = _with_restart(scene, families, random)
             yield scene
 
 
-def _scene(style: _Style, previous: Scene | None, followers: int, random: Random) -> Scene:
-    """`followers` is the number of followers in a smallest majority."""
+def _scene(style: _Style, previous: Scene | None, quorum_followers: int, random: Random) -> Scene:
+    """Return one random step, without a restart. A majority is a leader and at least `quorum_followers` followers."""
+    # End the step somewhere in an election or a write. Both take a roughly fixed number of packets per follower.
     if random.random() < _chance_to_cut_short(style, previous):
         writes = 0
-        packets = round(random.triangular(1, search_tuning.ELECTION_PACKETS * followers))
+        packets = round(random.triangular(1, search_tuning.ELECTION_PACKETS * quorum_followers))
     else:
         writes = search_tuning.FLOOD if random.random() < style.floods else random.randint(1, style.max_writes)
-        packets = random.randint(1, search_tuning.WRITE_PACKETS * followers)
+        packets = random.randint(1, search_tuning.WRITE_PACKETS * quorum_followers)
     fault_type = weighted(style.fault_weights, random)
     return Scene(
         writes=writes,
         packets=packets,
-        # The exponent is 1 for three servers and 4 for five, so followers leave more often in a larger group.
-        leaves="leader" if random.random() < search_tuning.LEADER_LEAVES ** (followers**2) else "follower",
+        # Only a leader's departure causes an election. The exponent is a tuning choice that trades elections for
+        # lagging followers in larger groups: the leader leaves in 85% of the steps with three servers, and 52% with
+        # five servers.
+        leaves="leader" if random.random() < search_tuning.LEADER_LEAVES ** (quorum_followers**2) else "follower",
         by=fault_type,
         stranded=random.randint(1, style.max_stranded) if style.max_stranded and fault_type == "partition" else 0,
-        returns=random.choice(("first", "last")) if followers > 1 else "first",
+        returns=random.choice(("first", "last")) if quorum_followers > 1 else "first",
         keeps_key=style.keeps_key,
     )
 
 
-def _chance_to_cut_short(style: _Style, before: Scene | None) -> float:
-    """The chance is lower after a restart, whose damage needs writes, and if the leader stayed (no election)."""
-    if before is None:
+def _chance_to_cut_short(style: _Style, previous: Scene | None) -> float:
+    """Return the probability that the next step has no writes, so that it can interrupt an election."""
+    if previous is None:
         return 0
-    if before.restarts != "nobody":
+    if previous.restarts != "nobody":  # Lower the chance, because the damage of a restart shows only with writes.
         return style.cuts_short * search_tuning.AFTER_RESTART
-    return style.cuts_short * (1 if before.leaves == "leader" else search_tuning.WITH_LEADER)
+    # Also lower it if the leader stayed, because then there is no election.
+    return style.cuts_short * (1 if previous.leaves == "leader" else search_tuning.WITH_LEADER)
 
 
 def _with_restart(scene: Scene, families: Collection[str], random: Random) -> Scene:
-    """Most fault models let all servers stop only in a power failure."""
+    """Add a restart to the step, by a kill or a power failure, if the test allows that fault type."""
     restarts = weighted(search_tuning.RESTARTED, random)
+    # Most fault models let all servers stop at once only in a power failure.
     wants_power = restarts == "all" or "kill" not in families or random.random() < search_tuning.POWER_FAILURES
     if wants_power and "power" in families:
         return replace(scene, restarts=restarts, loses_power=True)

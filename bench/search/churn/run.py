@@ -1,8 +1,8 @@
-"""Runs one quorum churn test with its reruns.
+"""Runs one quorum churn test, and makes sure that the search's own choices did not cause its failure.
 
-The system may not support the sizes that the search chose (see sizes.py), or churn at all:
+The search may change a test's *sizes*, such as five servers instead of three. A correct system may not support that:
 
-- If it does not start, the run is retried with a default size.
+- If it does not start, the run is retried with one size reset to its default.
 - If it fails without faults, and only with the chosen sizes, the failure is ignored and the run is retried likewise.
 - If the run is inconclusive but the system recovers, a run with random faults replaces it.
 
@@ -33,21 +33,23 @@ RISKY_SIZES: Final = ("servers", "keys", "clients")
 
 
 class ChurnRun(SearchRun):
-    """`effort.sizes` starts as the sizes that the search chose. Sizes are removed when they prove unsupported."""
+    """`effort.sizes` has the (name, value) pairs that the search chose. Each retry removes some, so retries end."""
 
     def execute(self, test: Test) -> None:
-        choices = [name for name in RISKY_SIZES if name in dict(self.effort.sizes)]
+        suspects = [name for name in RISKY_SIZES if name in dict(self.effort.sizes)]
         try:
             result = self._record_coverage(self._run(test))
         except (ContractError, UsageError) as error:  # Both come before any fault.
-            if not choices:
+            if not suspects:
                 raise
-            self.execute(self._abandon_size(choices[0], test, str(error), command(_without_faults(test))))
+            self.execute(self._abandon_size(suspects[0], test, str(error), command(_without_faults(test))))
             return
-        if result.found_by and choices:  # `found_by` names the failed checks.
+        if result.found_by and suspects:  # `found_by` names the failed checks.
             self._set_provisional_result(result)
             if (control := self._failing_control(test)) is not None:
-                self.execute(self._abandon_size(choices[0], test, control.record.sentence, self._save_control(control)))
+                self.execute(
+                    self._abandon_size(suspects[0], test, control.record.sentence, self._save_control(control))
+                )
                 return
         if has_tested_little(result):
             self._fall_back_to_random_faults(result)
@@ -75,15 +77,15 @@ class ChurnRun(SearchRun):
         control = self._investigation.control(fault_free)
         if failure is None or not any(map(failure.is_related, failures_of(control))):
             return None
-        usual = self._investigation.rerun(with_default_sizes(fault_free, dict(self.effort.sizes)))
-        return control if usual.grade == "valid" else None
+        default_run = self._investigation.rerun(with_default_sizes(fault_free, dict(self.effort.sizes)))
+        return control if default_run.grade == "valid" else None
 
     def _abandon_size(self, name: str, test: Test, sentence: str, replay_command: str) -> Test:
         """Report an unsupported size, avoid it from now on, and return the test with its default value."""
         chosen = dict(self.effort.sizes)
         # The number of clients was chosen to suit the number of servers.
         names = chosen.keys() & ({"servers", "clients"} if name == "servers" else {name})
-        usual = with_default_sizes(test, names)
+        default_test = with_default_sizes(test, names)
         self.effort = replace(
             self.effort, sizes=tuple((size, value) for size, value in chosen.items() if size not in names)
         )
@@ -91,9 +93,9 @@ class ChurnRun(SearchRun):
         failure = truncate_text(sentence, MAX_QUOTED_CHARS)
         self._ignore(
             f"{failure}. This happens without faults when the search chooses {chosen[name]} "
-            f"{name}, so the search continues with {getattr(usual, name)}. Reproduce: {replay_command}"
+            f"{name}, so the search continues with {getattr(default_test, name)}. Reproduce: {replay_command}"
         )
-        return usual
+        return default_test
 
     def _fall_back_to_random_faults(self, result: RunResult) -> None:
         random_test = replace(with_default_sizes(result.test, dict(self.effort.sizes)), plan=None)
@@ -112,9 +114,9 @@ class ChurnRun(SearchRun):
         test = result.test
         if not result.found_by or "servers" not in dict(self.effort.sizes):
             return ()
-        usual = with_default_sizes(test, ["servers"]).servers
+        default = with_default_sizes(test, ["servers"]).servers
         return (
-            f"the search chose {test.servers} servers; if the system needs exactly {usual}, pass --servers {usual}",
+            f"the search chose {test.servers} servers; if the system needs exactly {default}, pass --servers {default}",
         )
 
 
@@ -127,6 +129,6 @@ def has_tested_little(result: RunResult) -> bool:
     healed_at = result.record.healed_at
     if result.grade not in ("vacuous", "inert") or healed_at is None:
         return False
-    late = [op for op in result.history.operations if op.invoked >= healed_at]
+    after_faults = [op for op in result.history.operations if op.invoked >= healed_at]
     # Recovered: each operation type that was tried after the faults had an attempt without an error.
-    return {op.f for op in late} == {op.f for op in late if op.outcome == "ok" or not op.error}
+    return {op.f for op in after_faults} == {op.f for op in after_faults if op.outcome == "ok" or not op.error}

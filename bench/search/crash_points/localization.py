@@ -1,12 +1,14 @@
-"""Finds the crash point that a failure requires. The last fault before the failure is only a suspect.
+"""Finds the crash point that a failure requires, by rerunning the test with fewer faults.
 
-1. Rerun without crash-point faults. If the moves alone fail (see planning.py), the failure has no crash point.
-2. Rerun with only the suspect. If that fails, it is the crash point.
-3. Otherwise bisect for the shortest failing prefix of the faults. Its last fault is the next suspect.
+Suppose that a run killed servers at the points A, B, C and D, and then lost a write. D is only a suspect:
+
+1. Rerun with only the *moves*: the other faults, such as deposing the leader. If that fails, no point is needed.
+2. Rerun with a kill only at D. If that fails, D is the crash point.
+3. Otherwise bisect for the shortest failing prefix, say A and B. Then B is the crash point, and is also tried alone.
 
 A rerun changes the crash-point settings (`Aim`): `most` limits the number of faults, and `only` lists the allowed
-points. Empty `tried` and `spared` discard what earlier runs learned. An effect has a `place` if it began at a crash
-point; otherwise it belongs to a *move*, such as deposing the leader.
+points. Empty `tried` and `spared` discard what earlier runs learned. A recorded fault (`Effect`) has a `place` if it
+began at a crash point, and `place.site` is the name of that point.
 """
 
 from collections.abc import Callable, Sequence
@@ -53,27 +55,29 @@ def family_of_last_move(result: RunResult) -> str:
     A move may have several faults, such as kills during a partition. The earliest active one represents it.
     """
     failure = failure_of(result)
-    begun = [effect for effect in faults_before_failure(result) if effect.place is None]
-    if failure is None or not begun:
+    move_faults = [effect for effect in faults_before_failure(result) if effect.place is None]
+    if failure is None or not move_faults:
         return ""
-    begun.sort(key=lambda effect: effect.started or 0)
-    active = (effect for effect in begun if effect.stopped is None or effect.stopped >= failure.time)
-    return next(active, begun[-1]).family
+    move_faults.sort(key=lambda effect: effect.started or 0)
+    active = (effect for effect in move_faults if effect.stopped is None or effect.stopped >= failure.time)
+    return next(active, move_faults[-1]).family
 
 
 def _find_required_point(result: RunResult, reproduce: Reproducer, on_result: Callable[[RunResult], None]) -> RunResult:
     faults = _crash_point_faults(result)
     if not faults:  # The moves have failed, but only in a later round.
         return result
-    # The number of crash-point faults before the failure is the likeliest length of the shortest failing prefix.
+    # Step 2. Guess that the shortest failing prefix ends with the last crash-point fault before the failure.
     guess = max(1, sum(effect.place is not None for effect in faults_before_failure(result)))
     if (alone := _reproduce_with_suspects(faults[:guess], reproduce)) is not None:
         return alone
+
+    # Step 3. Bisect over prefix lengths, trying those near the guess before any midpoint.
     longest_passing, shortest_failing = 0, len(faults)
-    likeliest = iter((guess - 1, guess, guess - 2))
+    near_guess = iter((guess - 1, guess, guess - 2))
     while shortest_failing - longest_passing > 1:
         middle = (longest_passing + shortest_failing) // 2
-        count = next((length for length in likeliest if longest_passing < length < shortest_failing), middle)
+        count = next((length for length in near_guess if longest_passing < length < shortest_failing), middle)
         if (shorter := reproduce(most=count)) is not None:
             shortest_failing, result = count, shorter
             on_result(result)

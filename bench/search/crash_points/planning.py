@@ -1,6 +1,8 @@
-"""Plans a crash-point injection run from the points that earlier runs have tried.
+"""Plans a crash-point run, which stops servers at specific calls, such as just before a snapshot is renamed.
 
 An `Aim` holds the parameters of such a run. Its *moves*, such as deposing the leader, drive servers into rare code.
+`first_aim` collects everything that the test allows. `with_crash_point_plan` narrows that down for one run, using the
+table of points that earlier runs have tried.
 """
 
 from typing import Final
@@ -66,25 +68,28 @@ def first_aim(test: Test) -> Aim | None:
         return None
     system, workload = resolve(test)
     model = system.fault_model.among(deploy(system, test).groups)
-    names = {*parse(test.faults, model)}
+    fault_types = {*parse(test.faults, model)}
     if is_swarm(test.faults):  # the default selection
-        names |= {"power", "kill"}.intersection(allowed(model))
+        fault_types |= {"power", "kill"}.intersection(allowed(model))
         # "idle" skips more than a day, so it needs a workload whose data is known not to expire.
         if not catalogue.is_users(test.workload) and not workload.expires:
-            names.add("idle")
-    kill: Family | None = "kill" if "kill" in names else None
-    power: Family | None = "power" if "power" in names else None
-    if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
-        power, names = kill, names - {"power"}
-    moves = tuple(move for move in MOVE_ORDER if names.issuperset(FAULTS_OF_MOVE.get(move, ())))
-    has_sizes = "large" in catalogue.options(system, test.workload).get(large_values.OPTION, ())
-    may_enlarge = has_sizes and large_values.OPTION not in dict(test.options)
+            fault_types.add("idle")
+    kill: Family | None = "kill" if "kill" in fault_types else None
+    power: Family | None = "power" if "power" in fault_types else None
+    # For a Maelstrom program, a kill replaces a power failure: it loses unsynced writes too.
+    if system.database is None:
+        power, fault_types = kill, fault_types - {"power"}
+    moves = tuple(move for move in MOVE_ORDER if fault_types.issuperset(FAULTS_OF_MOVE.get(move, ())))
+    offers_large_values = "large" in catalogue.options(system, test.workload).get(large_values.OPTION, ())
+    may_enlarge = offers_large_values and large_values.OPTION not in dict(test.options)
     # Types of points other than file operations. The one without a `namer` is for thread suspension.
-    kinds = tuple(name for name, kind in KINDS.items() if name != FILE and kind.namer and kind.family in names)
+    point_kinds = tuple(
+        name for name, kind in KINDS.items() if name != FILE and kind.namer and kind.family in fault_types
+    )
     return (
         # `kill` becomes `at_changes`, the fault before a file change. `power` becomes `at_syncs`.
-        Aim(moves, kill, power, MAX_CRASH_POINT_FAULTS, enlarges_values=may_enlarge, kinds=kinds)
-        if kill or power or kinds
+        Aim(moves, kill, power, MAX_CRASH_POINT_FAULTS, enlarges_values=may_enlarge, kinds=point_kinds)
+        if kill or power or point_kinds
         else None
     )
 
@@ -92,15 +97,20 @@ def first_aim(test: Test) -> Aim | None:
 def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable) -> Test:
     """Give the test a plan that targets the least-tried crash points. After the first run, shuffle the moves."""
     avoided = table.avoided
-    if not initial_aim.at_changes:  # Without kills, no fault would be left.
-        avoided = avoided.difference(MAY_REST)  # MAY_REST: the fault types that the table disables temporarily
+    # Without kills, keep the fault types that the table disables temporarily (MAY_REST), or none would be left.
+    if not initial_aim.at_changes:
+        avoided = avoided.difference(MAY_REST)
     moves = [move for move in initial_aim.moves if avoided.isdisjoint(FAULTS_OF_MOVE.get(move, ()))]
     if table.runs:
         stream(test.seed, "nemesis", "moves").shuffle(moves)
-        if table.runs == 1:  # A run may use up its faults before its last moves, and only this finds a missing sync.
+        # The second run starts with the blackout, the only move that finds a missing sync. Otherwise it could use up
+        # its faults before that move.
+        if table.runs == 1:
             moves.sort(key=lambda move: move != "blackout")
     else:
         moves = [move for move in moves if move not in EXPENSIVE_MOVES]
+
+    # Some later runs write large values. They cost more, but reach compactions and file rotation.
     may_enlarge = initial_aim.enlarges_values and LARGE_VALUES.name not in avoided and table.runs >= SMALL_RUNS
     enlarges = may_enlarge and stream(test.seed, "nemesis", "values").random() < LARGE_RUNS
     tried = tuple(sorted(table.tried.items()))

@@ -1,14 +1,14 @@
-"""Finds the suspension point that a failure requires. A *stall* is one suspension of a thread, at a *site*.
+"""Finds the code location of a race, by rerunning a failed test with fewer thread suspensions.
 
-These reruns are used:
+A *stall* is one suspension of a thread, and its *site* is the code location. A run has many stalls, but typically one
+matters:
 
-- No stalls. If the other faults alone fail, the failure has no suspension point.
-- One suspect. Threads are suspended only at that site, on most visits. If this fails, it is the race location.
-- The first n stalls. The initial suspects are the stalls near the failure. The smallest failing n gives the next.
-- Several suspects. A race may need two suspended threads. If the likeliest sites fail together, the set is reduced.
-- Other sites. A thread suspended with a lock makes others queue, and they then race elsewhere. A stall is *overtaken*
-  if an operation starts and completes during it. If the stall was not overtaken, or no suspect fails, further runs look
-  for one that is.
+    thread 1   reads x ──────── stall at site A ──────── writes x + 1
+    thread 2              a whole increment of x
+
+This stall is *overtaken*: an operation starts and completes during it. If the test still fails with stalls only at A,
+and passes without stalls, A is the race location. A stall that is not overtaken is weaker evidence. Its thread may hold
+a lock, so that other threads queue up and then race elsewhere.
 
 A rerun changes the plan's `Stalls`: `only` and `spared` list the sites to use and to skip, `most` limits the number of
 stalls, and `endings` are the kills that may end one. Such a kill comes KILL_LEAD_NS before the stall's planned end.
@@ -48,15 +48,22 @@ def localize_race(investigation: Investigation, on_result: Callable[[RunResult],
     if not _stalls(result):
         return
     localizer = _Localizer(result, investigation, on_result)
-    # Trying the likeliest sites first makes the control run without stalls cheaper.
+
+    # 1. Try the likeliest sites one by one. Doing this first makes the next rerun cheaper.
     is_localized = localizer.fails_at_one(_suspects(result), search_tuning.FIRST_SUSPECTS)
+
+    # 2. If the other faults fail without any stall, there is no race to locate.
     if localizer.fails(_without_stalls(localizer.result)):
         return
+
+    # 3. Get new suspects from the shortest failing prefix of the stalls. Try them alone, and then together.
     if not is_localized:
         localizer.drop_later_stalls()
         suspects = list(_last_stalls(localizer.result))
         is_localized = localizer.fails_at_one(suspects, search_tuning.LAST_SUSPECTS)
         is_localized = is_localized or localizer.fails_at_several(suspects)
+
+    # 4. Simplify the run, and report its sites.
     if is_localized:
         localizer.drop_needless_kills()
         localizer.drop_later_stalls()
@@ -64,12 +71,16 @@ def localize_race(investigation: Investigation, on_result: Callable[[RunResult],
             on_result(_with_required_sites(localizer.result))
             return
         on_result(_with_required_sites(localizer.result, NOT_OVERTAKEN))
+
+    # 5. No site was found, or its thread may only have held a lock. Look for a better one.
     racing = _find_race_behind_lock(result, _sites(_stalls(localizer.result)) if is_localized else [], investigation)
     if racing is not None:
         on_result(_with_required_sites(racing))
 
 
 class _Localizer:
+    """Reruns a failure with fewer stalls. `result` is the latest run that reproduced it."""
+
     def __init__(self, result: RunResult, investigation: Investigation, on_result: Callable[[RunResult], None]) -> None:
         self.result = result
         self._investigation = investigation
@@ -95,6 +106,7 @@ class _Localizer:
         return False
 
     def fails_at_several(self, suspects: Iterable[Effect]) -> bool:
+        """Return whether the likeliest sites fail together, as a race may need two threads. Drop unneeded sites."""
         sites = _sites(suspects)[: search_tuning.EXPLAINED_SITES]
         if not self._fails_at(sites):
             return False
@@ -127,29 +139,38 @@ class _Localizer:
                 longest_passing = count
 
     def _fails_at(self, sites: list[str]) -> bool:
+        """Rerun with stalls only at these sites, each at least half the maximum length to widen the race window."""
         stalls = self.result.plan.stalls
         assert stalls is not None
         kills_often = stalls.endings and not stalls.after_checkpoints  # A checkpoint is rare, but a sync is not.
-        most = (
+        max_stalls = (
             search_tuning.KILLS_AT_SUSPECT * len(sites) if kills_often and _fails_after_recovery(self.result) else None
         )
-        rules = {"only": tuple(sites), "most": most, "tried": (), "spared": (), "shortest": stalls.longest // 2}
-        return self.fails(with_stalls(self.result.test, **rules))
+        settings = {
+            "only": tuple(sites),
+            "most": max_stalls,
+            "tried": (),
+            "spared": (),
+            "shortest": stalls.longest // 2,
+        }
+        return self.fails(with_stalls(self.result.test, **settings))
 
 
-def _find_race_behind_lock(first: RunResult, holders: Sequence[str], investigation: Investigation) -> RunResult | None:
+def _find_race_behind_lock(
+    original: RunResult, lock_sites: Sequence[str], investigation: Investigation
+) -> RunResult | None:
     """Try other seeds without the sites that may hold a lock, to find a failing stall inside the race window."""
-    assert first.plan.stalls is not None
-    spared = {*first.plan.stalls.spared, *holders}
-    tried = first
+    assert original.plan.stalls is not None
+    spared = {*original.plan.stalls.spared, *lock_sites}
+    latest = original
     for seed_offset in range(1, search_tuning.LOCK_SEARCH_RUNS + 1):
-        excluded = tuple(sorted(spared | _blocking_sites(tried)))
-        reseeded = replace(first.test, seed=first.test.seed + seed_offset)
-        tried = investigation.rerun(with_stalls(reseeded, spared=excluded, only=()))
-        if not investigation.is_reproduction(tried, in_race=True):
+        excluded = tuple(sorted(spared | _blocking_sites(latest)))
+        reseeded = replace(original.test, seed=original.test.seed + seed_offset)
+        latest = investigation.rerun(with_stalls(reseeded, spared=excluded, only=()))
+        if not investigation.is_reproduction(latest, in_race=True):
             continue
-        localizer = _Localizer(tried, investigation, on_result=lambda _: None)
-        overtaken = [stall for stall in _suspects(tried) if _is_overtaken(stall, _failed_operations(tried))]
+        localizer = _Localizer(latest, investigation, on_result=lambda _: None)
+        overtaken = [stall for stall in _suspects(latest) if _is_overtaken(stall, _failed_operations(latest))]
         if localizer.fails_at_one(overtaken, search_tuning.FIRST_SUSPECTS):
             localizer.drop_needless_kills()
             localizer.drop_later_stalls()
@@ -160,7 +181,7 @@ def _find_race_behind_lock(first: RunResult, holders: Sequence[str], investigati
 
 
 def _is_in_window(result: RunResult) -> bool:
-    """Return whether the last stall had a kill, or was overtaken by an operation on the failure's keys."""
+    """Return whether the last stall itself exposed the race: it had a kill, or was overtaken on the failure's keys."""
     stalls = _stalls(result)
     if not stalls:  # A rerun can fail without reaching any of its sites.
         return False
@@ -198,7 +219,8 @@ def _without_stalls(result: RunResult) -> Test:
     kills = [fault for fault in result.timing.chosen[len(plan.faults) :] if fault.family != STALL]
     for fault in kills:
         plan = plan.with_fault(replace(fault, at=begun[fault.unit]))
-    if not result.plan.faults and result.plan.stalls and result.plan.stalls.most:  # That run has ended early.
+    # A run with only a limited number of stalls ends soon after the last. Give the rerun the same length.
+    if not result.plan.faults and result.plan.stalls and result.plan.stalls.most:
         length = (result.record.healed_at or result.record.ended_at) - result.record.started_at
         plan = replace(plan, outline=replace(plan.outline, time=length))
     return replace(result.test, plan=replace(plan, stalls=None))
@@ -218,11 +240,11 @@ def _suspects(result: RunResult) -> list[Effect]:
 
     def weight(stall: Effect) -> tuple[int, int]:
         start, end = stall.started or 0, stall.stopped or failure.time
-        # `holds_one`: the stall lies within an operation. `is_overtaken`: an operation lies within the stall.
-        holds_one = any(first <= start and end - search_tuning.KILL_LEAD_NS <= last for first, last in spans)
+        # Being overtaken or killed counts most, then lying within an operation. The later stall wins a tie.
+        is_in_operation = any(first <= start and end - search_tuning.KILL_LEAD_NS <= last for first, last in spans)
         is_overtaken = any(start <= first and last <= end for first, last in spans)
-        is_killed = holds_one and any(kills_during(stall, result.record.effects))
-        return holds_one + 2 * (is_overtaken or is_killed), end
+        is_killed = is_in_operation and any(kills_during(stall, result.record.effects))
+        return is_in_operation + 2 * (is_overtaken or is_killed), end
 
     return sorted((stall for stall in _stalls(result) if (stall.started or 0) < failure.time), key=weight, reverse=True)
 
@@ -230,16 +252,16 @@ def _suspects(result: RunResult) -> list[Effect]:
 def _killed_in_writes(result: RunResult, failure: Failure) -> list[Effect]:
     """The stalls that began during the write of a missing value, and ended in a kill."""
     findings = failure.source.details.get("findings") if isinstance(failure.source, Verdict) else None
-    values = (
+    missing_values = (
         [finding.get("value") for finding in findings if isinstance(finding, dict)]
         if isinstance(findings, list)
         else []
     )
-    operations = (op for op in result.history.operations if op.input in values or op in failure.operations)
+    operations = (op for op in result.history.operations if op.input in missing_values or op in failure.operations)
     spans = [(op.invoked, op.completed or op.invoked) for op in operations if op.input is not None]
     killed = (stall for stall in _stalls(result) if any(kills_during(stall, result.record.effects)))
-    late = search_tuning.FOLLOWER_LAG_NS
-    return [effect for effect in killed if any(first <= (effect.started or 0) <= last + late for first, last in spans)]
+    lag = search_tuning.FOLLOWER_LAG_NS
+    return [effect for effect in killed if any(first <= (effect.started or 0) <= last + lag for first, last in spans)]
 
 
 def _fails_after_recovery(result: RunResult) -> bool:
@@ -248,7 +270,10 @@ def _fails_after_recovery(result: RunResult) -> bool:
 
 
 def _last_stalls(result: RunResult) -> Iterator[Effect]:
-    """The last stall is needed, but perhaps only because it shifts an operation into an earlier one."""
+    """Yield the suspects of a shortest failing prefix, the most likely first, with duplicates.
+
+    Its last stall is needed, but perhaps only because it shifts an operation into an earlier stall.
+    """
     stalls = _stalls(result)
     yield stalls[-1]
     yield from _suspects(result)

@@ -1,4 +1,8 @@
-"""Plans a run with thread suspensions (*stalls*) from the points that earlier runs have tried."""
+"""Plans a run with thread suspensions (*stalls*) from the code locations that earlier runs have tried.
+
+A stall stops one thread of a server while the others keep running, which exposes races. If a race damages only files,
+the damage shows after a restart, so a stall may end with a kill.
+"""
 
 from typing import Any
 
@@ -33,10 +37,11 @@ def with_suspension_plan(test: Test, table: CoverageTable, *, ends_with_kills: b
     tried = tuple(sorted(table.tried.items()))
     spared = tuple(sorted(table.failing))  # These points are skipped, because their failure is known.
     stalls = replace(stalls_for(test.timeout), tried=tried, spared=spared)
-    # With `ends_with_kills`, a kill ends each stall during which the server synced a file. Otherwise it ends only those
-    # with a checkpoint, because a kill erases a race's damage in memory.
+    # With `ends_with_kills`, a kill ends each stall during which the server synced a file. Otherwise kills are rare,
+    # because they erase a race's damage in memory: they follow only a checkpoint, such as a log truncation.
     stalls = replace(stalls, endings=_endings(test), after_checkpoints=not ends_with_kills)
     if ends_with_kills and stalls.endings:
+        # A higher minimum length allows fewer stalls, but each is more likely to contain a sync.
         stalls = replace(stalls, shortest=stalls.longest // 3)
     return replace(test, plan=Plan((), Outline(test.time, backs_off=True), stalls=stalls))
 
