@@ -1,4 +1,9 @@
-"""Delays and shortens faults in real-time runs, so that a slow system has time to serve clients between them."""
+"""Delays and shortens faults in real-time runs, so that a slow system has time to serve clients between them.
+
+For example, take a 30 s fault phase and a system that recovers in 5 s. If clients are served for the first 4 s and then
+no more, the faults end at 13 s (`deadline`). If service resumes at 18 s, new faults wait until 28 s, when clients have
+been served half of the time.
+"""
 
 from typing import Final
 
@@ -25,7 +30,8 @@ class FaultPacer:
         """Whether new faults must wait. Initially, they wait until clients are served."""
         self._expected = expected
         self._silence = max(MAX_SILENCE_NS, MAX_SILENT_INTERVALS * interval)
-        self._recovery = expected // 6  # The estimated time from the end of the faults to the next success.
+        # The time from the end of the faults to the next success. This first guess grows with the observed times.
+        self._recovery = expected // 6
         self._served_time = 0
         self._last_success_at = 0
         self._faults_ended_at: int | None = None
@@ -48,8 +54,9 @@ class FaultPacer:
     @property
     def deadline(self) -> int:
         """The time at which the faults must end, unless an operation succeeds first."""
-        # At `2 * served + margin`, the unserved time exceeds the served time by the margin. Clients are served a third
-        # of the time if that excess, including the recovery, is a third of the phase.
+        # At `2 * served + margin`, the unserved time exceeds the served time by the margin, and the recovery adds to
+        # that. The excess may reach a third of the phase: two thirds unserved, minus one third served. The minimum of a
+        # twentieth leaves faults some time even if recovery is very slow.
         margin = max(self._expected // 20, self._expected // 3 - self._recovery)
         return max(self._last_success_at + self._silence, 2 * self._served_time + margin)
 

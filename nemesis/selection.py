@@ -1,8 +1,18 @@
-"""Selects the fault types and patterns that the user requested and the fault model allows.
+"""Expands a `--faults` value into fault types and patterns, and rejects those that the system does not tolerate.
 
-In the fault model, `foreign` means external programs, and `traced` that they run in simulated mode. `sockets` marks
-simulated asyncio services, and `holds` a network that can buffer traffic. A non-empty `model.swarm` replaces the
-default fault types. `Tolerance.cut` allows network faults. `within` is always the list of permitted names.
+For example, `parse("kill,clock", model)` gives `kill`, `clock.drift` and `clock.jump` if the model allows all three.
+The default value, `swarm`, expands to the allowed names from which each run picks a random subset.
+
+The rules depend on these fields of the `FaultModel`, which also has a `Tolerance` for each server group:
+
+    foreign, traced   the servers are external programs; they run in simulated mode
+    sockets           the servers are simulated asyncio services
+    reliable, fifo    links never lose or duplicate messages; they keep their order
+    holds             the network can buffer traffic
+    swarm             if not empty, the names that replace the default ones
+    Tolerance.cut     the group tolerates network faults
+
+The parameter `within` is always the list of permitted names.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -56,19 +66,19 @@ def is_swarm(faults: str) -> bool:
 
 def allowed(model: FaultModel) -> tuple[str, ...]:
     """Return the fault types and patterns that the model allows for at least one group, in definition order."""
-    groups = model.groups.values()
-    families = [family for family in FAMILIES if any(tolerates(group, family, model) for group in groups)]
-    cut = any(group.cut for group in groups)
-    messages = cut and not model.foreign
+    tolerances = model.groups.values()
+    families = [family for family in FAMILIES if any(tolerates(tolerance, family, model) for tolerance in tolerances)]
+    has_network_faults = any(tolerance.cut for tolerance in tolerances)
+    has_message_faults = has_network_faults and not model.foreign
     patterns = {
-        "moving": cut,
+        "moving": has_network_faults,
         "leaders": model.leaders,
-        "replies": messages,
-        "late": messages,
-        "kinds": messages,
+        "replies": has_message_faults,
+        "late": has_message_faults,
+        "kinds": has_message_faults,
         "late-answers": model.leaders and "links.hold" in families and "pause" in families,
         "between-writes": "kill" in families and not model.foreign,
-        "away": model.liveness is not None and not model.foreign and any(map(max_unavailable, groups)),
+        "away": model.liveness is not None and not model.foreign and any(map(max_unavailable, tolerances)),
     }
     return (*families, *(name for name in PATTERNS if patterns[name]))
 

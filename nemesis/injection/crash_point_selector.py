@@ -1,7 +1,15 @@
-"""Selects the crash points at which a server is killed or loses power.
+"""Decides at which crash points a server is killed or loses power, so that new and promising ones are tried first.
 
-A *site* is a named location, such as `remove log.# > sync`, and a *point* is one visit to it. The injector calls
-`choose` at each point. bench/runner/controllers/crash_points.py sets `is_stalled` and `is_held`, and raises `level`.
+The injector calls `choose` whenever a server is about to change or sync a file. A *site* is the name of such a crash
+point (file_points.py). Its level is its number of earlier tries plus its `rank`: 0 if it is likely to expose a bug, and
+1 if not or if the server is starting. A run tries only the sites below its own `level`. With `level` 1:
+
+    site              tries  rank  decision
+    > remove log.#    0      0     inject a fault
+    > remove log.#    1      0     skip until `level` is 2
+    write log.#       0      1     skip until `level` is 2
+
+bench/runner/controllers/crash_points.py raises `level` when few sites qualify, and sets `is_stalled` and `is_held`.
 """
 
 from collections import Counter, defaultdict
@@ -21,26 +29,23 @@ from .primitives import ServerState
 
 
 class CrashPointSelector:
-    """Decides, at each point that a server reaches, whether to inject a fault. Times are nanoseconds.
-
-    A site is eligible while its *level* is below the run's `level`. A site's level is its number of earlier tries, plus
-    one if it is unlikely to expose a bug or the server is starting. New and promising sites therefore come first.
-    `faults` lists the faults selected so far.
-    """
+    """Creates a run's crash-point `faults`, with the settings in `aim`. Times are nanoseconds."""
 
     def __init__(self, aim: Aim, model: FaultModel, units: Iterator[int], seed: int) -> None:
         self.servers: Mapping[str, ServerState] = {}
         self.last_writes: dict[str, int] = {}
         """For each server, the invocation time of the last write that it acknowledged, if the mode can observe it."""
         self.faults: list[Fault] = []
-        # Start at the median level of the sites from earlier runs. `rank` is 0 for a promising site, and otherwise 1.
+        # Start at the median level of the sites from earlier runs.
         self.level = median_low([tries + rank(site) for site, tries in aim.tried] or [1])
         self.is_stalled = False
         """Set while clients are not being served. Faults on other servers would then only hide the cause."""
         self.is_held = False
-        """Blocks faults until the first blackout. A restart makes all files durable, which would hide missing syncs."""
+        """Blocks faults until the controller has first cut all servers' power. An earlier restart would make all files
+        durable, and so hide missing syncs.
+        """
         self.interrupted_step = ""
-        """The rare step before which the last server was stopped. It is cleared when that server reaches it again."""
+        """The rare call that the last fault interrupted, such as `remove log.#`, until its server retries it."""
         self.kinds = aim.kinds
         self._settings = aim
         self._model = model
@@ -81,6 +86,7 @@ class CrashPointSelector:
         family = self._family_at(server, site)
         if family is None or self.is_held or not self._may_stop(server, now) or not self._should_try(server, site):
             return None
+
         self._tried[site] += 1
         self._chosen_at = now
         self.interrupted_step = repeated_step(site)
@@ -88,6 +94,7 @@ class CrashPointSelector:
         return self.faults[-1]
 
     def _family_at(self, server: str, site: str) -> Family | None:
+        """Return the fault type for this site, or None if it has none or the server does not tolerate it."""
         family = family_at(site, self._settings)
         return family if family and self._limit(family, server) else None
 
@@ -109,9 +116,10 @@ class CrashPointSelector:
 
     def _should_try(self, server: str, site: str) -> bool:
         only = self._settings.only  # If not empty, the run tries no other sites.
-        if len(only) > 1:  # Crash a serving server at the first site, and at the next one during its recovery.
-            step = self.servers[server].start_attempts
-            return step == len(self.faults) % len(only) and site == only[step]
+        # The faults alternate: `only[0]` on a serving server (0 start attempts), then `only[1]` in its restart (1).
+        if len(only) > 1:
+            start_attempts = self.servers[server].start_attempts
+            return start_attempts == len(self.faults) % len(only) and site == only[start_attempts]
         if only:
             return site in only
         tries = self._tried[site]
@@ -128,18 +136,20 @@ class CrashPointSelector:
         sizes = Counter(self._groups.values())
         hits_all = all(self._limit(family, name) >= sizes[group] for name, group in self._groups.items())
         on = "all" if hits_all and not self.servers[server].start_attempts else "trigger"
-        loses_all = self._tried[site] % 2  # The other tries keep some sectors, and so tear writes.
+        # Odd tries lose all unsynced data (`rate=1`). Even tries keep some sectors, and so tear writes.
+        loses_all = self._tried[site] % 2
         return Fault(
             unit=next(self._units), family=family, on=on, at=at, lasts=DOWNTIME_NS, delay=INSTANT_NS, rate=loses_all
         )
 
 
-def _trigger_for_last_visit(server: str, site: str, visits: list[int]) -> Trigger:
-    """Return a trigger for the last visit. It counts from halfway since the previous one, to survive shrinking.
+def _trigger_for_last_visit(server: str, site: str, visit_times: list[int]) -> Trigger:
+    """Return a trigger that replays the last visit, even if shrinking shifts the times slightly.
 
-    For visits at the times 10, 30 and 30, it waits for the second visit (`n=2`) from time 20 on.
+    It counts visits from halfway between the last two distinct times. For visits at 10, 30 and 30, it waits for the
+    second visit (`n=2`) from time 20 on.
     """
-    now = visits[-1]
-    same_time = visits.count(now)
-    after = (visits[-same_time - 1] + now + 1) // 2 if len(visits) > same_time else 0
-    return Trigger(moment="point", node=server, type=site, after=after, n=same_time)
+    now = visit_times[-1]
+    visits_now = visit_times.count(now)
+    after = (visit_times[-visits_now - 1] + now + 1) // 2 if len(visit_times) > visits_now else 0
+    return Trigger(moment="point", node=server, type=site, after=after, n=visits_now)

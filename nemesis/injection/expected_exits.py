@@ -44,17 +44,21 @@ def fault_explaining_exit(server: str, effects: Sequence[Effect], untolerated_id
     `untolerated_ids` are the faults beyond the model. A time skip counts only if the run had no other fault,
     because only then is it certain to be the cause.
     """
-    others = [effect for effect in effects if effect.family != "idle"]
-    if not others:
+    non_skips = [effect for effect in effects if effect.family != "idle"]
+    if not non_skips:
         return "idle" if any(now < (effect.started or 0) + DEADLINE_DETECTION_NS for effect in effects) else ""
-    kills = (effect for effect in others if effect.family in KILLS and server in effect.targets)
-    last_kill = max((effect.started or 0 for effect in kills), default=0)
+    kills = (effect for effect in non_skips if effect.family in KILLS and server in effect.targets)
+    last_kill_time = max((effect.started or 0 for effect in kills), default=0)
     return next(
-        (effect.family for effect in others if effect.unit in untolerated_ids and _outlasts(effect, last_kill)), ""
+        (effect.family for effect in non_skips if effect.unit in untolerated_ids and _outlasts(effect, last_kill_time)),
+        "",
     )
 
 
-def _outlasts(effect: Effect, kill: int) -> bool:
-    """Return whether a fault can affect a server last killed at time `kill`: it had not ended, or may lose data."""
+def _outlasts(effect: Effect, kill_time: int) -> bool:
+    """Return whether a fault can still affect a server after its last kill.
+
+    A restart clears the effects of the faults that had ended before the kill, unless they may have lost data.
+    """
     may_lose_data = effect.family in (*KILLS, *FILE_ERRORS)
-    return may_lose_data or effect.stopped is None or effect.stopped >= kill
+    return may_lose_data or effect.stopped is None or effect.stopped >= kill_time

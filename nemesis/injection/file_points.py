@@ -1,17 +1,21 @@
-"""Names the crash points at which a traced server is about to change or sync a file.
+"""Names the crash points of an external program, from the file system calls that it makes.
 
-A *step* is a file system call, and a *site* is a crash point's name. It must be the same whenever a server reaches the
-same code, in any language and on any thread. It therefore consists of calls, and of paths with their numbers masked:
+The search counts its tries by name, so the same code must get the same name in every run, in any language and on any
+thread. A name, or *site*, is therefore built from calls (*steps*) and from paths with their numbers masked. `A > B`
+means after A and just before B. For a server that saves a snapshot and then continues its busy log:
 
-    create log.# > write1 log.#       a rare step, after the rare step that came just before it
-    remove #-# > ...                  the first ordinary write after a rare step
-    write wal/#.wal                   an ordinary write
-    write wal/#.wal (part 2)          a write that follows another at once, as a record's body follows its header
-    sync wal/#.wal                    an ordinary sync
-    remove msgs/#.blk > sync          the sync that would make a removal durable
-    remove msgs/#.blk > sync > sync   the sync after that one, if other files still have unsynced writes
+    pending step            site
+    create tmp.7            > create tmp.#
+    write tmp.7             create tmp.# > write1 tmp.#
+    sync tmp.7              sync tmp.#
+    rename tmp.7 to db.7    write1 tmp.# > rename tmp.# to db.#
+    sync the directory      rename tmp.# to db.# > sync
+    write log               rename tmp.# to db.# > ...
+    write log, at once      write log (part 2)
+    write log, later        write log
 
-Syncs, and writes to a frequently written file, are *ordinary*. All other steps are *rare*.
+Syncs, and writes to a frequently written file, are *ordinary*. All other steps are *rare*. Only a rare step can be the
+`A` of a site.
 """
 
 import re
@@ -38,7 +42,7 @@ MAX_RECORD_PARTS: Final = 4
 MAX_RECENT_STEPS: Final = 30
 """The number of recent rare steps that are searched for a step's predecessor."""
 DESTRUCTIVE_CALLS: Final = ("remove", "rename", "truncate")
-ORDINARY: Final = "..."
+ORDINARY: Final = "..."  # In a site, the first ordinary write after a rare step.
 
 _PAST_TENSE: Final = {
     "create": "created",
@@ -122,8 +126,8 @@ def is_at_sync(site: str) -> bool:
 
 def rare_step(site: str) -> str:
     """Return the site's pending step, such as `remove log.#`, or "" for an ordinary write or a sync."""
-    _, is_rare, step = site.rpartition("> ")
-    return step if is_rare and step not in (ORDINARY, "sync") else ""
+    _, separator, step = site.rpartition("> ")
+    return step if separator and step not in (ORDINARY, "sync") else ""
 
 
 def rank(site: str) -> int:
@@ -136,6 +140,7 @@ def rank(site: str) -> int:
         return 1  # Nothing is durable yet, so most power failures leave the old state.
     if any(step.startswith(DESTRUCTIVE_CALLS) for step in steps):
         return 0
+    # 0 only after the creation of a file that is not temporary.
     return int(not steps[0].startswith("create") or "tmp" in steps[0])
 
 
@@ -162,7 +167,7 @@ class FileSiteNamer:
         """The last rare step, until an ordinary write follows it."""
         self._destruction: _RareStep | None = None
         """The last step that destroyed data, until the second sync after it."""
-        self._syncs = 0
+        self._syncs = 0  # The number of syncs since `_destruction`.
         self._last = FileStep("sync", ""), 0
         """The last step, and its time."""
         self._part = 1
@@ -186,6 +191,7 @@ class FileSiteNamer:
         if call != "write":  # This includes the rare writes: `write1`, `write2` and `rewrite`.
             return self._before_rare_step(call, step, time)
 
+        # An ordinary write: the first after a rare step, a later part of a record (a body after its header), or plain.
         if (rare := self._unfollowed) is not None:
             self._unfollowed = None
             return _point_after(rare, ORDINARY, step)
@@ -213,13 +219,13 @@ class FileSiteNamer:
     def _kind_of_write(self, step: FileStep, time: int) -> str:
         """Classify a write: `write1` and `write2` start an empty file, and `rewrite` follows a long pause."""
         # The default makes this process's first write to an existing, non-empty file a `rewrite`.
-        count, last = (
+        write_count, last_write_time = (
             (0, time) if step.is_empty else self._writes.get(step.path, (FIRST_WRITES, time - 2 * RARE_WRITE_GAP_NS))
         )
-        self._writes[step.path] = count + 1, time
-        if count < FIRST_WRITES:
-            return f"write{count + 1}"
-        return "rewrite" if time - last > RARE_WRITE_GAP_NS else "write"
+        self._writes[step.path] = write_count + 1, time
+        if write_count < FIRST_WRITES:
+            return f"write{write_count + 1}"
+        return "rewrite" if time - last_write_time > RARE_WRITE_GAP_NS else "write"
 
     def _rare_step_before(self, rare: _RareStep) -> _RareStep | None:
         """Find a step's predecessor. Skip distant directories, where unrelated operations may run concurrently."""
@@ -229,7 +235,11 @@ class FileSiteNamer:
         return None
 
     def _before_sync(self, step: FileStep) -> Point:
-        """Name a sync. The first two after a destructive step may refer to it; `_syncs` counts them."""
+        """Name the point before a sync.
+
+        The first sync after a destructive step A would make it durable, and is `A > sync`. If other files still have
+        unsynced writes, the second is `A > sync > sync`. Any other is `sync FILE`.
+        """
         destruction = self._destruction
         self._syncs += 1
         if destruction is not None and self._syncs == 1:
@@ -242,6 +252,7 @@ class FileSiteNamer:
 
 @lru_cache(maxsize=4096)
 def _decode_step(*words: bytes) -> FileStep:
+    """Decode the tracer's fields. `flag` means `is_empty` for a write, and `others_are_unsynced` for a sync."""
     call, flag, path, new_path = (word.decode(errors="replace") for word in words)
     return FileStep(cast(Call, call), path, new_path, call == "write" and bool(flag), call == "sync" and bool(flag))
 

@@ -1,12 +1,17 @@
 """Starts and ends faults, on request or when a trigger fires, and records their effects.
 
-The injector is independent of the runtime, which supplies primitives such as killing a server (`FaultPrimitives`).
-A `Unit` is a fault with resolved targets. Its id is `Fault.unit`.
+The injector works in every mode, because it acts only through the mode's `FaultPrimitives`. For example, the fault
+"kill the leader at the second election" passes through these methods:
 
-`TriggerMatcher` filters events, `ClusterObserver` tracks roles, and `ServerLifecycle` stops and restarts servers.
+1. `arm` stores its trigger. A fault with a fixed start time begins at step 3.
+2. `fire` counts the elections that the runtime reports, until the second one.
+3. `inject` resolves `leader` to a server. The result is a `Unit`: a fault with its targets.
+4. `begin` kills that server, and records an `Effect` for the report.
+5. `undo` ends the fault, which restarts the server. `heal` does so for all faults.
 
-A fault's life cycle: `arm` waits for its trigger, if it has one; `inject` resolves its targets; `begin` applies it;
-`undo` or `heal` ends it. A *point* is a place where the tracer can stop an external program (point_kinds.py).
+An integer called `unit`, such as `Fault.unit`, is a fault's id. A *point* is a place where the tracer can stop an
+external program. A fault there takes two calls: `at_point` decides to stop the server, and `fire_at_disk` starts the
+fault once it has stopped.
 """
 
 from collections.abc import Mapping, Sequence
@@ -102,9 +107,10 @@ class FaultInjector:
     def inject(
         self, fault: Fault, trigger: str | None = None, writes: str = "", location: FaultLocation | None = None
     ) -> None:
-        """Resolve the fault's targets and start it.
+        """Resolve the fault's targets and start it, with the servers frozen as far as the mode allows.
 
-        `trigger` is the node at which its trigger fired, in the write sequence `writes` or at `location`.
+        The optional arguments say where its trigger fired: at the node named `trigger`, and in a handler with the disk
+        writes `writes` or at the point `location`.
         """
         with self._time.standstill():
             random = stream(self._seed, "nemesis", str(fault.unit))
@@ -235,7 +241,7 @@ class FaultInjector:
                 in_recovery=is_starting,
             )
             self._fire_trigger(armed, node.name, location=location)
-        return self.armed != previously_armed
+        return self.armed != previously_armed  # A trigger is disarmed when it fires.
 
     def fire(self, event: TriggerEvent, type_: str, node: Named) -> None:
         """Count an event for each matching trigger, and fire every trigger that reaches its `n`."""
@@ -253,9 +259,10 @@ class FaultInjector:
                 self._fire_trigger(armed, node.name)
 
     def fire_in_writes(self, writes: str, occurrences: int, node: Named) -> None:
-        """Fire at most one trigger for a handler's write sequence, which has occurred `occurrences` times in this run.
+        """Fire at most one trigger that waits to interrupt a handler between its disk writes.
 
-        A trigger that names a sequence waits for its n-th match. Any other waits for a sequence seen at most n times.
+        `writes` names the handler's sequence of writes, which has occurred `occurrences` times in this run. A trigger
+        whose `type` names a sequence fires at its n-th match. Any other fires in a rare one, seen at most n times.
         """
         for armed in self.armed:
             trigger = armed.trigger
@@ -300,7 +307,7 @@ class FaultInjector:
             for server in self._observer.live_servers().values():
                 server.role = server.believes()  # Only later role changes count.
         self._set_armed([*self.armed, armed])
-        # No started fault has the id -1.
+        # Look up the fault that the trigger follows. Without one, the unused id -1 finds nothing.
         predecessor = self.effects.get(-1 if trigger.follows is None else trigger.follows)
         if predecessor is None:
             return

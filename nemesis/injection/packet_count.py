@@ -1,8 +1,15 @@
-"""Counts the packets between servers, so that a fault can begin in the middle of a protocol.
+"""Counts the packets between servers, so that a fault can begin in the middle of an election or a commit.
 
-Quorum churn ends its steps in this way. The `Ending` says which packets count: all (`packets`), those whose receiver
-then responds to a client (`response`: it has committed), or also those whose receiver then sends to several nodes
-(`broadcast`: it was elected). `sent` is always the time at which a packet was sent.
+Quorum churn, a search that keeps removing one server and returning another, times its faults in this way. It needs no
+knowledge of the protocol, because the receiver's reaction shows what a packet meant:
+
+    packet                    its receiver then sends to    counts if `ending` is
+    a heartbeat               the sender                    packets
+    the deciding vote         several peers                 packets, broadcast
+    the ack that commits      a client                      packets, broadcast, response
+
+For Python nodes, `record_delivery` gets the reaction with the packet. For external programs, `record_send` collects it
+afterwards. `sent` is always the time at which a packet was sent.
 """
 
 from collections.abc import Collection, Mapping
@@ -50,6 +57,7 @@ class PacketCount:
 
     @property
     def first_sender(self) -> str:
+        """The sender of the first packet that counted, or ""."""
         return self.packets[0][0] if self.packets else ""
 
     def begin(self, target: int, among: Collection[str], now: int, ending: Ending = "packets") -> None:
@@ -99,5 +107,5 @@ class PacketCount:
 
     def _counts(self, receivers: Collection[str]) -> bool:
         """Return whether a packet counts, given the nodes to which its receiver sends in reaction."""
-        responds = any(name not in self.servers for name in receivers)
-        return self._ending == "packets" or responds or (self._ending == "broadcast" and len(receivers) > 1)
+        responds_to_client = any(name not in self.servers for name in receivers)
+        return self._ending == "packets" or responds_to_client or (self._ending == "broadcast" and len(receivers) > 1)

@@ -1,7 +1,11 @@
-"""Counts a run's requests by type, and selects the type that a request fault targets.
+"""Chooses the type (*kind*) of request that a fault delays or drops, among the types that the run has sent so far.
 
-A poll is a hundred times as frequent as a payment, so the selection is among types and not among requests. A
-*straggler* is a `requests.delay` fault without a `delay`: it holds requests until the fault ends.
+Choosing a random request would nearly always hit a poll, and never a payment. So each type gets a weight that favors
+writes, and hardly depends on its frequency. After 500 `GET /status` and 3 `POST /payments`, the weights are 3 and 15.
+Once a fault has chosen the payments, the next similar fault sees 3 and 15/4.
+
+A *straggler* is a `requests.delay` fault without a `delay`. It holds requests until it ends, so that an old write can
+arrive after newer ones.
 """
 
 from collections import Counter
@@ -54,8 +58,8 @@ class _KindStats:
     def weight(self, fault: Fault) -> int:
         request = self.first
         # A plain delay holds one request or response, on any link, for a fixed time.
-        matters = request.writes if fault.is_plain_delay else request.commits
-        weight = (WRITE_WEIGHT if matters else 1) * min(self.count, FULL_WEIGHT_COUNT)
+        counts_as_write = request.writes if fault.is_plain_delay else request.commits
+        weight = (WRITE_WEIGHT if counts_as_write else 1) * min(self.count, FULL_WEIGHT_COUNT)
         if _is_straggler(fault) and self.rewrites:
             weight *= REWRITE_WEIGHT if request.in_transaction or request.ends_transaction else UNLOCKED_REWRITE_WEIGHT
         return weight
@@ -66,28 +70,29 @@ class RequestKinds:
 
     def __init__(self) -> None:
         self._kinds: dict[str, _KindStats] = {}
-        self._tries: Counter[tuple[object, ...]] = Counter()
+        self._tries: Counter[tuple[object, ...]] = Counter()  # Earlier choices, by (request type, `fault_key`).
 
     def record(self, request: InFlightMessage, link: tuple[str, str]) -> None:
         """Record a sent request."""
-        kind = self._kinds.setdefault(request.kind, _KindStats(request))
-        kind.count += 1
-        kind.links.add(link)
+        stats = self._kinds.setdefault(request.kind, _KindStats(request))
+        stats.count += 1
+        stats.links.add(link)
         if overwrites := request.overwrites:
-            kind.rewrites |= overwrites in kind.overwritten
-            kind.overwritten.add(overwrites)
+            stats.rewrites |= overwrites in stats.overwritten
+            stats.overwritten.add(overwrites)
 
     def choose(self, fault: Fault, links: Collection[tuple[str, str]], random: Random) -> str:
         """Select a request type that was sent on one of these links. If there is none, return "", which matches any."""
         fault_key = fault.family, fault.shape, fault.on, _is_straggler(fault)  # Equal for similar faults.
-        names = [name for name, kind in self._kinds.items() if not kind.links.isdisjoint(links)]
+        names = [name for name, stats in self._kinds.items() if not stats.links.isdisjoint(links)]
         if not names:
             return ""
-        fewest = min(self._tries[name, fault_key] for name in names)
+        fewest_tries = min(self._tries[name, fault_key] for name in names)
         # Since 0 ** 0 is 1, a straggler chooses only among the types with the fewest tries.
         repeat_factor = 0 if _is_straggler(fault) else 1 / RETRY_PENALTY
         weights = [
-            self._kinds[name].weight(fault) * repeat_factor ** (self._tries[name, fault_key] - fewest) for name in names
+            self._kinds[name].weight(fault) * repeat_factor ** (self._tries[name, fault_key] - fewest_tries)
+            for name in names
         ]
         [chosen] = random.choices(names, weights)
         self._tries[chosen, fault_key] += 1

@@ -1,15 +1,20 @@
-"""Randomly decides at which visits to stall points a thread is suspended, and for how long.
+"""Randomly decides where to suspend a thread, and for how long, to expose races in an external program.
 
-After each visit a point *rests*: it is ignored for a time that grows with the number of points in use. Every point thus
-gets about the same number of stalls. A rare point is tried at most visits, and one in a hot loop hardly more often.
+A *stall* suspends one thread at a *point*: a code location, whose name is its `site`. A point in a hot loop may be
+visited a million times for each visit to a point in a compaction. Two rules give both a similar number of stalls:
+
+- After a sampled visit, a point *rests*: it is ignored for a time that grows with the number of points in use.
+- The more stalls a point has had compared with the others, the lower is its chance of another one.
+
+A suspended thread may block all others, so stalls also have a time budget: the fraction `Stalls.share` of the run.
 
 Stalls interfere with each other, so a run alternates between three types of phases:
 
 - All points are eligible. This finds races between two requests fastest.
 - Few points are eligible, so that a compaction can reach its race. After a stall at every point, it would find all keys
   overwritten.
-- Only *open* points are eligible: points at which a suspended thread did not block other threads' writes. Some threads
-  are suspended at all times, and so also when a compaction or a checkpoint runs.
+- Only *open* points are eligible: points at which a suspended thread did not block other threads' writes. These stalls
+  overlap and ignore the budget, so that some thread is suspended whenever a compaction or a checkpoint runs.
 """
 
 import heapq
@@ -53,7 +58,10 @@ class StallSampler:
     def sample(
         self, server: str, point: SuspensionPoint, now: int, *, may_suspend: bool, suspended_count: int = 0
     ) -> StallSample:
-        """Sample the stall and the next rest for a visit, in nanoseconds."""
+        """Sample the stall and the next rest for a visit, in nanoseconds.
+
+        `suspended_count` is the number of this server's threads that are already suspended.
+        """
         settings, site = self._settings, point.site
         # `spared` sites have a known failure. `only` restricts a run to some sites, and turns the phases off.
         if site in settings.spared or (settings.only and site not in settings.only):
@@ -63,15 +71,17 @@ class StallSampler:
         is_first = self._visits[server, site] == 1
         chance, is_behind = self._chance(point, is_first=is_first)
 
+        # Propose a duration. It is 0 if the current phase excludes this point.
         is_open_phase = self._is_open_phase(now)
         if is_open_phase:
-            length = settings.longest if site in self._open and now >= self._next_open else 0
+            proposed = settings.longest if site in self._open and now >= self._next_open else 0
         else:
-            length = self._sample_length(random, now, is_behind=is_behind) if self._is_eligible(site, now) else 0
+            proposed = self._sample_length(random, now, is_behind=is_behind) if self._is_eligible(site, now) else 0
 
+        # Accept it with the point's chance. A point that is far behind in its tries may suspend one thread more.
         max_suspended = search_tuning.MAX_SUSPENDED_THREADS + (1 if is_behind else 0)
-        has_room = suspended_count < max_suspended and length >= settings.shortest
-        duration = length if may_suspend and has_room and random.random() < chance else 0
+        has_room = suspended_count < max_suspended and proposed >= settings.shortest
+        duration = proposed if may_suspend and has_room and random.random() < chance else 0
         if duration:
             self._tries[site] += 1
             if is_open_phase:
@@ -86,9 +96,9 @@ class StallSampler:
 
     def _sample_length(self, random: Random, now: int, *, is_behind: bool) -> int:
         length = round(log_uniform(random, self._settings.shortest, self._settings.longest))
-        credit = self._settings.longest * (search_tuning.CREDIT_OF_RARE if is_behind else 1)
+        allowed_overdraft = self._settings.longest * (search_tuning.CREDIT_OF_RARE if is_behind else 1)
         # Over budget: use only the time in which another thread is suspended anyway.
-        if self._paid_until > now + credit:
+        if self._paid_until > now + allowed_overdraft:
             return min(length, self._covered_until - now)
         return length
 
@@ -110,19 +120,19 @@ class StallSampler:
             return search_tuning.FIRST_VISIT_CHANCE, False
         # Points that are not known to synchronize, or are in the standard library, get fewer tries.
         weight = search_tuning.PLAIN_POINT_WEIGHT if point.is_plain or point.is_standard else 1
-        level = self._tries[point.site] / weight
+        weighted_tries = self._tries[point.site] / weight
         self._latest.append((point.site, weight))
         average = sum(self._tries[site] / its_weight for site, its_weight in self._latest) / len(self._latest)
-        chance = weight * 0.5 ** max(0, level - average)
-        is_behind = level + 1 < average * search_tuning.FAR_BEHIND
+        chance = weight * 0.5 ** max(0, weighted_tries - average)
+        is_behind = weighted_tries + 1 < average * search_tuning.FAR_BEHIND
         return chance, is_behind
 
     def _is_eligible(self, site: str, now: int) -> bool:
-        """Return whether the site is eligible in the current phase."""
+        """Return whether the site is in the current phase's random subset, whose size is random too."""
         phase = str(now // search_tuning.PHASE_NS)
-        share = stream(self._seed, "stall", "phase", phase).choice(search_tuning.POINTS_OF_PHASE)
-        share = max(share, search_tuning.MIN_POINTS / len(self._visits))
-        return bool(self._settings.only) or stream(self._seed, "stall", "phase", phase, site).random() < share
+        fraction = stream(self._seed, "stall", "phase", phase).choice(search_tuning.POINTS_OF_PHASE)
+        fraction = max(fraction, search_tuning.MIN_POINTS / len(self._visits))
+        return bool(self._settings.only) or stream(self._seed, "stall", "phase", phase, site).random() < fraction
 
     def _charge_budget(self, now: int, length: int) -> None:
         """Charge a stall to the time budget. Overlapping stalls count once."""
@@ -134,10 +144,10 @@ class StallSampler:
     def _sample_rest(self, server: str, now: int, random: Random, *, is_first: bool) -> int:
         if is_first and not self._settings.only:
             return random.randrange(search_tuning.MAX_FIRST_REST_NS)
-        resting = self._resting[server]
-        while resting and resting[0] <= now:
-            heapq.heappop(resting)
+        rest_ends = self._resting[server]
+        while rest_ends and rest_ends[0] <= now:
+            heapq.heappop(rest_ends)
         # With n points resting for n intervals on average, the server has one sampled visit per interval.
-        rest = random.randrange(2 * search_tuning.VISIT_INTERVAL_NS * (len(resting) + 1))
-        heapq.heappush(resting, now + rest)
+        rest = random.randrange(2 * search_tuning.VISIT_INTERVAL_NS * (len(rest_ends) + 1))
+        heapq.heappush(rest_ends, now + rest)
         return rest

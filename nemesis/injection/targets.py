@@ -1,7 +1,13 @@
-"""Selects a fault's targets when it fires, from its selector, its shape and the fault model.
+"""Selects a fault's targets at the moment when it starts, within the limits of the fault model.
 
-The result is a `Unit`. Its `chosen` are the selected nodes, `nodes` the servers on which the fault acts, and `grudge`
-the links on which it acts. In the private functions, `model=None` means that there are no limits.
+A schedule says only "the leader" or "a minority". `resolve` turns that into a `Unit`, with the selected nodes
+(`chosen`), and the servers (`nodes`) or directed links (`grudge`) to act on. If s1 leads s2 and s3:
+
+    fault                                 chosen   nodes   grudge
+    kill on leader                        s1       s1
+    partition on leader, shape deaf       s1               (s2, s1), (s3, s1)
+
+In the private functions, `model=None` means that there are no limits.
 """
 
 import math
@@ -57,16 +63,17 @@ def resolve(
     `random`, so equal arguments give equal results.
     """
     if fault.type == ANY_CLASS and fault.family not in REQUESTS:
-        sent = {name: math.isqrt(count) for name, count in sorted(cluster.sent().items()) if count}
-        fault = replace(fault, type=weighted(sent, random) if sent else "")
+        class_weights = {name: math.isqrt(count) for name, count in sorted(cluster.sent().items()) if count}
+        fault = replace(fault, type=weighted(class_weights, random) if class_weights else "")
     unit = _resolve_by_type(fault, cluster, model, random, beyond_tolerance)
-    # An outage lasts until a failover, and then for `linger` more. `foreign` means external programs.
+    # An outage lasts until a failover, and then for `linger` more. Roles may show that failover if the system reports
+    # leaders or consists of external programs (`foreign`).
     if fault.outage and (model.leaders or model.foreign):
-        deposes = any(cluster.roles.get(name) in PRIMARY_ROLES for name in unit.chosen)
-        if fault.on == "leader" and fault.linger and cluster.leaders and not deposes:
+        hits_leader = any(cluster.roles.get(name) in PRIMARY_ROLES for name in unit.chosen)
+        if fault.on == "leader" and fault.linger and cluster.leaders and not hits_leader:
             # The outage began during an election and hit a follower, so there is no failover to wait for.
             return replace(unit, fault=replace(unit.fault, lasts=min(fault.lasts, fault.linger), linger=0))
-        return replace(unit, deposes=deposes)
+        return replace(unit, deposes=hits_leader)
     return unit
 
 
@@ -101,6 +108,7 @@ def _resolve_by_type(
 
 
 def _resolve_stop(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
+    """Select servers to kill or pause. If the model admits none of them, try weaker fault types on the same servers."""
     family = fault.family
     chosen = _select(fault.on, _stoppable(family, cluster, model), cluster, random)
     nodes, reason = admit(family, chosen, cluster, model)
@@ -205,6 +213,7 @@ def _resolve_link_fault(fault: Fault, cluster: ClusterState, model: FaultModel |
         # A request fault's shape selects the request or its response, and not the links.
         grudge = _links_of(nodes, "" if fault.family in REQUESTS else fault.shape)
 
+    # Leave out the links of servers that do not tolerate network faults (`Tolerance.cut`).
     protected = {name for name, group in cluster.groups.items() if model is not None and not model.tolerance(group).cut}
     spared = [name for name in sorted(protected) if any(name in link for link in grudge)]
     allowed = tuple(filter(protected.isdisjoint, grudge)) if spared else grudge
@@ -252,9 +261,9 @@ def _select_eligible(on: str, eligible: Sequence[str], cluster: ClusterState, ra
 def _select(on: str, candidates: Sequence[str], cluster: ClusterState, random: Random) -> list[str]:
     """Return the nodes that a selector chooses. Their order is random, unless the selector lists them by name."""
     half = len(candidates) // 2
-    size = {"one": 1, "minority": max(1, (len(candidates) - 1) // 2), "majority": half + 1, "all": len(candidates)}
-    if on in size:
-        return random.sample(candidates, min(size[on], len(candidates)))
+    counts = {"one": 1, "minority": max(1, (len(candidates) - 1) // 2), "majority": half + 1, "all": len(candidates)}
+    if on in counts:
+        return random.sample(candidates, min(counts[on], len(candidates)))
     if on == "trigger":
         return [name for name in candidates if name == cluster.trigger] or _select("one", candidates, cluster, random)
     reference = reference_in(on)
@@ -262,9 +271,9 @@ def _select(on: str, candidates: Sequence[str], cluster: ClusterState, random: R
         matches = [name for name in candidates if cluster.roles.get(name) in PRIMARY_ROLES]
     elif reference.kind == "role":
         matches = [name for name in candidates if cluster.roles.get(name) == reference.name]
-    elif reference.unit is not None:
-        hit = cluster.hit.get(reference.unit, ())
-        matches = [name for name in candidates if (name in hit) != (reference.kind == "others")]
+    elif reference.unit is not None:  # `unit:N` and `rest:N` match the targets of fault N, and `others:N` inverts that.
+        earlier_targets = cluster.hit.get(reference.unit, ())
+        matches = [name for name in candidates if (name in earlier_targets) != (reference.kind == "others")]
         if reference.kind == "rest":  # All of that fault's targets but one, preferably a follower.
             shuffled = random.sample(matches, len(matches))
             return sorted(shuffled, key=lambda name: cluster.roles.get(name) in PRIMARY_ROLES)[1:]
@@ -274,7 +283,7 @@ def _select(on: str, candidates: Sequence[str], cluster: ClusterState, random: R
     elif on == "group":
         group = random.choice(sorted({cluster.groups[name] for name in candidates if name in cluster.groups}) or [""])
         matches = [name for name in candidates if cluster.groups.get(name) == group]
-    else:
+    else:  # A list of names, such as `s1,s2`.
         return [name.strip() for name in on.split(",")]
     return random.sample(matches, len(matches)) or _select("one", candidates, cluster, random)
 

@@ -1,9 +1,16 @@
-"""Decides whether to suspend a thread at a stall point, for a scheduled fault or at random.
+"""Suspends single threads of an external program, so that other threads overtake them and expose races.
+
+Such a *stall* happens at a *point*: a code location, whose name is its `site`. For example:
+
+1. A thread is about to take a lock, and the tracer calls `visit`. If the plan has a fault for this point, or
+   `StallSampler` picks it at random, the result tells the tracer to suspend the thread.
+2. The injector starts the fault and calls `began`, which may schedule a kill for the end of the stall.
+3. `visit` and `observe_point` record what the other threads do meanwhile.
+4. `ended` resumes the thread, and may describe that activity for the report.
 
 A random stall is recorded as a fault with a trigger, like a handwritten one, so it can be replayed without the others.
-
-A *stall* suspends one thread. Its *site* is the name of the code location, and `unit` is its fault id. The tracer calls
-`visit` when a thread reaches a point, and then skips that point until `rests_until`.
+`unit` is its fault id. After a visit, a point *rests*: the tracer does not report it until `rests_until`. Rests use the
+server's own `clock`, and all other times use the run's.
 """
 
 from collections import Counter
@@ -122,7 +129,10 @@ class ThreadSuspender:
         return SuspensionDecision(fault.lasts, rests_until, fault.unit, self._explains)
 
     def observe_point(self, server: str, point: Point) -> None:
-        """Track the syncs and checkpoints that occur during stalls. This is called for points of every kind."""
+        """Track the syncs and checkpoints that occur during stalls. This is called for points of every kind.
+
+        A removal, rename or truncation after many syncs counts as a checkpoint: the server presumably drops its log.
+        """
         call, _, file = point.operation.partition(" ")
         if call == "sync":
             self._syncs[server] += 1
@@ -140,7 +150,7 @@ class ThreadSuspender:
         kill, so schedule that decision.
         """
         if fault.family != STALL:
-            for unit, stall in list(self._stalls.items()):
+            for unit, stall in list(self._stalls.items()):  # A stall is in `effects` once its fault has begun.
                 is_killed = not self._servers[stall.server].up
                 if unit in self._injector.effects and (is_killed or not self._is_tolerated(stall.server, "pause")):
                     self._injector.undo(unit)
@@ -159,7 +169,8 @@ class ThreadSuspender:
         if stall is None:
             return
         self._simulator.end_stall(stall.server, unit)
-        if self._sampler and stall.syncs > 1:  # The first sync may have started before the stall.
+        # Other threads can write during a stall here. One sync would not show that: it may have started earlier.
+        if self._sampler and stall.syncs > 1:
             self._sampler.mark_open(stall.point.site)
         if effect.place is None or not self._explains:
             return
@@ -172,20 +183,21 @@ class ThreadSuspender:
 
     def _sample_stall(self, server: str, point: SuspensionPoint, clock: int) -> bool:
         """Randomly decide whether to stall at this visit. If so, arm a fault and return True."""
-        due = self._rest_ends.get((server, point.site), 0)
+        rest_end = self._rest_ends.get((server, point.site), 0)
         now = self._time.now
-        if not (self._settings and self._sampler) or clock < due:
+        if not (self._settings and self._sampler) or clock < rest_end:
             return False
-        has_room = self._sampled_count != self._settings.most  # `most` is None without a limit.
-        may_suspend = has_room and not self._servers[server].start_attempts and self._may_stop(server, "pause")
+        is_below_limit = self._sampled_count != self._settings.most  # `most` is None without a limit.
+        may_suspend = is_below_limit and not self._servers[server].start_attempts and self._may_stop(server, "pause")
         duration, rest = self._sampler.sample(
             server, point, now, may_suspend=may_suspend, suspended_count=len(self._stalls_on(server))
         )
         self._rest_ends[server, point.site] = min(NEVER, clock + rest)
         if not duration:
             return False
-        # No thread has been here since the rest ended. Counting from halfway makes the trigger survive shrinking.
-        at = Trigger(moment="point", node=server, type=point.site, after=max(0, now - (clock - due) // 2))
+        # No thread has been here since the rest ended. The trigger counts visits from halfway between then and now, so
+        # it still finds this one if shrinking shifts the times slightly.
+        at = Trigger(moment="point", node=server, type=point.site, after=max(0, now - (clock - rest_end) // 2))
         self._injector.arm(Fault(unit=next(self._units), family=STALL, on="trigger", at=at, lasts=duration))
         self._sampled_count += 1
         if self._sampled_count == self._settings.most:
@@ -193,7 +205,9 @@ class ThreadSuspender:
         return True
 
     def _decide_on_kill(self, unit: int, wait: int) -> None:
-        """Decide whether to kill the server as a stall ends. That beats an ordinary kill in only two cases:
+        """Decide whether to kill the server, `wait` after the start of a stall that is about to end.
+
+        That beats an ordinary kill in only two cases. A run with `after_checkpoints` uses only the second.
 
         - Other threads have synced this thread's half-finished work. The kill must come before it finishes.
         - A checkpoint has missed this thread's write, and dropped its log. The kill must come after the response.
@@ -210,9 +224,9 @@ class ThreadSuspender:
     def _kill(self, stall: _ActiveStall, unit: int, wait: int) -> None:
         """Kill the stall's server now, if allowed. For replays, its trigger is `wait` after the start of `unit`."""
         assert self._settings is not None
-        others = self._stalls_on(stall.server)
+        ongoing = self._stalls_on(stall.server)
         # Wait for other threads that a checkpoint has missed. Their stalls schedule their own kills.
-        is_too_early = self._settings.after_checkpoints and any(other.has_seen_checkpoint for other in others)
+        is_too_early = self._settings.after_checkpoints and any(other.has_seen_checkpoint for other in ongoing)
         if stall.is_being_killed or is_too_early or self._sampler is None:  # `heal` removes the sampler.
             return
         family = stream(self._seed, "stall", "ending", str(unit)).choice(self._settings.endings)
@@ -227,7 +241,7 @@ class ThreadSuspender:
                 lasts=search_tuning.DOWNTIME_NS,
                 delay=delay,
             )
-            for other in others:  # One kill ends them all.
+            for other in ongoing:  # One kill ends them all.
                 other.is_being_killed = True
             self._injector.inject(kill)
 

@@ -1,16 +1,20 @@
-"""Generates everyday faults for applications. Each affects one request or one server while the rest keep running.
+"""Generates everyday faults for an application: interdependent services, such as an API, a worker and a database.
 
-The seed selects a style:
+Each fault affects one request or one server while the rest keep running. For example, losing the response to a payment
+shows whether the caller's retry pays twice. The seed selects a style:
 
     races    Requests and responses are delayed, so that others overtake them.
     mishaps  They are also lost, and servers are killed or redeployed mid-request, or killed during their first start.
 
-A later write repairs a stale cache or row, and so do the requests that test recovery. A run may therefore end with
-*stragglers*: writes that are held until all other requests have finished. The checks then follow immediately.
+A race may leave a stale cache or row, but any later write repairs it before the checks see it. Some runs therefore end
+with *stragglers*: writes that are held until all other requests have finished. The checks then follow immediately.
 
-An *application* is a set of interdependent services. `test.suite` is set if the workload is one long operation, such as
-a test suite. `test.open_ended` means that the user set no `--time`, so the plan may lengthen the run. `test.time` is
-the limit of the fault phase, and `test.expected_time` its length at the workload's usual pace.
+These properties of the test shape the plan:
+
+    suite           set if the workload is one long operation, such as a test suite
+    open_ended      the user set no `--time`, so the plan may lengthen the run
+    time            the limit of the fault phase
+    expected_time   its length at the workload's usual pace
 """
 
 from collections.abc import Collection, Iterator
@@ -73,8 +77,8 @@ def everyday_plan(test: Parameters, names: Collection[str]) -> Plan:
         builder.add_kills()
         builder.add_deployment()
         builder.add_kills_in_first_start()
-    has_room = has_mishaps and test.open_ended and not (ends_with_checks or test.suite)
-    time = builder.add_long_fault() if has_room else test.time
+    may_extend = has_mishaps and test.open_ended and not (ends_with_checks or test.suite)
+    time = builder.add_long_fault() if may_extend else test.time
     return Plan(tuple(builder.faults), Outline(time, ends_with_checks=ends_with_checks))
 
 
@@ -92,7 +96,7 @@ def _style(test: Parameters) -> str:
 
 
 class _FaultBuilder:
-    """Builds the list `faults`. Its methods skip fault types that are not in `names`."""
+    """Builds the list `faults`, with ids from `first`. Its methods skip fault types that are not in `names`."""
 
     def __init__(self, test: Parameters, names: Collection[str], first: int) -> None:
         self.faults: list[Fault] = []
@@ -100,7 +104,7 @@ class _FaultBuilder:
         self._test = test
         self._names = names
         self._first = first
-        self._length = test.expected_time
+        self._length = test.expected_time  # Random start times lie within this time.
 
     def add_stragglers(self) -> None:
         """Add stragglers, and make the other faults start before them, so that clients are free."""
@@ -111,7 +115,7 @@ class _FaultBuilder:
         for lead in STRAGGLER_LEADS_NS:
             at = max(self._length, end - int(self.random.uniform(0.5, 1) * lead))
             rate = self.random.choice((0, 1))  # 0 holds one matching request, and 1 holds all of them.
-            # Release it `lead // 5` after the end. `ANY_CLASS` becomes an observed request type when it starts.
+            # It ends `lead // 5` after the fault phase. `ANY_CLASS` becomes an observed request type when it starts.
             self._add("requests.delay", at, end + lead // 5 - at, type=ANY_CLASS, shape="requests", rate=rate)
 
     def add_delays(self, *, with_long: bool) -> None:
@@ -143,7 +147,11 @@ class _FaultBuilder:
             self._add("kill", at, self._sample_duration(DOWNTIME_RANGE_NS), on="one")
 
     def add_deployment(self) -> None:
-        """Add rolling deploys. Prefer groups that start late: they depend on the others, and are a team's own code."""
+        """Add rolling deploys, each of which restarts the servers of one group in turn.
+
+        Each group is twice as likely as the one that starts before it: late groups depend on the others, and are a
+        team's own code.
+        """
         groups = self._groups("deploy")
         if not groups:
             return
@@ -205,15 +213,16 @@ class _FaultBuilder:
         allowed = [group for group in dict.fromkeys(groups.values()) if limit(family, model.tolerance(group))]
         return [[name for name in groups if groups[name] == group] for group in allowed]
 
-    def _start_times(self, family: Family, usual: int) -> Iterator[int]:
-        """Yield random times: `usual` of them per `USUAL_RUN_NS`, or none if the run lacks this fault type."""
-        count = max(1, round(usual * self._length / USUAL_RUN_NS)) if family in self._names else 0
+    def _start_times(self, family: Family, usual_count: int) -> Iterator[int]:
+        """Yield random times: `usual_count` per `USUAL_RUN_NS`, or none if the run lacks this fault type."""
+        count = max(1, round(usual_count * self._length / USUAL_RUN_NS)) if family in self._names else 0
         yield from sorted(int(self.random.uniform(0.05, 0.95) * self._length) for _ in range(count))
 
     def _sample_duration(self, bounds: tuple[int, int]) -> int:
         return int(log_uniform(self.random, *bounds))
 
     def _add(self, family: Family, at: int | Trigger, lasts: int, **fields: Any) -> int:
+        """Append a fault, and return its id."""
         unit = self._first + len(self.faults)
         self.faults.append(Fault(unit=unit, family=family, at=at, lasts=lasts, **fields))
         return unit

@@ -1,16 +1,19 @@
-"""Combines outages with other faults: short faults inside an outage, and back-to-back outages.
+"""Adds short faults inside outages, and chains outages back to back, because many bugs need two faults at once.
+
+An *outage* keeps a server unavailable until another has taken over, and for `linger` more. A follower that forgets its
+promise in a restart, for example, does harm only while the isolated old leader still relies on that promise:
 
     outage        ▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓░░░░░░░░░░░░░░░░░░     the leader is cut off
     events        outage    failover    return
     short faults     ▓▓       ▓           ▓▓                   a follower, the new leader, the old one restart
     next outage                         ▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓     the new leader fails just as the old one returns
 
-Many bugs need two faults: a follower that forgets its promise matters only while the old leader relies on it. Like all
-faults, these are kept within the fault model when they fire (injection/admission.py).
+`Target.scale` is the time within which the system's timers expire. An outage that is no longer than that is *timed*: it
+expects no failover. A *rare handler* is one whose sequence of disk writes has seldom occurred, such as a compaction.
+`model.foreign` means external programs.
 
-An *outage* keeps a server unavailable until the failover, and for `linger` more. A *timed* one waits for no failover.
-`Target.scale` is the time within which the system's timers expire, and `model.foreign` means external programs. The
-generators yield faults with `unit=0`, and `with_combined_faults` numbers them.
+The generators yield faults with `unit=0`, and `with_combined_faults` numbers them. Like all faults, they are kept
+within the fault model when they fire (injection/admission.py).
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -62,7 +65,10 @@ WAIT_RANGES: Final[Mapping[TriggerEvent, tuple[float, float]]] = {
 """The delay between an event and its fault. This and the following ranges are fractions of `Target.scale`."""
 ELECTION: Final = (1 / 10, 1 / 2)
 NOTICED: Final = (1 / 3, 2 / 3)
-"""The delay of a late fault: `ELECTION` in an outage that waits for a failover, and `NOTICED` in a timed one."""
+"""The delay of a *late* fault, which gives the servers time to notice the outage first.
+
+`ELECTION` applies in an outage that waits for a failover, and `NOTICED` in a timed one.
+"""
 LATE_SHARE, LATE_SHARE_IF_TIMED = 1 / 3, 5 / 6
 """The share of late faults in these two types of outage."""
 RESTART_RANGE: Final = (1 / 1000, 1 / 10)
@@ -125,15 +131,16 @@ def _chained(outages: Sequence[Fault], context: _Context) -> list[Fault]:
     """Return the outages, with some changed to start at the `return` of the previous one."""
     random, model = context.random, context.target.model
     chain = [outages[0]]
-    for before, outage in pairwise(outages):
-        # An external program counts as down until it serves again, so no other server could be stopped at once.
-        if random.random() >= CHAINED_SHARE or (model.foreign and before.family != "partition"):
+    for previous, outage in pairwise(outages):
+        # Leave some outages unchained, and all that follow a kill or pause of an external program. It counts as down
+        # until it serves again, so no other server could be stopped at its return.
+        if random.random() >= CHAINED_SHARE or (model.foreign and previous.family != "partition"):
             chain.append(outage)
             continue
         wait = 0 if random.random() < IMMEDIATE_SHARE else context.sample_duration(WAIT_RANGES["return"])
         # The remaining servers may be unable to take over yet, and waiting for external programs is expensive.
         lasts = min(outage.lasts, 2 * context.target.scale) if model.foreign else outage.lasts
-        chain.append(replace(outage, at=Trigger(moment="return", follows=before.unit, wait=wait), lasts=lasts))
+        chain.append(replace(outage, at=Trigger(moment="return", follows=previous.unit, wait=wait), lasts=lasts))
     return chain
 
 
@@ -195,10 +202,10 @@ def _clock_skews(outage: Fault, context: _Context) -> Iterator[Fault]:
 
 def _kills_at_syncs(outage: Fault, context: _Context) -> Iterator[Fault]:
     """Sometimes generate a disk fault during a sync. Without a pending write, it would be an ordinary kill."""
-    damage = [family for family in DISK_FAULTS if family in context.names]
-    if damage and not context.target.model.foreign and context.random.random() < SYNC_KILL_SHARE:
+    disk_faults = [family for family in DISK_FAULTS if family in context.names]
+    if disk_faults and not context.target.model.foreign and context.random.random() < SYNC_KILL_SHARE:
         at = Trigger(moment="sync_start", n=int(log_uniform(context.random, 1, MAX_SYNCS)), follows=outage.unit)
-        yield Fault(unit=0, family=damage[0], at=at, lasts=context.sample_duration(RESTART_RANGE), on="trigger")
+        yield Fault(unit=0, family=disk_faults[0], at=at, lasts=context.sample_duration(RESTART_RANGE), on="trigger")
 
 
 def _rare_kills(outage: Fault, context: _Context) -> Iterator[Fault]:

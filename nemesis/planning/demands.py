@@ -1,9 +1,13 @@
-"""Generates *demands*: faults that test stronger guarantees than surviving the regular schedule.
+"""Generates *demands*: extra faults that each test one guarantee beyond surviving the regular schedule.
 
-Each has a separate random stream, so a seed's schedule is the same with and without them.
+    between-writes    A server recovers from a kill between two disk writes of one handler.
+    old-messages      Delivering an old message again does no harm.
+    patient-clients   A client that keeps waiting gets a correct response.
+    away              Clients are served while as many servers are down as the system allows.
 
-`swarm` is the default random selection of faults, and `root` seeds the streams. The trigger event `served` occurs once
-fault injection has ended and all clients are served again.
+Each has a separate random stream, seeded by `root`, so a seed's schedule is the same with and without them. `swarm`
+means the default random faults. The trigger event `served` occurs once fault injection has ended and all clients are
+served again.
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -27,7 +31,7 @@ FOLLOWERS_ONLY_SHARE = 1 / 2
 DOWNTIME_RANGE_NS = (5 * MILLISECOND, 300 * MILLISECOND)
 """How long a server is down after such a kill. The test is its recovery, so a long absence adds nothing."""
 RARE_COUNT_RANGE = (1, 2)
-"""A write sequence is rare until it has occurred n times per server. Each run picks n from this range."""
+"""A handler is rare until its sequence of writes has occurred n times per server. Each run picks n from this range."""
 ANY_SEQUENCE_COUNT = 1_000_000  # A `writes` trigger fires in a sequence seen at most `n` times, so this fits any.
 REDELIVERY_RATE_RANGE = (0.2, 1.0)
 DEFAULT_FAILOVER_NS = 5000 * MILLISECOND
@@ -82,24 +86,24 @@ def _between_writes(context: DemandContext) -> list[Fault]:
     restart once more when fault injection has ended, and clients send more requests.
     """
     random = context.random
-    down = log_uniform(random, *DOWNTIME_RANGE_NS) * context.model.tempo  # `tempo` scales for slower systems.
+    mean_downtime = log_uniform(random, *DOWNTIME_RANGE_NS) * context.model.tempo  # `tempo` scales for slower systems.
     faults: list[Fault] = []
 
     def kill(at: Trigger, on: str) -> int:
-        lasts = int(down * random.uniform(0.5, 1.5))
+        lasts = int(mean_downtime * random.uniform(0.5, 1.5))
         faults.append(Fault(unit=context.first + len(faults), family="kill", at=at, lasts=lasts, on=on))
         return faults[-1].unit
 
     for after in (0, int(context.duration * random.uniform(0.3, 1))):
         kill(Trigger(moment="writes", n=ANY_SEQUENCE_COUNT, after=after), "trigger")
-    followers = context.servers > 1 and random.random() < FOLLOWERS_ONLY_SHARE
-    rare = Trigger(
+    spares_leaders = context.servers > 1 and random.random() < FOLLOWERS_ONLY_SHARE
+    in_rare_handler = Trigger(
         moment="writes",
         n=random.randint(*RARE_COUNT_RANGE) * context.servers,
         after=int(context.duration * random.uniform(0.1, 0.5)),
-        node="followers" if followers else "",
+        node="followers" if spares_leaders else "",
     )
-    rare_kill_ids = [kill(rare, "trigger") for _ in range(MAX_RARE_KILLS)]
+    rare_kill_ids = [kill(in_rare_handler, "trigger") for _ in range(MAX_RARE_KILLS)]
     kill(Trigger(moment="served", follows=rare_kill_ids[0]), "all")
     return faults
 

@@ -1,15 +1,18 @@
 """The `late-answers` pattern: a deposed leader receives responses from the time when it still led.
 
+A leader that takes them as proof that it still leads may serve a stale read. One *episode* sets this up:
+
     leader → others    ▓▓▓░░░▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓░     ▓ held   ░ open
     follower → leader  ░░▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓░░░░░░░░░░
     successor → leader ░░▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓░░░░░░
     the leader               |--- paused ---|
 
-The first hold queues up the leader's requests, so that many responses are in flight when it is paused. Its later
-messages are held too, because any response to them would reveal that it was deposed.
+1. Queue up the leader's requests. Then release them, and hold the many responses instead.
+2. Pause the leader until it is replaced. Hold its later messages, because any response would reveal the successor.
+3. Resume it, and release the old responses one server at a time.
 
-An *episode* is one pass through this diagram. `links.hold` on `A > B` buffers the traffic from A to B. `unit:N` selects
-the targets of fault N, `others:N` the other servers, and `rest:N` its targets except for one, preferably a follower.
+`links.hold` on `A > B` buffers the traffic from A to B. `unit:N` selects the targets of fault N, `others:N` the other
+servers, and `rest:N` its targets except for one, preferably a follower.
 """
 
 from dataclasses import dataclass
@@ -59,48 +62,50 @@ def late_responses(context: PatternContext) -> list[Fault]:
 
 
 def _episode(context: PatternContext, timing: _Timing, first: int, at: int | Trigger, earliest: int) -> list[Fault]:
-    """Generate the faults of one episode. The last fault in the list ends last."""
+    """Generate one episode, with ids from `first`. It starts at `at`, and the last fault in the list ends last."""
     step = timing.step
-    followers = len(context.groups) - 1
-    longest = timing.pause + (followers + 4) * step  # Only a limit: `until` normally ends each fault.
+    follower_count = len(context.groups) - 1
+    time_limit = timing.pause + (follower_count + 4) * step  # Only a limit: `until` normally ends each fault.
     leader = f"unit:{first}"
     others = f"others:{first}"
-    pause = first + 1  # A fault id, like `response_hold`. Ids follow the order of the `add` calls.
+    pause_id = first + 1  # Ids follow the order of the `add` calls below.
     faults: list[Fault] = []
 
-    def add(family: Family, on: str, at: int | Trigger, lasts: int = longest, **fields: Any) -> None:
+    def add(family: Family, on: str, at: int | Trigger, lasts: int = time_limit, **fields: Any) -> None:
         faults.append(Fault(unit=first + len(faults), family=family, on=on, at=at, lasts=lasts, **fields))
 
     def after(moment: TriggerEvent, unit: int, wait: int = 0) -> Trigger:
         return Trigger(moment=moment, follows=unit, wait=wait, after=earliest)
 
-    def scaled(time: float) -> int:  # the schedule applies the tempo only to the start and the length of a fault
+    def scaled(time: float) -> int:
+        """Stretch a time for a slower system. schedule.py does that only for a fault's start and length."""
         return int(time * context.model.tempo)
 
     def resumed(steps: float) -> Trigger:
-        return Trigger(moment="stop", follows=pause, wait=scaled(steps * step))
+        """Return a trigger that fires this many steps after the old leader resumes."""
+        return Trigger(moment="stop", follows=pause_id, wait=scaled(steps * step))
 
-    response_hold = pause + 2
+    response_hold_id = pause_id + 2
 
     # Queue up the leader's requests. Then pause it until it is replaced.
-    add("links.hold", "leader > all", at, 2 * step, until=Trigger(moment="start", follows=response_hold))
+    add("links.hold", "leader > all", at, 2 * step, until=Trigger(moment="start", follows=response_hold_id))
     # The wait gives the new leader time to commit some writes.
     replaced = Trigger(moment="role", node="primaries", wait=scaled(4 * timing.timeout))
     add("pause", leader, after("stop", first, step // 2), timing.pause, until=replaced)
-    add("clients.timeout", "all", after("start", pause), delay=scaled(timing.timeout), until=resumed(0))
+    add("clients.timeout", "all", after("start", pause_id), delay=scaled(timing.timeout), until=resumed(0))
 
     # Hold the responses. Once the leader resumes, release them one server at a time, the new leader's last.
     add("links.hold", f"{others} > {leader}", after("start", first, step), bandwidth=timing.pace, until=resumed(0.5))
-    for turn in range(1, followers):
+    for turn in range(1, follower_count):
         senders = f"rest:{faults[-1].unit}"  # One server fewer than the previous hold.
         add(
             "links.hold",
             f"{senders} > {leader}",
-            after("stop", pause),
+            after("stop", pause_id),
             bandwidth=timing.pace,
             until=resumed(turn + 0.5),
         )
 
     # Hold the old leader's new messages until then.
-    add("links.hold", f"{leader} > {others}", after("start", pause), until=resumed(followers + 0.5))
+    add("links.hold", f"{leader} > {others}", after("start", pause_id), until=resumed(follower_count + 0.5))
     return faults

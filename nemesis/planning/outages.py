@@ -1,11 +1,16 @@
 """Generates *outages*: faults that keep a server unavailable until another one has taken over.
 
-Regular faults last up to about three seconds, which a system with slower timers does not even notice. An outage comes
-before them, and postpones them (bench/runner/controllers/outage.py). combinations.py adds other faults inside it.
+Regular faults last up to about three seconds, which a system with a 10 s failover does not even notice. Its outage
+might isolate the leader for up to 30 s (`lasts`), and end 2 s (`linger`) after a new one is elected. Outages come
+first, and postpone the regular faults (bench/runner/controllers/outage.py). combinations.py adds faults inside them.
 
-`swarm` means the default random faults. In the fault model, `foreign` means external programs, and `tempo` multiplies
-durations for a slower system. `interval` is a fixed mean fault length, which Maelstrom programs and running clusters
-have. `failover` is the declared failover time: 0 if there is no failover, and None if it is unknown.
+The planner calls `slow_outages` if it has already chosen their number, as it does for Python nodes and services with
+slow timers. Otherwise it calls `outages`. Both depend on these fields of the fault model:
+
+    failover   the declared failover time: 0 if there is no failover, and None if it is unknown
+    foreign    whether the servers are external programs
+    tempo      the factor by which durations grow for a slower system
+    interval   a fixed mean fault length, which Maelstrom programs and running clusters have
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -91,9 +96,10 @@ def outage_limit(model: FaultModel) -> int:
 def outages(
     names: Collection[str], target: Target, *, swarm: bool, first: int, duration: int, random: Random
 ) -> tuple[Fault, ...]:
-    """Generate the outages of a run with these fault types and patterns, with ids from `first`.
+    """Generate the outages of a run with the fault types and patterns in `names`, with ids from `first`.
 
-    `duration` is the expected length of the fault phase without outages, in nanoseconds.
+    `swarm` means that these are the default faults, not the user's choice. `duration` is the expected length of the
+    fault phase without outages, in nanoseconds.
     """
     model = target.model
     families = _families(names, target)
@@ -102,11 +108,11 @@ def outages(
 
     # For external programs, the `leaders` pattern is a series of outages that rotate through the fault types.
     if model.foreign and "leaders" in names and not swarm:
-        turns = [*families]
+        rotation = [*families]
         gap = int(2 * SECOND * model.tempo)
-        times = range(MILLISECOND, max(duration, len(turns) * gap), gap)
+        times = range(MILLISECOND, max(duration, len(rotation) * gap), gap)
         return tuple(
-            _outage(first + turn, turns[turn % len(turns)], at, target, random) for turn, at in enumerate(times)
+            _outage(first + turn, rotation[turn % len(rotation)], at, target, random) for turn, at in enumerate(times)
         )
 
     needs_no_outage = model.failover is not None and model.failover <= (0 if model.foreign else QUICK_FAILOVER_NS)
@@ -119,10 +125,11 @@ def outages(
         chosen = [family for family in families if family != left_out]
     else:
         share = SHARE_WITH_ROLES if target.roles else SHARE
-        # A long run has several schedules, each of which gives it one chance of an outage.
+        # At most one outage. Each schedule of a long run is one chance, and `(1 - share) ** chances` is the probability
+        # that all of them miss.
         chances = 1 if model.interval else max(1, duration / model.tempo / SCHEDULE_LENGTH_NS)
-        certain = model.failover is not None and (model.foreign or model.interval or not swarm)
-        chosen = [weighted(families, random)] if certain or random.random() > (1 - share) ** chances else []
+        is_certain = model.failover is not None and (model.foreign or model.interval or not swarm)
+        chosen = [weighted(families, random)] if is_certain or random.random() > (1 - share) ** chances else []
     return tuple(_outage(unit, family, MILLISECOND, target, random) for unit, family in enumerate(chosen, first))
 
 
@@ -156,8 +163,8 @@ def slow_outages(names: Collection[str], target: Target, count: int, first: int,
 
 def _families(names: Collection[str], target: Target) -> dict[Family, int]:
     """Return the weighted fault types that the run's outages may use."""
-    named = allowed(target.model) if "leaders" in names else names
-    return {family: weight for family, weight in FAMILY_WEIGHTS.items() if family in named and len(target.servers) > 1}
+    usable = allowed(target.model) if "leaders" in names else names
+    return {family: weight for family, weight in FAMILY_WEIGHTS.items() if family in usable and len(target.servers) > 1}
 
 
 def _outage(unit: int, family: Family, at: int, target: Target, random: Random) -> Fault:
@@ -168,14 +175,15 @@ def _outage(unit: int, family: Family, at: int, target: Target, random: Random) 
     linger = int(random.uniform(*LINGER_RANGE_NS) * (MAX_TEMPO if model.interval else min(model.tempo, MAX_TEMPO)))
     lasts = outage_limit(model)
     on = "leader"
-    if not target.roles:
+    if not target.roles:  # Neither the leader nor the failover is visible, so guess the target and the duration.
         # Many programs begin with their first server as the leader, or with their last.
         on = weighted({target.servers[0]: 2, "primaries": 3, target.servers[-1]: 1}, random)
         if model.failover is None and random.random() >= FULL_LIMIT_SHARE:
             lasts = int(log_uniform(random, MIN_OUTAGE_LIMIT_NS, lasts))
         if not real_time and random.random() >= UNTIL_SERVED_SHARE:
             linger = 0  # Without `linger`, it takes all of `lasts`.
-    extends_timeout = not real_time and random.random() < 1 / 3  # Clients then wait longer during the outage.
+    # In some outages, clients get a longer timeout.
+    extends_timeout = not real_time and random.random() < 1 / 3
     return Fault(
         unit=unit,
         family=family,

@@ -43,6 +43,7 @@ STOPS_WRITING_SHARE: Final = 1 / 4
 
 
 def outline_of(test: Parameters) -> Outline:
+    """Return the seed's outline. Old planners, and tests without generated faults or requests, get a plain one."""
     if test.version < 3 or test.schedule or test.has_requests or test.faults == NONE:
         return Outline(test.time)
     random = stream(test.seed, "nemesis", "outline")
@@ -68,9 +69,14 @@ def outline_of(test: Parameters) -> Outline:
         several = replace(default, time=test.time + count * scale, outages=count, for_schedule=share)
         stops_writing = random.random() < STOPS_WRITING_SHARE
         return replace(several, reads_first=True, writes_until=count - 2) if stops_writing else several
-    slower = scale / QUICK_FAILOVER_NS
+
+    # `episodes` and `slow motion` differ only in `stretch`. Regular faults suit a failover of 1 s, so for one of 12 s,
+    # slow motion makes them 4 to 12 times as long.
+    max_stretch = scale / QUICK_FAILOVER_NS
     # Slow motion also slows the clients, which would contradict an explicit `--rate`.
-    stretch = log_uniform(random, max(1, slower / 3), slower) if style == "slow motion" and test.rate is None else 1
+    stretch = (
+        log_uniform(random, max(1, max_stretch / 3), max_stretch) if style == "slow motion" and test.rate is None else 1
+    )
     return replace(
         default,
         time=int((test.time + 2 * scale) * stretch),

@@ -1,6 +1,10 @@
-"""Patterns: sequences of related faults, which reach states that independent faults miss.
+"""Generates *patterns*: sequences of related faults, which reach states that independent faults miss.
 
-Each pattern generates its faults from a `PatternContext`, with ids from `first`, so that one fault can trigger another.
+For example, `late` holds some messages (fault 0), kills a server soon after fault 0 starts (fault 1), and releases the
+messages soon after fault 1 stops. Triggers refer to other faults by id: `Trigger(moment="stop", follows=1)`.
+
+Each public function is the pattern of that name in `--faults`. Most first sample means and rates from wide ranges, so
+that runs differ, and then vary each fault around them. A repeated entry in a list of choices is picked more often.
 
 A *shape* says which links a partition cuts (nemesis/partitions.py), or which traffic a message fault affects. The
 selector `primaries` means the current leaders, and `trigger` the node at which the fault's trigger fired.
@@ -59,10 +63,14 @@ class PatternContext:
 
 
 def moving(context: PatternContext) -> list[Fault]:
-    """Generate a rolling partition without gaps: halves, thirds, or two sides between which servers move."""
+    """Generate partitions that follow each other without gaps.
+
+    Three variants split the servers anew each time, with the shape of that name. The fourth, `switch`, cuts off the
+    servers in `side`, and moves one server in or out for the next partition.
+    """
     random = context.random
     servers = sorted(context.groups)
-    kind = random.choice(["random-halves", "thirds", "sides", "switch"])
+    variant = random.choice(["random-halves", "thirds", "sides", "switch"])
     random.shuffle(servers)
     side = set(servers[: max(1, len(servers) // 2)])
     mean_duration = log_uniform(random, *STEP_RANGE_NS)
@@ -70,8 +78,8 @@ def moving(context: PatternContext) -> list[Fault]:
     at = context.start
     while at < context.end and len(faults) < MAX_STEPS:
         lasts = int(mean_duration * random.uniform(0.5, 1.5))
-        shape = kind if kind != "switch" else random.choice(["isolate", "sides"])
-        on = {"switch": ",".join(sorted(side)), "sides": "minority"}.get(kind, "all")
+        shape = variant if variant != "switch" else random.choice(["isolate", "sides"])
+        on = {"switch": ",".join(sorted(side)), "sides": "minority"}.get(variant, "all")
         unit = context.first + len(faults)
         faults.append(Fault(unit=unit, family="partition", at=at, lasts=lasts, on=on, shape=shape))
         at += lasts
@@ -94,11 +102,12 @@ def leaders(context: PatternContext) -> list[Fault]:
     max_events = log_uniform(random, 2, 60)
     max_wait = int(log_uniform(random, 1, 100) * MILLISECOND)
     faults: list[Fault] = []
-    last: int | None = None  # The latest fault with one of `CERTAIN_EVENTS`. Later triggers count from its start.
+    # The id of the latest fault that is certain to fire. The next trigger counts events from its start.
+    predecessor: int | None = None
     count = int(log_uniform(random, 3, MAX_LEADER_FAULTS + 1))
     for unit in range(context.first, context.first + count):
         family, shape = random.choice(fault_types)
-        moment = random.choice(CERTAIN_EVENTS if last is None else (*CERTAIN_EVENTS, *RARE_EVENTS))
+        moment = random.choice(CERTAIN_EVENTS if predecessor is None else (*CERTAIN_EVENTS, *RARE_EVENTS))
         faults.append(
             Fault(
                 unit=unit,
@@ -108,7 +117,7 @@ def leaders(context: PatternContext) -> list[Fault]:
                     n=1 if moment == "role" else int(log_uniform(random, 1, max_events + 1)),
                     after=context.start,
                     node="primaries",
-                    follows=last,
+                    follows=predecessor,
                     wait=int(max_wait * random.random()) if moment == "role" else 0,
                 ),
                 lasts=int(max_duration if alternates else mean_duration * random.uniform(0.3, 1.7)),
@@ -117,7 +126,7 @@ def leaders(context: PatternContext) -> list[Fault]:
                 until=Trigger(moment="start", follows=unit + 1) if alternates else None,
             )
         )
-        last = unit if moment in CERTAIN_EVENTS else last
+        predecessor = unit if moment in CERTAIN_EVENTS else predecessor
     return faults
 
 
@@ -151,39 +160,39 @@ def late(context: PatternContext) -> list[Fault]:
     at = context.start
     while at < context.end:
         unit = context.first + len(faults)
-        begin = Trigger(moment="start", follows=unit, wait=int(mean_wait * random.uniform(0.5, 1.5)))
-        end = Trigger(moment="stop", follows=unit + 1, wait=int(mean_wait * random.uniform(0, 1.5)))
-        longest = int(mean_duration * 2 + mean_wait * 3)  # Outlasts both waits and the server fault.
+        after_hold_starts = Trigger(moment="start", follows=unit, wait=int(mean_wait * random.uniform(0.5, 1.5)))
+        after_server_returns = Trigger(moment="stop", follows=unit + 1, wait=int(mean_wait * random.uniform(0, 1.5)))
+        hold_limit = int(mean_duration * 2 + mean_wait * 3)  # Outlasts both waits and the server fault.
         faults.append(
             Fault(
                 unit=unit,
                 family="messages.hold",
                 at=at,
-                lasts=longest,
+                lasts=hold_limit,
                 on=hold_selector,
                 shape=hold_shape,
                 rate=rate,
-                until=end,
+                until=after_server_returns,
             )
         )
         family, shape = random.choice(fault_types)
-        away = int(mean_duration * random.uniform(0.3, 1.7))
+        downtime = int(mean_duration * random.uniform(0.3, 1.7))
         on = random.choice(["primaries", "one"])
-        faults.append(Fault(unit=unit + 1, family=family, at=begin, lasts=away, on=on, shape=shape))
-        at += longest
+        faults.append(Fault(unit=unit + 1, family=family, at=after_hold_starts, lasts=downtime, on=on, shape=shape))
+        at += hold_limit
     return faults
 
 
 def kinds(context: PatternContext) -> list[Fault]:
     """Hold, delay, duplicate or drop messages of up to three classes. Rare classes are as likely as common ones."""
     random = context.random
-    chosen = random.sample(context.messages, min(len(context.messages), random.randint(1, 3)))
-    disturbing = LOSSLESS_FAULTS if context.model.reliable else MESSAGE_FAULTS
-    families = random.sample(disturbing, random.randint(1, len(disturbing)))
+    message_classes = random.sample(context.messages, min(len(context.messages), random.randint(1, 3)))
+    possible_families = LOSSLESS_FAULTS if context.model.reliable else MESSAGE_FAULTS
+    families = random.sample(possible_families, random.randint(1, len(possible_families)))
     rate, mean_duration = log_uniform(random, *RATE_RANGE), log_uniform(random, *LONG_DELAY_NS)
     faults: list[Fault] = []
     at = float(context.start)
-    while chosen and at < context.end:
+    while message_classes and at < context.end:
         family = random.choice(families)
         lasts = mean_duration * random.uniform(0.5, 1.5)
         faults.append(
@@ -193,7 +202,7 @@ def kinds(context: PatternContext) -> list[Fault]:
                 at=int(at),
                 lasts=int(lasts),
                 on=random.choice(["all", "all", "primaries", "one"]),
-                type=random.choice(chosen),
+                type=random.choice(message_classes),
                 rate=round(rate, 4),
                 delay=int(mean_duration) if family in ("messages.delay", "messages.duplicate") else 0,
             )

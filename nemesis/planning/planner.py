@@ -1,11 +1,16 @@
-"""Generates a run's plan from its seed: first the outline, then the regular schedule, the demands and the outages.
+"""Generates a run's `Plan`, its complete fault schedule, from the test's parameters and seed.
 
-A seed must keep producing the plan that it did in each release, so this package checks the planner version.
+The usual plan (`_random_plan`) starts from an outline, which divides the run's time and operations, and has:
 
-The *outline* divides the run's time and operations. The *regular schedule* has short random faults. *Demands* test
-stronger guarantees, such as availability with a server down. An *outage* keeps a server unavailable until a failover,
-and a *scenario* adds precisely timed faults to one. `test.schedule` holds handwritten faults, and `SWARM` is the
-default value of `--faults`.
+1. the regular schedule of short random faults (schedule.py);
+2. demands, which test stronger guarantees, such as availability with a server down (demands.py);
+3. outages, which keep a server unavailable until a failover (outages.py).
+
+The outline may replace 1 and 3 with scenarios: outages with precisely timed faults inside. Handwritten faults
+(`test.schedule`) replace all three. With the default `--faults` (`SWARM`), some seeds get a special plan instead:
+`everyday_plan`, `long_faults` or `leader_partitions`.
+
+A seed must keep producing the plan that it did in each release, so this package checks the planner's `test.version`.
 """
 
 from collections.abc import Collection, Sequence
@@ -57,7 +62,7 @@ def _application_plan(test: Parameters) -> Plan:
         # Most seeds get faults that affect single requests and servers (application_faults.py).
         if is_everyday(test) and not (test.has_requests or test.has_upgrade):
             return everyday_plan(test, allowed(model))
-        # Without a leader, `late-answers` would only block all work and make clients time out.
+        # Without a leader, the pattern `late-answers` would only make clients time out. `holds=False` rules it out.
         return _standard_plan(replace(test, model=replace(test.model, holds=test.reports_roles)))
     names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
     # Request faults and deploys have their own generator. The standard plan covers the other names.
@@ -172,8 +177,8 @@ def _outages(test: Parameters, outline: Outline, names: Sequence[str], target: T
         )
     else:
         faults = slow_outages(names, target, outline.outages, first, random)
-    # Extra faults delay the failover, which may not fit into an explicit --time. With an `interval`, faults occur one
-    # at a time.
+    # Add no faults inside the outages with an explicit `--time`, because they delay the failover. Add none with a fixed
+    # fault `interval` either, where faults occur one at a time.
     if not faults or test.version == 2 or not test.open_ended or target.model.interval:
         return faults
     return with_combined_faults(

@@ -1,21 +1,24 @@
-"""Generates *scenarios*: outages with additional faults that expose a known class of bug.
+"""Generates *scenarios*: faults that are timed relative to each other to expose a known class of bug.
 
-Two independent random faults seldom line up in the way that a bug needs. A scenario aligns them deliberately:
+Independent random faults seldom line up in the way that a bug needs. So each scenario has an *outage*, a fault that
+keeps a server unavailable, and ties other faults to its start (the event `outage`) or its end (`return`). For example:
+
+    fault 0   isolate a follower until its timers expire
+    fault 1   late in that outage, restart it                   on="unit:0", the targets of fault 0
+    fault 2   at its return, restart all other servers          on="others:0"
+
+Fault 2 is a *sequel*: it makes the cluster depend on the returning server, whose data is stale. The scenarios are:
 
     takeover      the leader is unavailable until it is replaced; meanwhile the others restart, or clocks diverge
-    laggard       a follower is unavailable until its timers expire, and restarts during that time
+    laggard       the example above
     interruption  the leader is unavailable, and a server is killed in one of the first syncs that follow
     no quorum     no majority is connected, so all servers give up on each other
     storm         many operations and quick restarts, while a link is cut or a follower is unavailable
-    flood         only writes, until a server does something rare, such as a compaction; then servers restart
+    flood         only writes, until a server runs a rare handler, such as a compaction; then servers restart
     loss          a follower fails permanently while the leader is unavailable
 
-A returning server has stale data, so several scenarios have a *sequel* in which the others need it immediately.
-Scenarios rely only on roles and the time scale. bench/runner/controllers/scenario.py executes them in sequence.
-
-An *outage* is a fault that keeps a server unavailable. Its trigger events are `outage` (its start) and `return` (its
-end). The *time scale* is the time within which the system's timers expire. `unit:N` selects the targets of fault N,
-`others:N` the other servers, and `rest:N` all but one of its targets.
+They rely only on roles and on the *time scale*, within which the system's timers expire. The probabilities only set how
+often each variant is tried. bench/runner/controllers/scenario.py executes the scenarios in sequence.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping
@@ -87,7 +90,7 @@ FLOOD_SHARE, LOSS_SHARE, LAST_RESTART_SHARE = 2 / 5, 1 / 3, 1 / 3
 def scenarios(
     names: Collection[str], target: Target, count: int, first: int, random: Random
 ) -> tuple[tuple[Fault, ...], tuple[tuple[int, Traffic], ...]]:
-    """Generate `count` scenarios. Return their faults, with ids from `first`, and each outage's client traffic.
+    """Generate `count` scenarios. Return their faults, with ids from `first`, and (outage id, client traffic) pairs.
 
     `names` lists the allowed fault types, and must include `partition`.
     """
@@ -103,7 +106,7 @@ def scenarios(
     for scenario in chosen:
         scenario(plan)
     if "kill" in names and plan.chance(LAST_RESTART_SHARE):
-        plan.kill("all", Trigger(moment="served"))
+        plan.kill("all", Trigger(moment="served"))  # After fault injection, once all clients are served again.
     return tuple(plan.faults), tuple(plan.traffic.items())
 
 
@@ -126,7 +129,7 @@ class _PlanBuilder:
         return max(MILLISECOND, int(self.target.scale * log_uniform(self.random, *parts)))
 
     def length(self, parts: tuple[float, float]) -> int:
-        """Like `time`, but always longer than `MAX_DENSE_NS`."""
+        """Sample an outage's duration: like `time`, but too long for clients to send at full pace (`MAX_DENSE_NS`)."""
         return max(MAX_DENSE_NS + MILLISECOND, self.time(parts))
 
     def late_in(self, outage: Fault) -> Trigger:
@@ -149,7 +152,10 @@ class _PlanBuilder:
         traffic: Traffic = "write",
         **fields: Any,
     ) -> Fault:
-        """Add an outage of a type sampled from `weights`. It starts when `after` ends, or once clients are served."""
+        """Add an outage of a type sampled from `weights`. It starts when `after` ends, or once clients are served.
+
+        Meanwhile, clients send one `write`, nothing (`rest`), the whole `workload`, or a `flood` of writes.
+        """
         allowed = {(family, shape): weight for (family, shape), weight in weights.items() if family in self.names}
         family, shape = weighted(allowed, self.random)
         at = MILLISECOND if after is None else _at("return", after)
@@ -195,7 +201,8 @@ def _shuffled_scenarios(plan: _PlanBuilder) -> Iterator[_Scenario]:
 def _takeover(plan: _PlanBuilder, after: Fault | None = None) -> None:
     """Remove the leader until it is replaced. Restarted followers or fast clocks may elect a successor too early."""
     repeats = after is None and plan.chance(1 / 3)
-    linger = MILLISECOND if repeats else plan.time(LINGER)  # The followers may not even know of the first commit.
+    # With `repeats`, the next takeover comes at once, when followers may not know of the new leader's first commit.
+    linger = MILLISECOND if repeats else plan.time(LINGER)
     outage = plan.outage(LEADER_OUTAGES, "leader", plan.length(FAILOVER), after, linger=linger)
     if plan.chance(1 / 2) and plan.may_kill_during(outage):
         _restart(plan, f"others:{outage.unit}", _at("outage", outage, plan.time(AT_ONCE)))
@@ -246,14 +253,14 @@ def _storm(plan: _PlanBuilder) -> None:
     outage = plan.outage(STORM_OUTAGES, "follower", int(plan.random.uniform(*STORM_RANGE_NS)), traffic="workload")
     if not plan.may_kill_during(outage):
         return
-    hits_one = plan.chance(2 / 3)
-    before = outage
-    node = "primaries" if hits_one and plan.target.roles else ""
+    hits_same_server = plan.chance(2 / 3)
+    previous = outage
+    node = "primaries" if hits_same_server and plan.target.roles else ""
     for _ in range(KILLS_IN_STORM):
         moment: TriggerEvent = "sync_start" if plan.chance(2 / 3) else "after_send"
-        at = Trigger(moment=moment, n=plan.random.randint(*STORM_EVENT_RANGE), follows=before.unit, node=node)
-        before = plan.kill("trigger", at, plan.worst_kill if moment == "sync_start" else "kill")
-        node = f"unit:{before.unit}" if hits_one else ""
+        at = Trigger(moment=moment, n=plan.random.randint(*STORM_EVENT_RANGE), follows=previous.unit, node=node)
+        previous = plan.kill("trigger", at, plan.worst_kill if moment == "sync_start" else "kill")
+        node = f"unit:{previous.unit}" if hits_same_server else ""
     if plan.chance(2 / 3):
         _restart(plan, "all", _at("return", outage))
 
@@ -283,12 +290,14 @@ def _sequel(plan: _PlanBuilder, outage: Fault) -> None:
     sequel = weighted({"none": 2, "restart": 4, "takeover": 1, "partner": 2}, plan.random)
     if sequel == "restart" and plan.max_down:
         restart = _restart(plan, f"others:{outage.unit}", _at("return", outage))
-        if plan.max_down >= len(plan.target.servers) - 1 and plan.chance(2 / 3):  # Only one of them is back soon.
+        # Kill all of them but one (`rest:N`) again, so that only one is back soon.
+        if plan.max_down >= len(plan.target.servers) - 1 and plan.chance(2 / 3):
             at = Trigger(moment="stop", follows=restart.unit)
             plan.add(family="kill", on=f"rest:{restart.unit}", at=at, lasts=plan.time(STAGGER))
     elif sequel == "takeover" and plan.target.model.failover:
         _takeover(plan, outage)
     elif sequel == "partner" and len(plan.target.servers) > 2:
+        # Cut it off again, together with one other server.
         plan.outage({("partition", "with-one"): 1}, f"unit:{outage.unit}", plan.length(TIMERS), outage)
 
 

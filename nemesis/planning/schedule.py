@@ -1,15 +1,21 @@
-"""Generates a run's regular fault schedule from its seed.
+"""Generates the short random faults that make up most runs. Start at `plan`.
 
-An *episode* is a set of overlapping faults, one of each type. A *schedule* is a sequence of episodes with fault-free
-gaps, so that faults interact and the system still makes progress. A long run has several consecutive schedules.
+Faults come in *episodes*: one fault of each type, overlapping so that they interact. Gaps let the system make progress:
+
+    partition   ▓▓▓▓▓▓▓▓          ▓▓▓▓▓▓▓      ▓▓▓▓▓▓▓▓▓
+    kill           ▓▓▓          ▓▓▓▓                  ▓▓▓▓
+                episode   gap   episode   gap  episode
+
+A *schedule* is about ten seconds of this, and a long run has several in a row. The common types (`BASIC_FAULTS`) share
+their episodes. Other types, and *patterns* of related faults (patterns.py), are generated separately and laid on top.
 
 Each schedule samples its own parameters log-uniformly, so frequency, duration and intensity vary by orders of
-magnitude. By default it also uses only a random subset of the fault types, because all faults together hide bugs that
-one alone would expose (swarm testing: Groce, Zhang, Eide, Chen, Regehr, ISSTA 2012).
+magnitude. By default (`swarm`) it also uses only a random subset of the fault types, because all faults together hide
+bugs that one alone would expose (swarm testing: Groce, Zhang, Eide, Chen, Regehr, ISSTA 2012).
 
-A *pattern* is a named sequence of related faults (patterns.py). In the fault model, `foreign` means external programs,
-and `traced` that they run in simulated mode. `tempo` multiplies all times for a slower system. `interval`, if set,
-fixes the mean length of faults and gaps. `rest` is the fault-free fraction at the end of each schedule.
+In the fault model, `foreign` means external programs, and `traced` that they run in simulated mode. `tempo` multiplies
+all times for a slower system. `interval`, if set, fixes the mean length of faults and gaps. `rest` is the fault-free
+fraction at the end of each schedule.
 """
 
 import math
@@ -192,22 +198,22 @@ def plan(
     schedule_count = 1 if model.interval else max(1, round(expected / SCHEDULE_LENGTH_NS))
     if schedule_count == 1 and not model.interval:
         expected = int(OVERTIME * expected)
-    section = expected // schedule_count  # The length of one schedule.
-    run = ScheduleContext(model, groups, messages, int(section * (1 - model.rest)), beyond_tolerance, version)
+    schedule_length = expected // schedule_count
+    run = ScheduleContext(model, groups, messages, int(schedule_length * (1 - model.rest)), beyond_tolerance, version)
 
     planned: list[Fault] = []
     start = 0
     end = expected if schedule_count == 1 else int(LONGER * expected)
     while start < end:
         run = changed(run, first=_next_unit(planned, 0))
-        # Only the first schedule has to contain every fault type that the user named.
+        # Default faults and later schedules (`start` > 0) may miss a type. Otherwise every named type must occur.
         if is_swarm(faults) or version == 1 or start:
-            section_faults = _schedule(run, names, is_swarm(faults), random)
+            schedule_faults = _schedule(run, names, is_swarm(faults), random)
         else:
-            section_faults = _with_each_family(run, names, random)
-        planned += [_shift_into(start, start + run.duration, fault) for fault in section_faults]
-        start += section
-        if any(fault.family == "crash" for fault in section_faults):  # Permanent, so only one schedule has any.
+            schedule_faults = _with_each_family(run, names, random)
+        planned += [_shift_into(start, start + run.duration, fault) for fault in schedule_faults]
+        start += schedule_length
+        if any(fault.family == "crash" for fault in schedule_faults):  # Permanent, so only one schedule has any.
             names = tuple(name for name in names if name != "crash")
 
     if version > 2:
@@ -266,7 +272,8 @@ def _schedule(run: ScheduleContext, names: Sequence[str], swarm: bool, random: R
     basic = [family for family in BASIC_FAULTS if family in names]
     extra_names = [name for name in (*FAMILIES, *PATTERNS) if name in names and name not in BASIC_FAULTS]
     faults = _episode_faults(run, _random_subset(basic, random) if swarm and basic else basic, run.first, random)
-    # Each name has a separate random stream, so that its faults do not depend on the other names.
+
+    # `streams` has the extra names to generate. Each has its own random stream, so that they are independent.
     root = random.getrandbits(64)
     streams = {name: Random(f"{root} {name}") for name in extra_names}
     late_stream = streams.pop("late-answers", None)
@@ -275,8 +282,9 @@ def _schedule(run: ScheduleContext, names: Sequence[str], swarm: bool, random: R
         if "leaders" in streams and streams["leaders"].random() < LEADERS_ALONE_SHARE:
             streams = {"leaders": streams["leaders"]}
             faults = []
-    # `late-answers` needs a leader that no other fault deposes. Simulated runs are cheap, so it can wait for a schedule
-    # without such faults.
+
+    # `late-answers` needs a leader that no other fault deposes. For external programs, it sometimes replaces all other
+    # faults. Simulated runs are cheap, so there it can wait for a schedule without such faults.
     if late_stream is not None and len(run.groups) > 1:
         keeps_leader = streams.keys().isdisjoint(DEPOSING) and all(
             fault.family.startswith("messages.") for fault in faults
@@ -316,6 +324,7 @@ def _with_each_family(run: ScheduleContext, names: Sequence[str], random: Random
             if fault.begins <= EARLY_FRACTION * run.duration and fault.unit not in pattern_units
         ]
 
+        # Count the types that occur early. If all such faults of a type wait for triggers, give one a fixed time.
         covered = 0
         for family in named:
             candidates = [fault for fault in early if fault.family == family]
@@ -418,10 +427,11 @@ def _sample_profile(families: Sequence[Family], run: ScheduleContext, random: Ra
     duration, interval = run.duration, run.model.interval
 
     def within(low: float, high: float, most: float = math.inf) -> int:
+        """Sample from `low` to `high`. `most` lowers the upper bound, so that the result fits a short run."""
         return int(log_uniform(random, low, max(low, min(high, most))))
 
     def passes(low: float, high: float, most: float) -> int:
-        """Like `within`, but the model's `interval` takes precedence."""
+        """Return the mean length of a gap or a fault: the model's `interval` if it has one, or else a sample."""
         return int(min(interval, most)) if interval else within(low, high, most)
 
     profile = Profile(
@@ -443,10 +453,10 @@ def _sample_profile(families: Sequence[Family], run: ScheduleContext, random: Ra
     if "links.hold" in families:
         return changed(profile, bandwidths={"links.hold": random.choice((0, within(*RELEASE_BYTES_PER_SECOND)))})
     if "power" in families:
-        unsynced = within(*DISK_STALL_RANGE_NS)
+        disk_stall = within(*DISK_STALL_RANGE_NS)
         # The disk stall must fit into the fault, which may be half as long as `lasts`.
-        lasts = profile.lasts["power"] + int(2 * unsynced / run.model.tempo)
-        return changed(profile, delays={"power": unsynced}, lasts={"power": lasts})
+        lasts = profile.lasts["power"] + int(2 * disk_stall / run.model.tempo)
+        return changed(profile, delays={"power": disk_stall}, lasts={"power": lasts})
     if "clients.timeout" in families:
         return changed(profile, delays={"clients.timeout": within(*DELAY_RANGE_NS)})
     return _with_packets(profile, random) if any(family in PACKETS for family in families) else profile
@@ -498,14 +508,20 @@ def _episodes(profile: Profile, run: ScheduleContext, random: Random) -> Iterato
                 random.sample(profile.turns, len(profile.turns)) if run.version > 1 else [random.choice(profile.turns)]
             )
         left_out = {*profile.turns} - {turns.pop()} if turns else ()
-        lasts = {family: about(mean) for family, mean in profile.lasts.items() if family not in left_out}
-        first = random.choice(tuple(lasts))
-        begins = {family: start + int(random.uniform(0, lasts[first])) for family in lasts if family != first}
-        begins[first] = start
-        for family in sorted(begins, key=begins.__getitem__):
-            if begins[family] < duration:
-                yield family, begins[family], lasts[family]
-        end = max(begins[family] + lasts[family] for family in begins)
+        durations = {family: about(mean) for family, mean in profile.lasts.items() if family not in left_out}
+
+        # One fault opens the episode, and the others start at random times during it.
+        opening_family = random.choice(tuple(durations))
+        start_times = {
+            family: start + int(random.uniform(0, durations[opening_family]))
+            for family in durations
+            if family != opening_family
+        }
+        start_times[opening_family] = start
+        for family in sorted(start_times, key=start_times.__getitem__):
+            if start_times[family] < duration:
+                yield family, start_times[family], durations[family]
+        end = max(start_times[family] + durations[family] for family in start_times)
         start = end + about(profile.gap)
 
 
@@ -554,18 +570,18 @@ def _selector_weights(family: Family, run: ScheduleContext) -> Mapping[str, int]
     if FAMILIES[family].rate_range or family in (*CLOCKS, *PACKETS):
         return MESSAGE_SELECTORS
     sizes = Counter(run.groups.values())
-    survives = run.beyond_tolerance or any(
+    may_stop_group = run.beyond_tolerance or any(
         limit(family, run.model.tolerance(group)) >= size for group, size in sizes.items()
     )
-    if family == "partition" or not survives:
+    if family == "partition" or not may_stop_group:
         return SERVER_SELECTORS
     return {**SERVER_SELECTORS, "all": 1, "group": 1} if len(sizes) > 1 else {**SERVER_SELECTORS, "all": 1}
 
 
 def _random_subset(families: Sequence[Family], random: Random) -> tuple[Family, ...]:
     """Return a uniformly random non-empty subset of the fault types, in their original order."""
-    chosen = random.randrange(1, 2 ** len(families))
-    return tuple(family for position, family in enumerate(families) if chosen >> position & 1)
+    bitmask = random.randrange(1, 2 ** len(families))
+    return tuple(family for position, family in enumerate(families) if bitmask >> position & 1)
 
 
 def _next_unit(faults: Sequence[Fault], first: int) -> int:

@@ -1,12 +1,17 @@
-"""Explains a counterexample (`Evidence`) with a headline that names the violation, and a table of its operations.
+"""Turns a checker's counterexample (`Evidence`) into a headline and a table of operations. For example, abridged:
 
-The *culprit* is the operation whose response is reported as wrong. Each headline is verified against the history. If no
-specific message holds, a generic one is used.
+    c1 read x = 1 at 0.600 s, expected 2 (already acknowledged: write of 2 by c0 at 0.400 s)
+      c0  write 2  ok  0.300–0.400 s
+    > c1  read     1   0.500–0.600 s
 
-The *scope* is the part of the history against which a headline is verified. In the `Evidence`, `answers` are the
-culprit's valid responses, and `relaxed` has weakened copies of operations. Transaction checkers supply their own
-`sentences`. `stuck` is set if the checker found no short proof, and without `is_proof` the operations only illustrate
-the violation.
+`>` marks the *culprit*, the operation whose response is reported as wrong. The headline has one of three sources:
+
+- Usually messages.py chooses it, and verifies it against the *scope*: the history's relevant operations on the key.
+- A transaction checker supplies its own, in `evidence.sentences`.
+- If the checker found no short proof, `evidence.stuck` says where its search got stuck (stuck_point.py).
+
+`evidence.answers` are the responses that would have been valid for the culprit. `evidence.relaxed` has copies of
+operations without the parts that the violation does not need.
 """
 
 import re
@@ -203,7 +208,7 @@ def _scope(evidence: Evidence, history: History) -> Sequence[Operation]:
 
     A register may have millions, so return only the operations that involve the counterexample's values.
     """
-    # `is_whole`: it is not a subset, so an operation's index is its position.
+    # A register. `is_whole` means that the history is not a subset, so operations can be looked up by index.
     if history.columns.functions <= READS | WRITERS | {"cas"} and history.is_whole:
         values = {value for op in evidence.operations for value in (op.input, op.output)}
         values |= {text.strip('"') for text in evidence.answers}  # They are JSON texts, so strings have quotes.
@@ -249,30 +254,31 @@ def _explanation(
     *,
     has_tags: bool,
 ) -> Explanation:
-    # The counterexample may contain widened copies of operations. Show the recorded ones.
+    # The counterexample may contain modified copies of operations. Show the recorded ones.
     recorded = {operation.index: operation for operation in scope}
     operations = sorted((recorded.get(o.index, o) for o in evidence.operations), key=lambda o: o.call)
     culprit = next((operation for operation in operations if operation.index == evidence.culprit), None)
     window = window_around(operations, evidence.culprit, MAX_ROWS)
-    elsewhere = _write_to_another_key(evidence, history)
+    other_key_write = _write_to_another_key(evidence, history)
 
     # Also list the related writes, each with a remark.
-    refusals = _refusals(evidence, operations)
+    failed_writes = _refusals(evidence, operations)
     remarks = dict.fromkeys(_allowed_writes(evidence, scope), ALLOWED_REMARK)
-    if elsewhere:
-        remarks[elsewhere] = f"to another key, {format_key(elsewhere.key)}"
-    remarks |= dict.fromkeys(refusals, "would explain the result if it took effect")
+    if other_key_write:
+        remarks[other_key_write] = f"to another key, {format_key(other_key_write.key)}"
+    remarks |= dict.fromkeys(failed_writes, "would explain the result if it took effect")
     listed = sorted({op.index: op for op in (*operations[window], *remarks)}.values(), key=lambda o: o.call)
 
     # The headline has only completion times. Rows also have invocation times, so they may need more digits.
     completions = {operation.completed for operation in operations if operation.completed is not None}
     headline_clock = clock.distinguishing(completions)
     row_clock = clock.distinguishing(completions | {op.invoked for op in operations})
-    constraints = len(evidence.constraints) if evidence.is_proof else 1  # Only the culprit is certain then.
+    # The number of operations that the headline may blame. If they only illustrate the violation, just the culprit.
+    constraints = len(evidence.constraints) if evidence.is_proof else 1
     case = AnomalyContext(
         evidence.anomaly, evidence.key, tuple(operations), culprit, constraints, scope, headline_clock, evidence.answers
     )
-    case = replace(case, has_tags=has_tags, refusals=refusals, elsewhere=elsewhere)
+    case = replace(case, has_tags=has_tags, refusals=failed_writes, elsewhere=other_key_write)
     explanation = Explanation(
         anomaly=evidence.anomaly,
         key=format_key(evidence.key),
@@ -306,7 +312,8 @@ def _write_to_another_key(evidence: Evidence, history: History) -> Operation | N
 
 def _refusals(evidence: Evidence, operations: Sequence[Operation]) -> tuple[Operation, ...]:
     """Return the failed writes that the checker added as context, because they would explain the violation."""
-    # `UNNAMED` is the generic anomaly. `formerly` is the less specific name that earlier releases gave this one.
+    # This applies only to the generic anomaly (`UNNAMED`), and to those that earlier releases reported (`formerly`) as
+    # generic or as a visible failed write.
     if UNNAMED not in (evidence.anomaly, evidence.formerly) and evidence.formerly != "refused, yet visible":
         return ()
     return tuple(op for op in operations if op.index in evidence.context and op.outcome == "fail")
@@ -318,10 +325,10 @@ def _allowed_writes(evidence: Evidence, scope: Sequence[Operation]) -> Iterator[
     if culprit is None or culprit.f not in READS:
         return
     values = (value for op in evidence.operations for value in (attempted_value(op), shown_by(op)) if value)
-    unseen = set(evidence.answers) - {format_value(known.value) for known in values}
+    unlisted_responses = set(evidence.answers) - {format_value(known.value) for known in values}
     writes = (op for op in scope if not refused(op) and not culprit.precedes(op))
     last_writes = {format_value(written.value): write for write in writes if (written := attempted_value(write))}
-    yield from (write for text, write in last_writes.items() if text in unseen)
+    yield from (write for text, write in last_writes.items() if text in unlisted_responses)
 
 
 def _row(

@@ -1,11 +1,17 @@
-"""Chooses the headline for an anomaly.
+"""Chooses the one-sentence headline for an anomaly, such as:
 
-A *finder* yields the messages of one pattern that it has verified against the key's history. The first message found is
-used. The fallback, `_generic`, only restates the checker's result, so it always holds.
+    process 1 read x = 1 at 0.600 s, expected 2 (already acknowledged: write of 2 by process 0 at 0.400 s)
 
-`case.operations` is the counterexample, and `case.culprit` its operation with the wrong response. Claims such as "no
-operation writes 4" are checked in `case.scope`, the key's history. An operation is *refused* if the system reported
-that it had no effect. `try_to_install(v)` lists the possible writers of v, and `may_install(v)` omits the refused ones.
+A headline claims more than the checker proved, so it must be verified. Each *finder* looks for one pattern, and yields
+a message only if the history supports it. `headline` takes the first message. The fallback, `_generic`, only restates
+the checker's result, so it always holds. Finders use:
+
+    case.operations, case.culprit   the counterexample, and its operation with the wrong response
+    case.scope                      the key's history, for claims such as "no operation writes 4"
+    case.try_to_install(v)          the operations in `scope` that would write v
+    case.may_install(v)             the same without the *refused* ones, which reportedly had no effect
+    a.precedes(b)                   whether a completed before b was invoked
+
 The 40 in formatting calls is a length limit, in characters.
 """
 
@@ -44,6 +50,7 @@ def headline(case: AnomalyContext) -> str:
 
 
 def _never_written(case: AnomalyContext) -> Iterator[str]:
+    """Describe a read of a value that no operation writes. Point out a lookalike, such as "1" for 1."""
     for reader, value in _observations(case):
         attempts = case.try_to_install(value)
         has_appends = any(operation.f == "append" for operation in case.scope)
@@ -52,7 +59,7 @@ def _never_written(case: AnomalyContext) -> Iterator[str]:
                 on_key = _key_text(case, " on ")
                 yield f"{_observation_text(case, reader)}, which no sequence of puts and appends{on_key} produces"
         elif not attempts and value is not None:
-            written = (left.value for op in case.scope if (left := attempted_value(op)) is not None)
+            written = (attempt.value for op in case.scope if (attempt := attempted_value(op)) is not None)
             lookalike = next(
                 (other for other in written if type(other) is not type(value) and str(other) == str(value)), None
             )
@@ -66,7 +73,7 @@ def _never_written(case: AnomalyContext) -> Iterator[str]:
 def _another_type(case: AnomalyContext) -> Iterator[str]:
     """Describe a value that was read with a different type than it was written with, such as 1.0 for 1."""
     for reader, value in _observations(case):
-        written = [left.value for op in case.try_to_install(value) if (left := attempted_value(op)) is not None]
+        written = [attempt.value for op in case.try_to_install(value) if (attempt := attempted_value(op)) is not None]
         if written and not any(same(other, value) for other in written):
             other = format_value(written[0], 40)
             observation = _observation_text(case, reader)
@@ -87,6 +94,7 @@ def _refused_yet_visible(case: AnomalyContext) -> Iterator[str]:
 
 
 def _explained_by_refusal(case: AnomalyContext) -> Iterator[str]:
+    """Name the one failed write that, according to the checker, would explain the response if it took effect."""
     if case.culprit is not None and len(case.refusals) == 1:
         (write,) = case.refusals
         observation = _observation_text(case, case.culprit)
@@ -122,37 +130,38 @@ def _read_before_write(case: AnomalyContext) -> Iterator[str]:
 def _overwritten(case: AnomalyContext) -> Iterator[str]:
     """Describe a read of a value that was definitely overwritten before the read began, and not written again."""
     # The report's title names the expected value, so cite the write of that value if possible.
-    expected = [
+    valid_writes = [
         op for op in case.scope if (written := stored_value(op)) and format_value(written.value) in case.valid_responses
     ]
-    earlier = [op for op in expected if case.culprit is not None and op.precedes(case.culprit)]
+    earlier = [op for op in valid_writes if case.culprit is not None and op.precedes(case.culprit)]
     candidates = (*_latest_first(earlier)[:1], *_latest_first(case.operations))
     for reader, value in _observations(case):
         writers = case.may_install(value)
-        for newer in candidates:
-            new_value = stored_value(newer)
-            if new_value is None or new_value.value == value or not newer.precedes(reader):
+        for overwrite in candidates:
+            new_value = stored_value(overwrite)
+            if new_value is None or new_value.value == value or not overwrite.precedes(reader):
                 continue
-            if all(writer.precedes(newer) or reader.precedes(writer) for writer in writers):
-                yield f"{_with_expected(case, reader)} ({_acknowledged(case, newer)})"
+            if all(writer.precedes(overwrite) or reader.precedes(writer) for writer in writers):
+                yield f"{_with_expected(case, reader)} ({_acknowledged(case, overwrite)})"
 
 
 def _seen_replaced(case: AnomalyContext) -> Iterator[str]:
     """Describe a read of an old value that was not written again after an earlier operation observed a newer one."""
     for reader, value in _observations(case):
         writers = case.may_install(value)
-        for other, newer in _observations(case):
-            if newer == value or not other.precedes(reader):
+        for witness, new_value in _observations(case):
+            if new_value == value or not witness.precedes(reader):
                 continue
-            if all(writer.precedes(other) or reader.precedes(writer) for writer in writers):
-                yield f"{_with_expected(case, reader)} (earlier: {_observation_text(case, other)})"
-            for older, before in _observations(case):  # Reads of A, B and A again need two writes of A.
-                if before == value and older.precedes(other) and len(writers) == 1:
-                    earlier_reads = f"{_observation_text(case, older)}, then {_observation_text(case, other)}"
+            if all(writer.precedes(witness) or reader.precedes(writer) for writer in writers):
+                yield f"{_with_expected(case, reader)} (earlier: {_observation_text(case, witness)})"
+            for first_reader, first_value in _observations(case):  # Reads of A, B and A again need two writes of A.
+                if first_value == value and first_reader.precedes(witness) and len(writers) == 1:
+                    earlier_reads = f"{_observation_text(case, first_reader)}, then {_observation_text(case, witness)}"
                     yield f"{_with_expected(case, reader)} (earlier: {earlier_reads}); {_only_one_writes(case, value)}"
 
 
 def _lost_append(case: AnomalyContext) -> Iterator[str]:
+    """Describe a read that lacks an acknowledged append, although no put can have overwritten it."""
     appends = [o for o in _latest_first(case.operations) if o.f == "append" and o.outcome == "ok"]
     puts = [o for o in case.scope if o.f not in ("append", "get", "read") and not refused(o)]
     for reader, value in _observations(case):
@@ -165,6 +174,7 @@ def _lost_append(case: AnomalyContext) -> Iterator[str]:
 
 
 def _skipped_by_chain(case: AnomalyContext) -> Iterator[str]:
+    """Describe a chain of compare-and-sets that builds on an old write, and ignores a newer acknowledged one."""
     culprit = case.culprit
     if culprit is not None and (skipped := skipped_write(culprit, case.operations, case.scope)):
         start, write = skipped
@@ -175,15 +185,16 @@ def _skipped_by_chain(case: AnomalyContext) -> Iterator[str]:
 
 
 def _swapped_twice(case: AnomalyContext) -> Iterator[str]:
+    """Describe two successful compare-and-sets that replaced a value that the key held only once."""
     winners = [o for o in case.operations if o.f == "cas" and not refused(o) and o.outcome == "ok"][-MAX_OBSERVERS:]
     for position, first in enumerate(winners):
         for second in winners[position + 1 :]:
             old, other = observed_value(first), observed_value(second)
-            # Both must replace the same value, and neither may write it back.
+            # Skip the pair unless both replaced the same value, and neither wrote it back.
             if old is None or old != other or installs(first, old.value) or installs(second, old.value):
                 continue
             writers = case.may_install(old.value)
-            # The value could have been there twice. Null may also be the initial value.
+            # Skip a value that could have been there twice: it has two writers, or one and may be the initial null.
             if len(writers) > 1 or (writers and old.value is None):
                 continue
             why = _only_one_writes(case, old.value) if writers else f"no operation writes {format_value(old.value, 40)}"
@@ -207,6 +218,7 @@ def _conditional_write(case: AnomalyContext) -> Iterator[str]:
 
 
 def _appended_twice(case: AnomalyContext) -> Iterator[str]:
+    """Describe a read that has a once-appended piece twice, if other pieces cannot spell the second copy."""
     inputs = dict.fromkeys(o.input for o in case.operations if o.f == "append")
     pieces = [piece for piece in inputs if isinstance(piece, str) and piece]
     for reader, value in islice(_observations(case), 3):
@@ -294,6 +306,7 @@ FINDERS_BY_ANOMALY: Final[dict[str, tuple[Finder, ...]]] = {
 
 
 def _observations(case: AnomalyContext) -> Iterator[tuple[Operation, Value]]:
+    """Yield `(operation, observed value)` for the counterexample: the culprit, then the latest first."""
     for operation in case.observers():
         seen = observed_value(operation)
         if seen is not None:

@@ -1,8 +1,12 @@
-"""Describes the effects of an event: exceptions, role changes, state changes, disk writes and sent messages.
+"""Describes what an event did, for the part of a trace row after `⇒`:
 
-`context` has facts about the whole trace. `keys` are the counterexample's keys. `is_about_state` means that the failure
-is not a wrong response but a crash, a broken invariant or a liveness failure; `is_stall` means the last. In a `Change`,
-`before` is UNSET for a new field, and `after` for a deleted one.
+    c0 → s1: Put x value=2 ⇒ x: 1 → 2; stores log, no sync; sends Reply
+
+A handler may change dozens of variables, so this module picks the effects that bear on the failure. For a wrong
+response, these are the changes of the counterexample's keys (`context.keys`) and the responses. For a crash, a broken
+invariant or a liveness failure (`context.is_about_state`), other variables and messages to peers matter too.
+
+In a `Change`, `before` is UNSET for a new field, and `after` for a deleted one.
 """
 
 import math
@@ -41,6 +45,7 @@ def effects_of(event: Event, context: RowContext) -> Effects:
     if event.kind == "invoke":
         return Effects((*main, *_peer_messages(event, context)) if context.is_about_state else tuple(main))
 
+    # For any failure: a new role, the first change of a key, and disk writes that a kill could lose.
     if event.previous_role is not None and event.kind not in ("role", "kill", "start"):
         main.append(role_change(event))
     key_changes, other_changes = _memory_changes(event, context)
@@ -48,6 +53,8 @@ def effects_of(event: Event, context: RowContext) -> Effects:
     disk = list(_disk_effects(event, context))
     if shows_disk(event, context):
         main += disk
+
+    # Add other changes and peer messages if the failure is about state, or if the row would otherwise be empty.
     responses = _responses(event, context)
     peer_messages = _peer_messages(event, context)
     if context.is_about_state:
@@ -67,7 +74,7 @@ def effects_of(event: Event, context: RowContext) -> Effects:
         elif not main:
             main = ["no change", *(condition.text for condition in _deciding_conditions(event, context))]
         elif context.is_stall and event.kind == "deliver" and not changes_state:
-            main += _response_reason(event, context)
+            main += _response_reason(event, context)  # In a liveness failure, show why it made no progress.
     return Effects(tuple(main), tuple(effect for effect in others if effect not in main))
 
 
@@ -78,7 +85,7 @@ def shows_disk(event: Event, context: RowContext) -> bool:
 
 
 def ordered_changes(event: Event, keys: Sequence[str]) -> list[Change]:
-    """Return the changes of an event, field by field. Changes of the `keys` come first, subnode changes last."""
+    """Return an event's changes, field by field. Those of the `keys` come first, and those of embedded nodes last."""
     return _by_relevance([field for change in event.changes for field in field_changes(change)], keys)
 
 
@@ -117,26 +124,29 @@ def _memory_changes(event: Event, context: RowContext) -> tuple[list[str], list[
         is_small = change.after is UNSET or compact(change.after, MAX_VALUE_CHARS)
         # Show a short record as one change, unless one of its fields is a key. `compact` is None for a long value.
         changes += [change] if len(fields) > 1 and is_small and not is_about_key else fields
-    of_keys: list[str] = []
+
+    # Keep every change of a key, but only the most relevant change of each other variable.
+    key_texts: list[str] = []
     by_variable: dict[tuple[str, ...], Change] = {}
     for change in _by_relevance(changes, context.keys):
         if any(is_key(segment, context.keys) for segment in change.path[1:]):
             key = change.path[-1].removeprefix(".")
             # If one variable holds all keys, show `x` instead of `store.data.x`.
             is_data = key in context.keys and change.path[:-1] == context.data_path
-            of_keys.append(_change_text(key if is_data else path_text(change.path), change, 2 * MAX_CHANGE_CHARS))
+            key_texts.append(_change_text(key if is_data else path_text(change.path), change, 2 * MAX_CHANGE_CHARS))
         elif not context.is_timestamp(change.after, event):
             by_variable.setdefault(change.variable, change)
     others = list(by_variable.values())[:MAX_LISTED]
-    return of_keys, [_change_text(path_text(change.path), change, MAX_CHANGE_CHARS) for change in others]
+    return key_texts, [_change_text(path_text(change.path), change, MAX_CHANGE_CHARS) for change in others]
 
 
 def _by_relevance(changes: list[Change], keys: Sequence[str]) -> list[Change]:
     def order(change: Change) -> tuple[bool, ...]:
-        is_elsewhere = not has_key(change.path, keys)
-        lacks_key = not (has_key(change.before, keys) or has_key(change.after, keys))
-        is_minor = _is_empty(change.before) and _is_empty(change.after)
-        return is_elsewhere, change.is_on_disk, change.is_in_subnode, lacks_key, is_minor
+        """Each true flag moves a change towards the end. The first flag weighs most."""
+        path_lacks_key = not has_key(change.path, keys)
+        value_lacks_key = not (has_key(change.before, keys) or has_key(change.after, keys))
+        stays_empty = _is_empty(change.before) and _is_empty(change.after)
+        return path_lacks_key, change.is_on_disk, change.is_in_subnode, value_lacks_key, stays_empty
 
     return sorted(changes, key=order) if len(changes) > 1 else changes
 
@@ -171,14 +181,14 @@ def _disk_effects(event: Event, context: RowContext) -> Iterator[str]:
     changes = _by_relevance([change for change in event.changes if change.is_on_disk], context.keys)
     # A path of length 2, such as ("disk", ".log"), is a whole storage key.
     if event.kind == "kill":  # A kill reverts unsynced changes, so a key that reappears had been deleted.
-        names = [
+        lost_deletions = [
             f"deletion of {_storage_key(change)}"
             for change in changes
             if change.before is UNSET and len(change.path) == 2
         ]
-        written = [_storage_key(change) for change in changes if change.before is not UNSET or len(change.path) > 2]
+        lost_writes = [_storage_key(change) for change in changes if change.before is not UNSET or len(change.path) > 2]
         if changes:
-            yield f"loses unsynced {_listed(written + names)}"
+            yield f"loses unsynced {_listed(lost_writes + lost_deletions)}"
         return
     deleted = [_storage_key(change) for change in changes if change.after is UNSET and len(change.path) == 2]
     stored = [_storage_key(change) for change in changes if _storage_key(change) not in deleted]
@@ -257,5 +267,5 @@ def _deciding_conditions(event: Event, context: RowContext, max_depth: float = m
     """
     calls = (call for call in event.code if call.depth <= max_depth)
     by_call = (list(conditions_of(call, context.functions[call.function])) for call in calls)
-    last = [conditions[-1] for conditions in by_call if conditions]
-    return list(dict.fromkeys(last[:1] + last[-1:]))
+    last_conditions = [conditions[-1] for conditions in by_call if conditions]
+    return list(dict.fromkeys(last_conditions[:1] + last_conditions[-1:]))

@@ -1,10 +1,15 @@
 """Builds the report section that shows a key's linearization and the model's state at each step.
 
-For an invalid key, it shows the longest partial linearization, and why the next operation does not fit.
+For an invalid key, it shows the longest partial linearization, and why the next operation does not fit. For example,
+for `write 1`, `write 2` and `read → 1` in sequence, `longest_order` returns an `Order` with:
 
-An `Order` is a full or partial linearization, with `points` (the states before and after) only for its last operations.
-A partial one has a *dead end* at the *culprit*, the operation whose response does not fit. Each `Refusal` is a state
-that the culprit could have seen. A `Verdict` is truthy if it is valid.
+    operations           the two writes
+    points               each write with the states before and after it (in a long order, only the last ones)
+    dead_end.operation   the read, which is the *culprit*; a valid key has no dead end
+    dead_end.refusals    the states that the read could have seen: here only 2, `left_by` the second write
+
+This module turns that into text, such as `expected 2, got 1`, and order_layout.py positions the bars. A `Verdict` is
+truthy if it is valid.
 """
 
 from collections import defaultdict
@@ -57,7 +62,11 @@ class StateRow:
 
 @dataclass(frozen=True)
 class Drawing:
-    """The linearization of one key. `wrong` and `unplaced` describe the operations at its dead end, if any."""
+    """The linearization of one key.
+
+    At a dead end, `wrong` describes the culprit, and `unplaced` the earliest-returning operation that the order lacks.
+    They are usually the same.
+    """
 
     key: str | None
     order: Order
@@ -85,7 +94,7 @@ def linearization_of(
     `adapted` is the history that the checkers received, if the run's history was translated for the model.
     """
     models = {model.name: model for model in map(model_in, checkers) if model is not None}
-    for verdict in sorted(run.verdicts, key=bool):
+    for verdict in sorted(run.verdicts, key=bool):  # Valid verdicts last.
         model = models.get(str(verdict.details.get("model")))
         # Only the linearizability checker records a witness.
         if model is not None and "witness" in verdict.details and verdict.validity is not Validity.UNKNOWN:
@@ -99,26 +108,30 @@ def linearization_of(
 def _linearization(run: CheckedRun, history: History, model: Model, verdict: Verdict) -> Linearization:
     deadline = Deadline(Budget(seconds=None), BASE_BUDGET_SECONDS + SECONDS_PER_OPERATION * len(history))
     # In a coarse history, events with equal timestamps have no known order. Find an order that fits a valid verdict.
-    # For an invalid one, `overlap_ties` makes them concurrent, and `before` preserves each client's own order.
+    # For an invalid one, `overlap_ties` below makes them concurrent, and `predecessors` keeps each client's order.
     if history.coarse and verdict:
         history, _ = resolve_ties(model, history, deadline.left())
-    objects: defaultdict[Value, list[Operation]] = defaultdict(list)
+    by_key: defaultdict[Value, list[Operation]] = defaultdict(list)
     for op in history.operations:
         if op.f in model.functions:
-            objects[model.partition(op)].append(op)
-    keys = sorted(objects, key=lambda key: -len(objects[key])) if verdict else _invalid_keys(run, verdict)
+            by_key[model.partition(op)].append(op)
 
-    # For each culprit, the partial linearization that the checker has already found.
-    culprits = {proof.culprit: proof.stuck.partial if proof.stuck else () for proof in verdict.evidence}
-    formatter = _DrawingBuilder(run, history, model)
+    # Draw the busiest keys of a valid history, or else the invalid keys.
+    keys = sorted(by_key, key=lambda key: -len(by_key[key])) if verdict else _invalid_keys(run, verdict)
+
+    # By the culprit's index, the partial linearization that the checker has already found.
+    known_orders = {proof.culprit: proof.stuck.partial if proof.stuck else () for proof in verdict.evidence}
+    builder = _DrawingBuilder(run, history, model)
     drawings = []
     for key in keys[:MAX_KEYS]:
-        operations, before = overlap_ties(model, objects[key]) if history.coarse and not verdict else (objects[key], {})
-        suspect = next((op for op in operations if op.index in culprits), None)
-        partial = culprits[suspect.index] if suspect and not history.coarse else ()
-        order = longest_order(model, operations, deadline, suspect, before, partial)
+        operations, predecessors = (
+            overlap_ties(model, by_key[key]) if history.coarse and not verdict else (by_key[key], {})
+        )
+        culprit = next((op for op in operations if op.index in known_orders), None)
+        known_order = known_orders[culprit.index] if culprit and not history.coarse else ()
+        order = longest_order(model, operations, deadline, culprit, predecessors, known_order)
         if order is not None and (order.operations if verdict else order.dead_end):
-            drawings.append(formatter.drawing(key, order, operations))
+            drawings.append(builder.drawing(key, order, operations))
     return Linearization(bool(verdict), drawings, len(keys))
 
 
@@ -162,17 +175,17 @@ class _DrawingBuilder:
 
     def _unplaced(self, order: Order, operations: Sequence[Operation]) -> Iterator[Bar]:
         """Yield bars for the culprit, and for other operations in the visible period that are not linearized."""
-        end = order.dead_end
+        dead_end = order.dead_end
         placed = {op.index for op in order.operations}
         # The visible period, in event positions. It has a start only if earlier operations are not drawn.
-        first = order.points[0].operation.call if len(order.points) < len(order.operations) else -inf
-        last = return_of(end.operation) if end else inf
-        if end is not None and end.operation.index not in placed:
-            placed.add(end.operation.index)
-            rows = (self._row(refusal, end.operation) for refusal in end.refusals[:MAX_STATES])
-            yield self._bar(end.operation, "stuck", {f"In state {row.state}": row.reason for row in rows})
-        others = [op for op in operations if op.index not in placed and op.call < last]
-        visible = [op for op in others if (op.return_ or op.call) >= first]
+        visible_from = order.points[0].operation.call if len(order.points) < len(order.operations) else -inf
+        visible_until = return_of(dead_end.operation) if dead_end else inf
+        if dead_end is not None and dead_end.operation.index not in placed:
+            placed.add(dead_end.operation.index)
+            rows = (self._row(refusal, dead_end.operation) for refusal in dead_end.refusals[:MAX_STATES])
+            yield self._bar(dead_end.operation, "stuck", {f"In state {row.state}": row.reason for row in rows})
+        others = [op for op in operations if op.index not in placed and op.call < visible_until]
+        visible = [op for op in others if (op.return_ or op.call) >= visible_from]
         for op in visible[-WINDOW_OPERATIONS // 2 :]:
             yield self._bar(op, "unplaced", {"Not linearized": _WHY_UNPLACED[op.outcome]})
 
@@ -207,6 +220,7 @@ class _DrawingBuilder:
         )
 
     def _reason(self, refusal: Refusal, culprit: Operation) -> str:
+        """Say why the culprit cannot have seen this state, as specifically as the model allows."""
         if refusal.displaces is not None:
             return f"the response fits, but then {self._attributed(refusal.displaces)} cannot be linearized"
         outputs = expected_outputs(self._model, refusal.state, culprit)

@@ -1,7 +1,12 @@
-"""Lays out operations as bars in their clients' rows, and marks their linearization points.
+"""Lays out operations as bars in their clients' rows, and marks their linearization points (●).
 
-Calls and returns keep their order, but are moved apart until each bar has room for its label. Two completed operations
-therefore overlap in the drawing if and only if they overlapped in time.
+    c0   [ write 1  ●      ]
+    c1        [ read → 1  ●     ]
+
+The x axis is not time. Calls and returns keep their order, but are moved apart until each bar has room for its label.
+Two completed operations therefore overlap in the drawing if and only if they overlapped in time.
+
+`lefts`, `points` and `rights` map a bar's index (`number`) to the x of its call, linearization point and return.
 """
 
 from collections import defaultdict
@@ -62,17 +67,20 @@ def layout(placed: Sequence[Bar], others: Sequence[Bar]) -> Layout:
     lefts, points, rights = _spread(bars)
     _centre(points, lefts, rights)
     rows = _rows(bars, lefts, rights)
-    titles = sorted(set(rows.values()), key=lambda row: (len(row[0]), row))  # Shorter names first: c2, c10.
+    row_order = sorted(set(rows.values()), key=lambda row: (len(row[0]), row))  # Shorter names first: c2, c10.
     boxes = []
     for number, bar in enumerate(bars):
-        top = titles.index(rows[number]) * ROW_HEIGHT + 4
+        top = row_order.index(rows[number]) * ROW_HEIGHT + 4
         point = (points[number], top + BAR_HEIGHT) if number in points else None
         boxes.append(Box(bar, lefts[number], rights[number], top, point))
-    return Layout([client for client, _ in titles], boxes, max(rights.values()) + 4 * GAP, len(titles) * ROW_HEIGHT + 4)
+    return Layout(
+        [client for client, _ in row_order], boxes, max(rights.values()) + 4 * GAP, len(row_order) * ROW_HEIGHT + 4
+    )
 
 
 def _spread(bars: Sequence[Bar]) -> tuple[dict[int, int], ...]:
-    """Return three maps from bar index to x: of the call, the earliest linearization point, and the return."""
+    """Return `lefts`, `points` and `rights`, with each point as far left as possible."""
+    # List the events as (position in the history's event order, kind, bar index).
     events = []
     latest_call = min(bar.operation.call for bar in bars)
     for number, bar in enumerate(bars):
@@ -88,13 +96,14 @@ def _spread(bars: Sequence[Bar]) -> tuple[dict[int, int], ...]:
     def end_of_label(number: int) -> int:
         return lefts[number] + round(LETTER_WIDTH * max(len(bars[number].label), len(bars[number].state))) + 14
 
+    # Sweep from left to right. Each event is at least `GAP` after the previous one.
     x = 0
-    free: defaultdict[str, int] = defaultdict(int)  # where the last label of each client ends
+    label_ends: defaultdict[str, int] = defaultdict(int)  # where the last label of each client ends
     for _, kind, number in sorted(events):
         client = bars[number].client
         if kind == _CALL:
-            x = lefts[number] = max(x, free[client]) + GAP
-            free[client] = end_of_label(number)
+            x = lefts[number] = max(x, label_ends[client]) + GAP
+            label_ends[client] = end_of_label(number)
         elif kind == _POINT:
             x = points[number] = x + GAP
         else:
@@ -114,10 +123,10 @@ def _centre(points: dict[int, int], lefts: Mapping[int, int], rights: Mapping[in
 
 def _rows(bars: Sequence[Bar], lefts: Mapping[int, int], rights: Mapping[int, int]) -> dict[int, tuple[str, int]]:
     """Assign each bar to `(client, first free row)`. A client needs several rows if an operation timed out."""
-    ends: defaultdict[tuple[str, int], int] = defaultdict(int)
+    row_ends: defaultdict[tuple[str, int], int] = defaultdict(int)
     rows = {}
     for number in sorted(lefts, key=lefts.__getitem__):
         client_rows = ((bars[number].client, line) for line in range(len(bars)))
-        rows[number] = next(row for row in client_rows if ends[row] < lefts[number])
-        ends[rows[number]] = rights[number]
+        rows[number] = next(row for row in client_rows if row_ends[row] < lefts[number])
+        row_ends[rows[number]] = rights[number]
     return rows
