@@ -1,7 +1,8 @@
-"""The system under test as one ZIP file, named by its SHA-256, for Dask workers, SSH hosts and CI artifacts.
+"""Packs the system under test into one ZIP file, named by its SHA-256, for Dask workers, SSH hosts and CI artifacts.
 
-Relative paths between the files and the working directory are preserved, so an adapter finds its programs wherever the
-bundle is unpacked.
+Relative paths are preserved, so an adapter finds its programs wherever the bundle is unpacked. For example, a test that
+runs in `/home/me/kv/tests` and uses `adapter.py` and `../bin/server` gives the entries `tests/adapter.py` and
+`bin/server`. The manifest records `tests` as the working directory.
 """
 
 import hashlib
@@ -82,22 +83,22 @@ def bundle_of(tests: Sequence[Test], extra_files: Iterable[UserFile] = ()) -> Bu
         if pattern and not any(included_paths(pattern)):
             raise UsageError(f"--include {pattern}: no file matches: paths are relative to the working directory")
     used = {file for test in tests for file in project_files_of(test)}.union(extra_files)
-    requested = {path for test in tests for path in included_paths(test.include) if is_in_project(path)}
+    included = {path for test in tests for path in included_paths(test.include) if is_in_project(path)}
     # A file that looks like a secret is packed only if `--include` selects it.
-    files = [file for file in used if file.path in requested or _is_bundled_by_default(file.path)]
-    folders = sorted(filter(Path.is_dir, requested))
+    files = [file for file in used if file.path in included or _is_bundled_by_default(file.path)]
+    folders = sorted(filter(Path.is_dir, included))
     paths = sorted({Path(os.path.abspath(file.path)) for file in files})
-    top = Path(os.path.commonpath([Path.cwd(), *(path.parent for path in (*paths, *folders))]))
+    root = Path(os.path.commonpath([Path.cwd(), *(path.parent for path in (*paths, *folders))]))
     try:
         _require_within_limit(paths)
-        contents = {path.relative_to(top).as_posix(): path.read_bytes() for path in paths}
+        contents = {path.relative_to(root).as_posix(): path.read_bytes() for path in paths}
     except OSError as error:
         raise UsageError(f"{error.filename}: cannot be bundled: {error.strerror}") from None
 
     manifest = Manifest(
         files={name: hashlib.sha256(data).hexdigest() for name, data in contents.items()},
         commits=commits_of([Path(path) for test in tests for path in named_paths(test)]),
-        working_directory=Path.cwd().relative_to(top).as_posix(),
+        working_directory=Path.cwd().relative_to(root).as_posix(),
         import_path=_import_path(files),
         relocations=_relocations(tests, paths),
         recorded_hashes=[hashes(test) for test in tests],
@@ -106,9 +107,9 @@ def bundle_of(tests: Sequence[Test], extra_files: Iterable[UserFile] = ()) -> Bu
     with zipfile.ZipFile(buffer, "w") as archive:
         _add(archive, MANIFEST, msgspec.json.encode(manifest), stat.S_IFREG | 0o644)
         for folder in folders:  # The owner must be able to fill and remove the unpacked folder.
-            _add(archive, f"{folder.relative_to(top).as_posix()}/", b"", folder.stat().st_mode | stat.S_IRWXU)
+            _add(archive, f"{folder.relative_to(root).as_posix()}/", b"", folder.stat().st_mode | stat.S_IRWXU)
         for name, data in contents.items():
-            _add(archive, name, data, (top / name).stat().st_mode)
+            _add(archive, name, data, (root / name).stat().st_mode)
     return Bundle(buffer.getvalue())
 
 
@@ -157,10 +158,10 @@ def _import_path(files: Sequence[UserFile]) -> list[str]:
     """Return the folders to import from. An editable install can use a hook, so some may not be in `sys.path`."""
     # A `UserFile` is a name below an import folder, such as `store/server.py` below `src`.
     modules = [file for file in files if file.name.endswith(".py")]
-    folders = {os.path.abspath(file.folder) for file in modules}
-    of_packages = sorted(os.path.abspath(file.folder) for file in modules if "/" in file.name)
-    searched = dict.fromkeys([*map(os.path.abspath, sys.path), *of_packages])
-    return [_relative(folder) for folder in searched if folder in folders]
+    bundled_folders = {os.path.abspath(file.folder) for file in modules}
+    package_parents = sorted(os.path.abspath(file.folder) for file in modules if "/" in file.name)
+    search_order = dict.fromkeys([*map(os.path.abspath, sys.path), *package_parents])
+    return [_relative(folder) for folder in search_order if folder in bundled_folders]
 
 
 def _relocations(tests: Sequence[Test], paths: Sequence[Path]) -> dict[str, str]:
@@ -171,15 +172,15 @@ def _relocations(tests: Sequence[Test], paths: Sequence[Path]) -> dict[str, str]
     with_folders = {*paths, *(path.parent for path in paths)}  # A lab's solution is named by its folder.
     relocations = {}
     for value in sorted(values):
-        moved = value
+        relative_value = value
         for path in with_folders:
             if str(path) not in value:
                 continue
             # Match the path only between delimiters, so that `/kv/node` does not match in `/kv/node2`.
-            as_word = rf"""(?<![^\s=:@'"]){re.escape(str(path))}(?![^\s:#'"])"""
-            moved = f"./{_relative(path)}".join(re.split(as_word, moved))
-        if moved != value:
-            relocations[value] = moved
+            whole_path_pattern = rf"""(?<![^\s=:@'"]){re.escape(str(path))}(?![^\s:#'"])"""
+            relative_value = f"./{_relative(path)}".join(re.split(whole_path_pattern, relative_value))
+        if relative_value != value:
+            relocations[value] = relative_value
     return relocations
 
 

@@ -40,6 +40,7 @@ MAX_SEARCHED_CHARS = 1 << 16
 LAST_LINES = 3
 
 
+# Patterns that find an error and its stack trace in a log
 _ERROR_LINE = re.compile(
     r"(panic|fatal error|Caused by|Exception in thread .*|terminate called .*|thread '.*' panicked .*): ?"
     r"|[\w.$:]*(Error|Exception|Interrupt)( \[\w+\])?(: |$)|\s+what\(\): "
@@ -70,6 +71,8 @@ _SHUTDOWN_LINES = 10
 """A program that logs this many more lines after an error has probably survived it."""
 _MESSAGE_FIELD = re.compile(r'\b(?:msg|message|err|error)(?:=|": ?)"((?:[^"\\]|\\.)*)"')
 """The text of a record in logfmt or JSON."""
+
+# Patterns for values that differ between runs, and so must not be part of an `Origin`
 _REQUEST_FIELD = re.compile(r"\b(key|value|req|request|(\w+_)?id|client|peer|node|user)=\S*")
 _PATH = re.compile(r"\S*/\S*")
 _KEY = re.compile(r"(?<![\w-])[xyz](?![\w-])")
@@ -178,15 +181,16 @@ def error_in(log: Path, since: int = 0) -> str:
     return _describe_last_error(_read_last_lines(log, since) or [])
 
 
-def _read_last_lines(log: Path, since: int = 0) -> list[str] | None:
-    text = _read_end(log, since)
+def _read_last_lines(log: Path, start_offset: int = 0) -> list[str] | None:
+    text = _read_end(log, start_offset)
     return None if text is None else [*map(without_group_margin, text[-MAX_SEARCHED_CHARS:].splitlines())]
 
 
-def _read_end(log: Path, since: int) -> str | None:
+def _read_end(log: Path, start_offset: int) -> str | None:
     try:
         with log.open("rb") as file:
-            file.seek(max(since, log.stat().st_size - 4 * MAX_SEARCHED_CHARS))  # a character has up to four bytes
+            # A character has up to four bytes.
+            file.seek(max(start_offset, log.stat().st_size - 4 * MAX_SEARCHED_CHARS))
             return file.read(4 * MAX_SEARCHED_CHARS).decode(errors="replace")
     except OSError:
         return None
@@ -194,23 +198,23 @@ def _read_end(log: Path, since: int) -> str | None:
 
 def _describe_last_error(lines: Sequence[str]) -> str:
     """Return the last error in these lines with its source location, or ""."""
-    number = _last_error_index(lines)
-    if number is None:
+    index = _last_error_index(lines)
+    if index is None:
         return ""
     # Add a location only if the error line has none. The pattern needs a delimiter, hence the space.
-    location = None if _SOURCE_LOCATION.search(f" {lines[number]}") else _innermost_frame(lines, number)
-    return _error_at(lines, number) + (f" ({location[1]}:{location[2]})" if location else "")
+    location = None if _SOURCE_LOCATION.search(f" {lines[index]}") else _innermost_frame(lines, index)
+    return _error_at(lines, index) + (f" ({location[1]}:{location[2]})" if location else "")
 
 
 def _last_error_index(lines: Sequence[str]) -> int | None:
-    return next((number for number in reversed(range(len(lines))) if _is_error(lines, number)), None)
+    return next((index for index in reversed(range(len(lines))) if _is_error(lines, index)), None)
 
 
-def _is_error(lines: Sequence[str], number: int) -> bool:
-    if traceback := traceback_ending_at(lines, number):
-        return not traceback.is_ignored
-    line = lines[number]
-    with_next_line = "\n".join(lines[number : number + 2])
+def _is_error(lines: Sequence[str], index: int) -> bool:
+    if traceback := traceback_ending_at(lines, index):
+        return not traceback.is_ignored  # Python continues after it prints "Exception ignored".
+    line = lines[index]
+    with_next_line = "\n".join(lines[index : index + 2])
     return bool(_ERROR_LINE.match(line) or _failed_assertion(line) or _CLASS_AND_FRAME.match(with_next_line))
 
 
@@ -220,21 +224,23 @@ def _failed_assertion(line: str) -> str:
     return match[0] if match else ""
 
 
-def _error_at(lines: Sequence[str], number: int) -> str:
-    error = _failed_assertion(lines[number]) or lines[number].strip()
-    if error.endswith(":") and len(lines) > number + 1:  # Rust prints the panic message on the next line.
-        error += f" {lines[number + 1].strip()}"
+def _error_at(lines: Sequence[str], index: int) -> str:
+    error = _failed_assertion(lines[index]) or lines[index].strip()
+    if error.endswith(":") and len(lines) > index + 1:  # Rust prints the panic message on the next line.
+        error += f" {lines[index + 1].strip()}"
     return error[:MAX_TAIL_CHARS]
 
 
 def _innermost_frame(lines: Sequence[str], error_index: int) -> re.Match[str] | None:
     """Find the program's innermost stack frame. Python prints frames before the error, other languages after it."""
     python_headers = ("Traceback", "Exception Group Traceback")
-    trace = list(takewhile(lambda line: not line.startswith(python_headers), reversed(lines[:error_index])))
-    has_python_header = len(trace) < error_index  # The backward scan has stopped at a header.
+    frames_innermost_first = list(
+        takewhile(lambda line: not line.startswith(python_headers), reversed(lines[:error_index]))
+    )
+    has_python_header = len(frames_innermost_first) < error_index  # The backward scan has stopped at a header.
     if not has_python_header:
-        trace = list(takewhile(_is_frame, lines[error_index + 1 :]))
-    locations = (_SOURCE_LOCATION.search(line) for line in trace if not _LIBRARY_FRAME.search(line))
+        frames_innermost_first = list(takewhile(_is_frame, lines[error_index + 1 :]))
+    locations = (_SOURCE_LOCATION.search(line) for line in frames_innermost_first if not _LIBRARY_FRAME.search(line))
     return next(filter(None, locations), None)
 
 
@@ -266,21 +272,24 @@ def origin_of(error: BaseException) -> Origin:
 
     Without such a frame, the Splitbrain function that raised the exception distinguishes contract violations.
     """
-    first = first_cause(error)
-    for candidate in (error, first):
+    root_cause = first_cause(error)
+    for candidate in (error, root_cause):
         if isinstance(candidate, CrashError) and candidate.origin is not None:
             return candidate.origin
-    name = type(first).__name__
+    error_class = type(root_cause).__name__
     frames = own_frames(error)
     if not frames:
-        raisers = [frame.f_code.co_name for frame, _ in walk_tb(first.__traceback__)]
-        return Origin(CRASH, error=name, function=raisers[-1] if raisers else "")
-    while len(frames) > 1 and _raises_for_caller(frames[-1][0], first):
+        function_names = [frame.f_code.co_name for frame, _ in walk_tb(root_cause.__traceback__)]
+        return Origin(CRASH, error=error_class, function=function_names[-1] if function_names else "")
+    # `frames` are (frame, line number), innermost last. Attribute an assertion helper's error to its caller.
+    while len(frames) > 1 and _raises_for_caller(frames[-1][0], root_cause):
         frames.pop()
     frame, line = frames[-1]
     statement = linecache.getline(frame.f_code.co_filename, line).strip()
     function = frame.f_code.co_qualname
-    return Origin(CRASH, error=name, file=encodable(file_of(frame)), function=function, line=line, statement=statement)
+    return Origin(
+        CRASH, error=error_class, file=encodable(file_of(frame)), function=function, line=line, statement=statement
+    )
 
 
 def _raises_for_caller(frame: FrameType, error: BaseException) -> bool:
@@ -299,11 +308,15 @@ def origin_of_exit(code: int | None, log: Path, since: int = 0) -> Origin:
     status = "closed output" if code is None else exit_name(code)
     lines = _read_last_lines(log, since) or []
     index = _last_error_index(lines)
+
+    # After a sudden signal, only a failed assertion in the log can be the cause.
     if status in _SUDDEN_SIGNALS and (index is None or not _failed_assertion(lines[index])):
         return Origin(CRASH, error=status)
+    # Without a fatal error in a known format, use the program's own last message.
     if index is None or _was_survived(lines, index):
         return Origin(CRASH, _final_message(lines), status)
 
+    # The logged error ended the program. Mask its variable parts, and find its source location.
     error = _error_at(lines, index)
     reason = _without_values(error)
     if traceback := traceback_ending_at(lines, index):
@@ -327,6 +340,7 @@ def _final_message(lines: Sequence[str]) -> str:
 
 
 def _was_survived(lines: Sequence[str], index: int) -> bool:
+    """Whether the program kept logging for so long after this error that something else probably ended it."""
     later_lines = sum(not _is_frame(line) for line in lines[index + 1 :])
     is_always_fatal = _failed_assertion(lines[index]) or _UNRECOVERABLE.match(lines[index])
     return later_lines >= _SHUTDOWN_LINES and not is_always_fatal
@@ -340,7 +354,8 @@ def _logged_reason(error: re.Match[str]) -> str:
 
 
 def _without_values(error: str) -> str:
-    return normalize_message(_KEY.sub("0", _PATH.sub("…", error)))  # Masks `x:` exactly like `k3:`.
+    # A key becomes a digit, because `normalize_message` masks words with digits: `x` and `k3` then look alike.
+    return normalize_message(_KEY.sub("0", _PATH.sub("…", error)))
 
 
 def message_with_line(error: BaseException) -> str:

@@ -70,7 +70,7 @@ class ApplicationRuntime(AdapterRuntime):
         self._start_error: CrashError | None = None
         """Set if the first start failed after a kill. `advance` raises it once the runner has recorded the kills."""
         self._has_successful_operation = False
-        self._needs_start_control = False
+        self._needs_start_control = False  # Whether to request a control run.
         self._ends_with_checks = bool(config.plan and config.plan.outline.ends_with_checks)
         """Whether the checks follow fault injection immediately, without further requests."""
         self._unfinished_operations: dict[int, str] = {}
@@ -118,6 +118,7 @@ class ApplicationRuntime(AdapterRuntime):
 
     def _start(self) -> None:
         """Start the servers with first-start kills enabled, then record those kills as past faults."""
+        # The interceptor offers responses to this callback, which may kill the service that waits for one.
         self._interceptor.interrupts = self._first_start.interrupts
         try:
             super()._start()
@@ -146,11 +147,11 @@ class ApplicationRuntime(AdapterRuntime):
         self._timers.call(round(2 * POLL_INTERVAL_SECONDS * SECOND), self._grant_quiet_periods)
 
     def _heal(self) -> None:
-        """Heal twice: the first time lets a terminating server finish its work, and the second restarts it."""
+        """End all faults, wait for the servers that a rolling deploy is still shutting down, and restart them."""
         # If the application has never served, only a control run can show whether the kills are the cause.
         if self._first_start.kills and not self._has_successful_operation:
             self._needs_start_control = True
-        self._injector.heal()
+        self._injector.heal()  # Leaves a terminating server alone. `super()._heal()` calls this again to restart it.
         while any(server.is_shutting_down for server in self._traced_servers.values()):
             self._clock.sleep(POLL_INTERVAL_SECONDS)
         super()._heal()
@@ -169,6 +170,7 @@ class ApplicationRuntime(AdapterRuntime):
         return super()._run_checks([check for check in checks if check.name not in skipped])
 
     def _why_unfinished(self) -> str:
+        """Return why the application may still have unfinished work, or ""."""
         if self._unfinished_operations:
             oldest_operation = next(iter(self._unfinished_operations.values()))
             return f"{oldest_operation} timed out: raise --timeout or `within`"

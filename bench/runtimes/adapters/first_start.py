@@ -1,9 +1,10 @@
 """Kills and restarts an application's job or server during its first start, for example in a migration.
 
-The kill comes after a write has committed but before its caller gets the response. A database that is only initializing
-its files is never killed, because the official images do not survive that.
+Suppose that a migration creates a table, and then records its version in a second transaction. A fault whose trigger
+has `n=1` kills it after the first write has committed, before it gets the response. The next attempt must cope with the
+existing table. `n` counts distinct request types (`response.kind`), not single requests.
 
-For example, a fault whose trigger has `n=2` kills the sender of the second distinct kind of write.
+A database that is only initializing its files is never killed, because the official images do not survive that.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -64,4 +65,5 @@ class FirstStartKiller:
         if self._is_job(call):
             return self._job_file.read_text() if self._job_file.exists() else ""
         server = self._servers.get(call.caller)
+        # `caller` sent the request and `callee` received it. A server's requests to itself do not count.
         return server.name if server and not server.ready and call.callee != call.caller else ""

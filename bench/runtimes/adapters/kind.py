@@ -1,8 +1,10 @@
 """The `RuntimeKind`s for adapters: one for real time, locally or on remote hosts, and one for simulated mode.
 
-Most of this module narrows a system's fault model to the faults that the mode and the network can inject. In that
-model, `swarm` lists the default fault types, `holds` says whether links can buffer data (`links.hold`), and `traced`
-says whether kills can target writes and syncs. `beyond_tolerance` allows faults that the system need not survive.
+Most of this module narrows a system's fault model to the faults that the mode and the network can inject. For example,
+etcd tolerates partitions, but `--network loopback` cannot cut links. On that network, the default faults therefore omit
+partitions, and `--faults partition` raises a UsageError that names a suitable network.
+
+The *swarm* is the set of fault types that a run may use if `--faults` names none.
 """
 
 from collections.abc import Collection
@@ -88,16 +90,20 @@ def _adapt_to_simulator(system: System, test: Test) -> System:
     # To replay a run of release 0.6, use the application adapter of that release.
     if not test.rules.runs_as_docker and (legacy_adapter := getattr(system.database, "as_in_0_6", None)):
         system = replace(system, database=legacy_adapter())
+    # The simulator can buffer a link's data (`holds`), and time a kill by a write or a sync (`traced`).
     model = replace(system.fault_model, holds=True, traced=True)
     return replace(system, fault_model=_with_swarm(model, test, UNSUPPORTED_FAULTS))
 
 
-def _with_swarm(model: FaultModel, test: Test, lacks: Collection[str]) -> FaultModel:
-    """With `beyond_tolerance`, limit the swarm to supported faults that need not be requested by name."""
+def _with_swarm(model: FaultModel, test: Test, unsupported: Collection[str]) -> FaultModel:
+    """Set the default faults of a `--beyond-tolerance` test, which may use faults that the system need not survive.
+
+    These exclude the `unsupported` types, and clock faults, which must be requested by name.
+    """
     if not test.beyond_tolerance:
         return model
     families = parse(SWARM, model, beyond_tolerance=True)
-    return replace(model, swarm=tuple(name for name in families if name not in (*lacks, *CLOCKS)))
+    return replace(model, swarm=tuple(name for name in families if name not in (*unsupported, *CLOCKS)))
 
 
 def _local_fault_model(model: FaultModel, test: Test) -> FaultModel:
@@ -106,6 +112,8 @@ def _local_fault_model(model: FaultModel, test: Test) -> FaultModel:
     model = _with_swarm(model, test, _capabilities(test).unsupported_faults)
     if "partition" in FAULTS_BY_NETWORK[test.network]:
         return model
+
+    # This network cannot partition. Reject an explicit request, and remove partitions (`cut`) from the defaults.
     if _names_fault_types(test) and any(
         name in PARTITION_FAULTS for name in parse(test.faults, model, beyond_tolerance=True)
     ):
@@ -155,7 +163,7 @@ def _capabilities(test: Test) -> Capabilities:
     )
     if test.world == "remote" and test.network == "proxies":
         return msgspec.structs.replace(capabilities, networks=("proxies",), packet_faults=FAULTS_BY_NETWORK["proxies"])
-    # Within tolerance, the fault model already excludes partitions.
+    # Loopback cannot partition. `--beyond-tolerance` ignores the model's `cut=False`, so exclude partitions here too.
     if test.network == "loopback" and test.beyond_tolerance:
         cuts = dict.fromkeys((*PARTITION_FAULTS, "leaders"), f"this {_partition_advice()}")
         return msgspec.structs.replace(capabilities, unsupported_faults=UNSUPPORTED_FAULTS | cuts)
@@ -182,9 +190,9 @@ def _provenance(system: System, test: Test) -> Provenance:
     if test.remote is not None:  # the programs are on the hosts, and the result has their versions
         return provenance(system.deploy.__module__, {})
     programs = programs_of(system.database)
-    chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
+    chosen, upgraded = chosen_programs(programs, dict(test.binaries), test.upgrade)
     program_versions = versions(programs, find(programs, chosen))
-    for name, version in versions({name: programs[name] for name in newer}, newer).items():
+    for name, version in versions({name: programs[name] for name in upgraded}, upgraded).items():
         program_versions[f"{name} after the upgrade"] = version
     return provenance(system.deploy.__module__, program_versions)
 
@@ -210,6 +218,7 @@ def _open_simulated(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
     has_containers = getattr(config.system.database, "has_containers", False)
     if has_containers and best_isolation() != "namespaces" and not tracer_unavailable_reason():
         raise UsageError(namespaces_required("a Compose application"))
+    # `runs_as_docker` is false only in replays of earlier releases.
     if config.system.fault_model.application and config.test.rules.runs_as_docker:
         from .application_runtime import ApplicationRuntime  # It needs Linux, and loads the decoders.
 

@@ -1,7 +1,11 @@
 """The fault `members`: a server is removed from its cluster, and later added again without its data.
 
-The injector treats it like a kill and a restart. The kill calls `remove`. The restart starts no process, but sets
-`server.up`, for which the generator `_change` waits. A `blocked` server is paused by another fault.
+The injector treats this fault like a kill and a restart. For n3:
+
+1. The "kill" calls `remove`. A peer is asked to remove n3 from the cluster, and n3's processes are then killed.
+2. The "restart" only sets `server.up`. A peer is then asked to add n3, which starts with freshly prepared files.
+
+Both can take long, so each change is a generator (`_change`) that yields whenever it must wait. `advance` resumes it.
 """
 
 import threading
@@ -81,7 +85,7 @@ class MembershipChanges:
         server.site = replace(server.site, joins=True)
         with calling("prepare", server.name):
             server.prepare()
-        while not server.up or server.blocked:
+        while not server.up or server.blocked:  # Another fault has killed or paused it meanwhile.
             yield
 
         server.is_removed = False
@@ -105,21 +109,23 @@ class MembershipChanges:
                     self._start(server.name)
             yield
 
-    def _request(self, call: Callable[[Adapter, Site, Site], None], server: Server, action: str) -> Iterator[None]:
+    def _request(
+        self, adapter_method: Callable[[Adapter, Site, Site], None], server: Server, past_participle: str
+    ) -> Iterator[None]:
         """Ask the other servers in turn, until one has made the change."""
         errors: list[Exception] = []
         peers = [other for other in self._servers.values() if other is not server]
-        peers = [other for other in peers if other.site.group == server.site.group] or peers
+        peers = [other for other in peers if other.site.group == server.site.group] or peers  # Prefer its own group.
 
         def ask() -> None:
             for peer in cycle(peers or [server]):
                 try:
                     if peer.ready and not peer.blocked:
                         with closing(self._caller(peer.name)) as caller:
-                            caller(call, replace(peer.site, timeout=REQUEST_TIMEOUT_SECONDS), server.site)
+                            caller(adapter_method, replace(peer.site, timeout=REQUEST_TIMEOUT_SECONDS), server.site)
                         return
                 except (OSError, Refused, Unknown) as error:
-                    server.not_ready_reason = f"it cannot be {action} by {peer.name}: {error}"
+                    server.not_ready_reason = f"it cannot be {past_participle} by {peer.name}: {error}"
                 except Exception as error:
                     errors.append(error)
                     return
@@ -127,10 +133,10 @@ class MembershipChanges:
                 if self._closed.is_set():
                     return
 
-        server.not_ready_reason = f"no other server is ready, so it cannot be {action}"
+        server.not_ready_reason = f"no other server is ready, so it cannot be {past_participle}"
         is_asking = self._clock.spawn(ask)
         while is_asking():
             yield
         for error in errors:  # Raise the background task's error here, labeled with the adapter method's name.
-            with calling(call.__name__, server.name):
+            with calling(adapter_method.__name__, server.name):
                 raise error

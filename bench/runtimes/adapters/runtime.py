@@ -1,7 +1,12 @@
-"""Performs the runner's actions (bench/runtimes/actions.py) on servers that an adapter describes.
+"""Performs the runner's actions (bench/runtimes/actions.py) on external servers, such as etcd, through their adapter.
 
-`ClusterStartup` starts the servers, `FinalChecks` examines them after the workload, and `ServerDiagnostics` explains
-their failures.
+A run calls `AdapterRuntime` in this order:
+
+1. `__enter__` starts the servers (`ClusterStartup`) and the clients.
+2. `perform` starts operations and faults, and `advance` returns their results and any crashes.
+3. The action `Heal` ends all faults. `advance` reports `Healed` once the servers are ready again.
+4. `findings` runs the adapter's checks, and compares the replicas (`FinalChecks`).
+5. `__exit__` ends all processes. `record` returns the fault effects, roles and warnings for the report.
 """
 
 import os
@@ -102,20 +107,26 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._facts = settings_and_limits(system, test)
         self._logs = config.logs
         self._names = tuple(deployment.servers)
+
+        # Create the back end and the servers, without starting them.
         with ExitStack() as stack:
             stack.enter_context(rare_collections())  # Run the garbage collector less often, for speed.
             self._workspace = stack.enter_context(closing(Workspace(config.data)))
             self._backend = backend = stack.enter_context(closing(new_backend(config, self._workspace)))
             self._assertions = Collector(lambda: backend.clock.origin + backend.clock.now)
             backend.collect_assertions(self._assertions.deliver_from(CLIENTS))
-            binaries, newer = backend.programs()  # `newer` holds the programs that `--upgrade` installs.
+            binaries, upgrade_binaries = backend.programs()
             sites = sites_of(config, database, backend, binaries)
-            self._servers = {site.name: stack.enter_context(closing(self._new_server(site, newer))) for site in sites}
+            self._servers = {
+                site.name: stack.enter_context(closing(self._new_server(site, upgrade_binaries))) for site in sites
+            }
             with calling("reads_by_quorum", sites[0].name):
                 by_quorum = database.reads_by_quorum(sites[0])
             self._stack = stack.pop_all()
 
         self._clock = clock = backend.clock
+
+        # Assign the clients to servers, round-robin.
         client_sites: Sequence[Site] = [site for site in sites if self._servers[site.name].group.clients]
         if not client_sites:  # No group is marked for clients, so use the first.
             client_sites = sites[0].servers(sites[0].group)
@@ -129,6 +140,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._recorder = Recorder(clock, ignores_servers=may_contact_any_server(self._database))
         self._events = RuntimeEventQueue()
         self._round_trips = RoundTrips(self._names)  # Detects quorum reads that were impossibly fast.
+
+        # Set up fault injection.
         self._supervisor = supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock)
         self._restarts = Restarts(self._servers.values(), supervisor.start, clock)
         self._timers = timers = Timers(clock)
@@ -154,8 +167,10 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             beyond_tolerance=test.beyond_tolerance,
             is_handwritten=bool(test.schedule),
         )
+
+        # Track the operations and the state of the run.
         self._served = ServedRequests(self._sites, backend.contacted_servers)
-        self._reads_own_server = test.workload == STALE_READS
+        self._reads_own_server = test.workload == STALE_READS  # This workload must read from every replica.
         self._readers: set[int] = set()
         """The threads that have only read since their last new connection."""
         self._last_fault_time = 0
@@ -170,12 +185,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             backend.mailbox,
             self._served,
         )
-        self._beyond_tolerance = test.beyond_tolerance
+        self._beyond_tolerance = test.beyond_tolerance  # Whether faults may exceed what the system tolerates.
         self._is_healed = False
         """Whether fault injection has ended."""
         self._healing = False
         """True from then until the servers are ready again."""
-        self._has_crashed = False
+        self._has_crashed = False  # True after a crash that no fault explains.
         self._final_checks = FinalChecks(backend, self._servers)
         self._diagnostics = ServerDiagnostics(database, backend, self._servers)
         self._startup = ClusterStartup(
@@ -272,7 +287,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._inbox.wait(until)
         events = self._events.take()
         if not all(isinstance(event, Completed) for event in events):
-            self._last_fault_time = self.now
+            self._last_fault_time = self.now  # Any event but a completion counts, for `_role_poll_seconds`.
         return events
 
     def release(self) -> dict[str, list[StoppedProcess]]:
@@ -334,7 +349,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         return (*failed, *self._final_checks.check_convergence(sorted(self._inbox.keys)))
 
     def _run_checks(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
-        """Raises ContractError if a server crashes during the checks."""
+        """Run the adapter's checks against a running server. Raises CrashError if a server crashes meanwhile."""
         if not checks or self._has_crashed:
             return ()
         site = next((site for name, site in self._sites.items() if self._servers[name].up), None)
@@ -358,10 +373,10 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
                 client.close()
             self._supervisor.close()
 
-    def _new_server(self, site: Site, newer: Mapping[str, str]) -> Server:
+    def _new_server(self, site: Site, upgrade_binaries: Mapping[str, str]) -> Server:
         log = (self._logs or self._workspace.path) / f"{quote(site.name, safe='')}.log"
         server = self._backend.server(site, log, self._assertions.deliver_from(site.name))
-        server.upgrade_binaries = newer
+        server.upgrade_binaries = upgrade_binaries
         return server
 
     def _new_client(self, name: str) -> Client:
@@ -391,19 +406,24 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._timers.call(round(POLL_INTERVAL_SECONDS * SECOND), self._keep_restarting)
 
     def _role_poll_seconds(self) -> float:
-        """In the simulator, the interval grows to a quarter of the time since the last fault or change."""
+        """Return the interval between polls of a server's role.
+
+        Simulated polls are expensive, so the interval grows to a quarter of the time since the last fault or change. A
+        larger fraction would save more CPU time, but notice a new role later.
+        """
         backend = self._backend
         if "role" in self._injector.armed_events:  # A fault is waiting for a role change.
             return POLL_INTERVAL_SECONDS
         # The interval is fixed in real time, in replays of earlier releases, and during startup.
         if backend.simulator is None or not backend.config.test.rules.polls_back_off or not self._clients:
             return backend.idle_poll_seconds
-        quiet = (self.now - max(self._last_fault_time, self._inbox.last_change)) / SECOND
-        return min(max(backend.idle_poll_seconds, quiet / 4), MAX_ROLE_POLL_SECONDS)
+        quiet_seconds = (self.now - max(self._last_fault_time, self._inbox.last_change)) / SECOND
+        return min(max(backend.idle_poll_seconds, quiet_seconds / 4), MAX_ROLE_POLL_SECONDS)
 
     def _count_packets(self) -> None:
-        for unit, count in self._backend.network.take_counts().items():
-            self._injector.effects[unit].count += count
+        """Add to each fault's effect the packets that it has affected since the last call."""
+        for fault_id, count in self._backend.network.take_counts().items():
+            self._injector.effects[fault_id].count += count
 
     def _poll_servers(self) -> None:
         """Report servers that exited unexpectedly, or whose hosts are unreachable."""
@@ -416,13 +436,13 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
                 self._report_lost_server(server, server.unreachable)
             if (code := server.crash_exit_code) is not None:
                 tail = error_and_tail_of(server.log, server.log_start_offset)
-                written = "; ".join((tail, *self._backend.describe_unsupported_features({name: server})))
-                details = f", {describe_exit_code(code)}: {written}{self._diagnostics.job_advice(code)}"
+                diagnosis = "; ".join((tail, *self._backend.describe_unsupported_features({name: server})))
+                details = f", {describe_exit_code(code)}: {diagnosis}{self._diagnostics.job_advice(code)}"
                 self._report_crash(name, f"{name} exited unexpectedly", server.crash_origin(), details)
 
     def _report_crash(self, name: str, sentence: str, origin: Origin, details: str = "") -> None:
         """Report a crash. A server with corrupted files stays down, so reassign its clients if `_heal` has run."""
-        ignore_reason = self._injector.exited(name)
+        ignore_reason = self._injector.exited(name)  # The fault type that permits this exit, or "".
         self._has_crashed |= not ignore_reason
         log = last_log_lines(self._servers[name])
         self._events.append(Crashed(name, sentence, ignore_reason, details=details, origin=origin, log=log))
@@ -439,7 +459,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         is_expected = self._healing and (server.unreachable or self._injector.exit_ignore_reason(server.name))
         if not is_expected:
             raise CrashError(message, server.crash_origin(), server.name, last_log_lines(server))
-        if self._injector.is_damaged(server.name):
+        if self._injector.is_damaged(server.name):  # A fault has corrupted its files.
             self._report_crash(server.name, message, server.crash_origin())
         else:
             self._report_lost_server(server, message)

@@ -1,7 +1,10 @@
-"""Finds simulated servers that took no part in their cluster. That usually means a wrong peer address or join step.
+"""Warns about simulated servers whose peer traffic was not tested, which usually means a configuration mistake.
 
-`Contacts` is the simulated network's record of the destinations (`Route`) that each node has tried. `OtherSockets`
-lists a server's Unix sockets outside that network: its own (`unix_paths`), and those it connected to (`unix_peers`).
+`silence_warning` finds servers that took no part in their cluster. With a wrong peer port, it begins like this:
+
+    n3 exchanged nothing with another server; n3 tried 198.18.0.1:7001, but got no response
+
+`bypass_warning` finds servers that communicate outside the simulated network, where faults cannot reach them.
 """
 
 from collections import Counter
@@ -19,7 +22,7 @@ USE_ENDPOINT: Final = "use each server's `{endpoint}` as the whole path of a str
 
 
 def bypass_warning(sockets: Mapping[str, OtherSockets]) -> str:
-    """A warning if a server has connected to another through a Unix socket that the kernel carries; "" if none has."""
+    """Return a warning if a server has connected to a peer's real Unix socket (`unix_peers`), and otherwise ""."""
     paths = {
         server: server_sockets.unix_peers[0] for server, server_sockets in sockets.items() if server_sockets.unix_peers
     }
@@ -44,7 +47,7 @@ def silence_warning(
     had traffic since the clients `began`, because a rejected join is traffic too. For a server that is alone in its
     group, such as a configuration master, traffic during startup is enough.
     """
-    last_traffic, failed = _peer_traffic(contacts, machines)
+    last_traffic, failed_routes = _peer_traffic(contacts, machines)
     group_sizes = Counter(groups.values())
     required_since = {name: began if group_sizes[groups[name]] > 1 else 0 for name in machines}
     silent = [name for name in machines if last_traffic[name] < required_since[name]]
@@ -52,30 +55,32 @@ def silence_warning(
         return ""
 
     when = " after startup" if any(last_traffic[name] >= 0 for name in silent) else ""
-    attempts = [_describe_attempts(server, routes) for server, routes in failed.items()]
+    attempts = [_describe_attempts(server, routes) for server, routes in failed_routes.items()]
     tried_own_loopback = any(
-        route.target == server and route.address.startswith("127.") for server in failed for route in failed[server]
+        route.target == server and route.address.startswith("127.")
+        for server in failed_routes
+        for route in failed_routes[server]
     )
     advice = DECLARE_PORTS if tried_own_loopback else CHECK_PEERS
-    if paths := [path for name in silent for path in sockets[name].unix_paths]:
-        advice += f"; network faults cannot reach the Unix socket {paths[0]}, so if peers need it, {USE_ENDPOINT}"
+    if own_sockets := [path for name in silent for path in sockets[name].unix_paths]:
+        advice += f"; network faults cannot reach the Unix socket {own_sockets[0]}, so if peers need it, {USE_ENDPOINT}"
     return "; ".join((f"{', '.join(silent)} exchanged nothing with another server{when}", *attempts, advice))
 
 
 def _peer_traffic(contacts: Contacts, machines: Mapping[str, int]) -> tuple[dict[str, int], dict[str, list[Route]]]:
     """Return each server's last time of traffic with a peer (-1 for never), and its routes that got no response."""
     last_traffic = dict.fromkeys(machines, -1)
-    failed: dict[str, list[Route]] = {}
+    failed_routes: dict[str, list[Route]] = {}
     for server, machine in machines.items():
-        for route, time in contacts.routes(server):
-            if route.machine != machine:
+        for route, last_used_at in contacts.routes(server):  # Each destination that was tried from this node.
+            if route.machine != machine:  # The adapter made this connection, not the server's own processes.
                 continue
-            if time < 0:  # The route has never carried traffic.
-                failed.setdefault(server, []).append(route)
+            if last_used_at < 0:  # The route has never carried traffic.
+                failed_routes.setdefault(server, []).append(route)
             elif route.target != server and route.target in machines:
                 for name in (server, route.target):
-                    last_traffic[name] = max(last_traffic[name], time)
-    return last_traffic, failed
+                    last_traffic[name] = max(last_traffic[name], last_used_at)
+    return last_traffic, failed_routes
 
 
 def _describe_attempts(server: str, routes: list[Route]) -> str:

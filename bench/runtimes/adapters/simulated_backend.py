@@ -1,10 +1,11 @@
 """The back end that runs the servers of a database, its clients and its adapter under the tracer, in virtual time.
 
-The `Simulation` runs a `Machine` (a set of traced processes) for each server, and one for all *workers*, which run the
-adapter's code. The `Relay` carries their packets. A *sans-I/O* adapter only exchanges bytes through `site.dial`, so its
-workers run inline, in this process.
+With three servers, the `Simulation` has four `Machine`s (sets of traced processes): one per server, and one for all
+*workers*, which run the adapter's code. The `Relay` is the simulated network between them.
 
-Simulation time includes the startup, but the run's `clock` restarts at 0 after it. `origin` is their difference.
+There are two clocks. If the startup takes 4 s, then 1 s later `simulation.now` is 5 s, and the run's `clock.now` is
+1 s. Their difference is called `origin`. Histories and reports use the run's clock.
+
 `is_legacy` and `test.rules` select the behavior of earlier releases, for replays.
 """
 
@@ -76,7 +77,9 @@ class SimulatedBackend(Backend):
     def __init__(self, config: RuntimeConfig, workspace: Workspace) -> None:
         require_tracer()
         super().__init__(config, workspace)
-        self.reuses_workers = not is_sans_io(self.database)  # A new inline worker is cheaper than reusing one.
+        # A *sans-I/O* adapter only exchanges bytes through `site.dial`, so its workers run inline, in this process.
+        # Creating such a worker is cheaper than reusing one.
+        self.reuses_workers = not is_sans_io(self.database)
         servers = config.deployment.servers
         self._addresses = {name: str(FIRST_ADDRESS + number) for number, name in enumerate((*servers, *self.clients))}
         self.addresses = {name: self._addresses[name] for name in servers}
@@ -104,6 +107,8 @@ class SimulatedBackend(Backend):
         assertions = traced_files(site.name, self._simulation, self.config.test.rules, deliver)
         server = TracedServer(self.database, site, log, directory, self._simulation, self.network, caller, assertions)
         server.counts_udp_ports = self.config.test.rules.counts_udp_ports
+
+        # Limit the damage of a power failure to what the system claims to survive.
         tolerance = self.config.system.fault_model.tolerance(site.group)
         server.disk.leaves_zeros &= tolerance.zeros  # Whether a power failure may leave zeros at a file's end.
         if tolerance.reorder:
@@ -112,6 +117,8 @@ class SimulatedBackend(Backend):
         self._machines[site.name] = server.machine
         for port in site.localhost_ports.get(site.name, ()):
             self.network.route_localhost(port, site.name)
+
+        # Attach the optional recorders: file system calls, executed source lines and log timestamps.
         if self.config.trace:
             server.machine.file_calls = FileCalls(self._simulation, site.name)
             self._file_calls.append(server.machine.file_calls)
@@ -156,26 +163,27 @@ class SimulatedBackend(Backend):
 
         def fire(event: TriggerEvent, type_: str, node: Named) -> None:
             if injector.fire_at_disk(event, type_, node):
-                self.mailbox.wake()  # The main loop is in a wait whose end was computed without the fault.
+                self.mailbox.wake()  # A fault was triggered, so the main loop must recompute how long to wait.
 
         self._simulation.fire = fire
-        self._simulation.at_point = injector.at_point
+        self._simulation.at_point = injector.at_point  # Called when a server reaches a crash point.
 
     def listen(self, count: PacketCount, complete: Callable[[], None]) -> None:
         origin = self._simulation.now - self.clock.now
 
-        def on_packet(observe: Callable[[str, str, int], bool], src: str, dst: str, sent: int) -> None:
-            if observe(src, dst, sent - origin):
+        def on_packet(record_packet: Callable[[str, str, int], bool], src: str, dst: str, sent_at: int) -> None:
+            if record_packet(src, dst, sent_at - origin):  # True if this packet completes the count.
                 complete()
                 self._simulation.timers.call(0, self.mailbox.wake)
 
-        for src, dst in permutations(self.addresses, 2):
+        for src, dst in permutations(self.addresses, 2):  # Servers only.
             self.network.listen(src, dst, partial(on_packet, count.record_delivery, src, dst))
         if count.needs_sends:
-            for src, dst in permutations(self._addresses, 2):
+            for src, dst in permutations(self._addresses, 2):  # Servers and clients.
                 self.network.listen_to_sends(src, dst, partial(on_packet, count.record_send, src, dst))
 
     def await_network(self) -> None:
+        """Disable TCP backoff, and wait for the retransmissions that it has already postponed."""
         self.network.backs_off = False
         if (left := self.network.backoff_end - self._simulation.now) > 0:
             self.clock.sleep(left / SECOND)
@@ -187,16 +195,16 @@ class SimulatedBackend(Backend):
         return self._machines[name].release()
 
     def describe_unsupported_features(self, servers: Mapping[str, Server], error: str = "") -> list[str]:
-        servers_by_limit: defaultdict[str, list[str]] = defaultdict(list)
+        servers_by_limitation: defaultdict[str, list[str]] = defaultdict(list)
         for name, server in servers.items():
-            for limit in limits_in(server.log, self._simulation.date, error):
-                servers_by_limit[limit].append(name)
+            for limitation in limits_in(server.log, self._simulation.date, error):
+                servers_by_limitation[limitation].append(name)
             if host := self.network.name_server and self.network.name_server.unknown.get(name):
-                servers_by_limit[f"tried to resolve {host}, which is not a service in this run"].append(name)
+                servers_by_limitation[f"tried to resolve {host}, which is not a service in this run"].append(name)
             if endpoint := self.network.outside.get(name):
-                limit = f"tried to connect to {endpoint}, but no address outside the run can be reached"
-                servers_by_limit[limit].append(name)
-        return [*self._simulation.remarks, *with_subjects(servers_by_limit)]
+                limitation = f"tried to connect to {endpoint}, but no address outside the run can be reached"
+                servers_by_limitation[limitation].append(name)
+        return [*self._simulation.remarks, *with_subjects(servers_by_limitation)]
 
     def contacted_servers(self, op: Invocation) -> list[str]:
         origin = self._simulation.now - self.clock.now
@@ -249,21 +257,22 @@ class SimulatedBackend(Backend):
 
         Container names such as `shop-api-2` depend on the project's folder, so only the name server knows them.
         """
+        # Each list holds (host name, address) pairs. `own_names` also become their machines' host names.
         aliases = []
         own_names = []
-        containers = []
+        container_names = []
         for name, group in self.database.groups.items():
             servers = [server for server, group_name in self.config.deployment.groups.items() if group_name == name]
             for number, server in enumerate(servers, 1):
                 address = self.addresses[server]
                 hosts = name, *group.hosts
-                containers += [(f"{self.config.system.name}-{host}-{number}", address) for host in hosts]
+                container_names += [(f"{self.config.system.name}-{host}-{number}", address) for host in hosts]
                 aliases += [(host, address) for host in dict.fromkeys(hosts) if host != group.hostname]
                 if group.hostname:
                     own_names.append((group.hostname, address))
         self._simulation.tracer.set_host_names(self._addresses, self.clients, aliases, own_names)
         if not self._simulation.is_legacy:
-            known = (("localhost", "127.0.0.1"), *self._addresses.items(), *aliases, *own_names, *containers)
+            known = (("localhost", "127.0.0.1"), *self._addresses.items(), *aliases, *own_names, *container_names)
             self.network.name_server = NameServer(known, stream(self.config.test.seed, "names"))
 
     def _log_lines(self, origin: int) -> tuple[LogLine, ...]:

@@ -1,7 +1,12 @@
-"""Assigns assertion files to a server each time it starts, and tails them.
+"""Gives a server files to write its assertions to, and reads them as they grow, like `tail -f`.
 
-They must be regular files. The Go, Rust and C++ SDKs truncate the file when they open it, and then write at their own
-offset. So each command of a server gets a separate file, and overwrites are detected.
+For example, n1's first command starts with `ANTITHESIS_SDK_LOCAL_OUTPUT=<workspace>/assertions-n1/n1.1.jsonl`. Its
+Antithesis SDK appends JSON lines there, and each `poll` delivers the new bytes as `Chunk`s to collector.py.
+
+The files must be regular files. The Go, Rust and C++ SDKs truncate a file when they open it, and then write at their
+own position. So each command gets a separate file, and an overwrite, which may have erased a violation, is reported.
+
+In this module, `offset` is always a time difference (see `Chunk`), and `position` is a place in a file.
 """
 
 import re
@@ -57,6 +62,7 @@ class GrowingFile:
         self._name = name
         self._descriptor = descriptor
         self._deliver = deliver
+        # The checksum covers all bytes before the read position. The two totals also include bytes before a rewind.
         self._position = self._checksum = self._delivered_bytes = self._guidance_bytes = 0
         self._overlap = b""
 
@@ -67,6 +73,7 @@ class GrowingFile:
             return
         if offset is None:
             offset = min(0, status.st_mtime_ns - time.time_ns())
+        # If the last bytes that were read have changed, the file was overwritten.
         if pread(self._descriptor, len(self._overlap), self._position - len(self._overlap)) != self._overlap:
             self._handle_overwrite()
         while self._position < status.st_size and not self._is_too_large:
@@ -172,6 +179,7 @@ class AssertionFiles:
         self._open.clear()
 
     def _follow(self, path: str) -> bool:
+        """Open a file for tailing, and return whether that succeeded."""
         name = Path(path).name
         try:
             self._open[path] = GrowingFile(name, open(path, READ_AND_WRITE), self._deliver)

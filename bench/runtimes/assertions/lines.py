@@ -39,7 +39,17 @@ _PLACEHOLDER_LOCATION: Final = Location("file", "function", 0)
 
 
 class Evaluation(msgspec.Struct, frozen=True):
-    """One result of an assertion. If `hit` is false, it is a catalogue entry, which only declares the assertion."""
+    """One result of an assertion. If `hit` is false, it is a catalogue entry, which only declares the assertion.
+
+    The SDKs encode five kinds of assertion in two fields:
+
+        kind                    assert_type    must_hit   violated by a hit
+        always                  always         true       if `condition` is false
+        always_or_unreachable   always         false      if `condition` is false
+        sometimes               sometimes      any        never
+        reachable               reachability   true       never
+        unreachable             reachability   false      always
+    """
 
     assert_type: Literal["always", "sometimes", "reachability"]
     message: str
@@ -149,6 +159,7 @@ def _evaluation(value: object) -> Evaluation:
     all write `display_type`, are coerced to bool. Other writers must use true or false. The string "false" is always
     rejected as a likely mistake.
     """
+    # A missing condition and the string "false" are left unchanged, for the validation below.
     if isinstance(value, dict) and "display_type" in value and value.get("condition", "false") != "false":
         value = {**value, "condition": bool(value["condition"])}
     try:

@@ -32,7 +32,7 @@ def restore(undo_log: UndoLog, on_progress: Callable[[str], None]) -> bool:
         if undo_log.is_held("guardian"):
             on_progress(f"{run.cluster.source}: waiting for the run's cleanup process, which is restoring the cluster")
         with undo_log.locked("guardian"):
-            steps = undo_log.steps()
+            steps_before = undo_log.steps()
             result = Guardian(undo_log, _secrets(run.cluster)).restore()
     except (OSError, UsageError, msgspec.DecodeError) as error:
         if undo_log.directory.exists():  # Otherwise the cleanup process has finished, and removed the log.
@@ -41,15 +41,15 @@ def restore(undo_log: UndoLog, on_progress: Callable[[str], None]) -> bool:
         on_progress("the cleanup process has undone the faults and removed the run's data")
         return True
 
-    done = [_describe_undo(step) for step in steps if step not in undo_log.steps()]
+    completed = [_describe_undo(step) for step in steps_before if step not in undo_log.steps()]
     # Differences that are faults are already among `result.problems`.
     changes = [f"the cluster has changed: {change.text}" for change in result.differences if not change.is_fault]
     if not result.problems:
         undo_log.remove()
         client = client_of(run.cluster)
         verb = "removed" if client.removes else "the client cannot remove"
-        done.append(f"{verb} the run's data ({client.data.format(prefix=run.prefix)})")
-    for line in (*done, *result.problems, *changes):
+        completed.append(f"{verb} the run's data ({client.data.format(prefix=run.prefix)})")
+    for line in (*completed, *result.problems, *changes):
         on_progress(f"{run.cluster.source}: {line}")
     return not result.problems and not changes
 
@@ -61,22 +61,23 @@ def _describe_undo(step: UndoableCommand) -> str:
 
 
 def _secrets(cluster: RunningCluster) -> dict[str, str]:
-    """Recover passwords from the cluster file if it still matches, or else from the containers or the environment."""
-    login = {}
+    """Find the passwords, which the undo log does not store. Try the cluster file, then containers and environment."""
+    container_credentials = {}
     with suppress(UsageError):
         if "://" not in cluster.source:  # The source is a cluster file, not a URL.
-            current = cluster_of(cluster.source)
-            if current.servers <= cluster.servers:
-                return current.secrets
+            cluster_in_file = cluster_of(cluster.source)
+            if cluster_in_file.servers <= cluster.servers:  # A subset test: the file still describes the run's servers.
+                return cluster_in_file.secrets
 
     with suppress(UsageError):
         # Members have `ports` only if they were discovered through the container engine.
         if cluster.containers and any(member.ports for member in cluster.containers.servers.values()):
             engine = Engine(cluster.containers.engine)
             servers = engine.inspect(member.name for member in cluster.containers.servers.values())
-            login = login_of(engine, servers, cluster.client)
+            container_credentials = login_of(engine, servers, cluster.client)
 
     with suppress(UsageError):
-        settings = settings_of(client_of(cluster), login | cluster.settings, Path(cluster.directory))
+        # `settings_of` also reads variables such as SPLITBRAIN_PASSWORD.
+        settings = settings_of(client_of(cluster), container_credentials | cluster.settings, Path(cluster.directory))
         return {name: value for name, value in settings.items() if is_secret(name)}
     return {}

@@ -2,14 +2,16 @@
 
     python -m splitbrain.bench.runtimes.live_cluster.cleanup_process ID
 
-It reads JSON Lines from Splitbrain: first the passwords, then requests. End of input means that Splitbrain has exited.
-`splitbrain clean` uses the same class if the guardian was killed too.
+It reads JSON Lines from Splitbrain: first the passwords, then requests. A *step* is a command with its undo command. A
+run that pauses db1 once sends these requests:
 
-A *step* is a command with its undo command. The `UndoLog` stores the steps that still have to be undone.
+    begin     write the step to the undo log on disk, then run `docker pause db1`
+    undo      run `docker unpause db1`
+    settle    db1 responds again, so remove the step from the log
+    restore   undo any steps that are still in the log, and remove the run's data
 
-A step that `silences` its node (a kill or a pause) stays in the log after its undo, until the node responds and
-`settle` is called. The command of `splitbrain probe` has unknown targets, so its node is "". Stored commands and output
-are *masked*: they have `{password}` instead of the password.
+If the input ends without `restore`, the guardian restores the cluster anyway. If the guardian is killed too,
+`splitbrain clean` uses the same class. Stored commands and output are *masked*: passwords appear as `{password}`.
 """
 
 import os
@@ -72,6 +74,7 @@ class Guardian:
         self._missing_secrets = [name for name in run.secrets if name not in secrets]
         variables = {**os.environ, **run.environment}  # None marks a variable that was unset during the run.
         self._environment = {name: value for name, value in variables.items() if value is not None}
+        # "" is the node of the command of `splitbrain probe`, whose targets are unknown.
         self._node_locks = {node: threading.Lock() for node in ("", *run.cluster.nodes)}
         self._inspector = Inspector(self._cluster, self._environment)
         self._undone: set[UndoableCommand] = set()  # The steps whose undo command has succeeded.
@@ -91,7 +94,8 @@ class Guardian:
         if steps and (problem := self._inspector.engine_mismatch()):
             return Result((self._cluster.masked(problem),))
 
-        # Docker gives a container that starts the first free address, so two that start at once may swap theirs.
+        # Docker gives a starting container the first free address. To keep containers from swapping addresses, undo
+        # kills and pauses (`silences`) one at a time, lowest address first.
         sequential = sorted((step for step in steps if step.silences and self._address(step)), key=self._address)
         concurrent = [step for step in reversed(steps) if step not in sequential]
         results = [self._run_per_node(self._undo, concurrent)]
@@ -121,38 +125,41 @@ class Guardian:
         The undo log is kept after a problem, for a retry, and after a difference, until it has been reported.
         """
         self._restore_started_at = time.monotonic()
-        # Whether a fault was active until now, so that delayed requests may still arrive.
-        disturbed = any(lock.locked() for lock in self._node_locks.values()) or bool(self._undo_log.steps())
+        had_active_fault = any(lock.locked() for lock in self._node_locks.values()) or bool(self._undo_log.steps())
+
+        # Wait for running commands: those of this process, then any that a killed guardian left behind.
         for lock in self._node_locks.values():
-            with lock:  # wait for the commands that are running
+            with lock:
                 pass
-        if not self._undo_log.directory.exists():
+        if not self._undo_log.directory.exists():  # Nothing is left to restore.
             return Result()
-        if self._retry(self._require_no_command):  # It returns the last error.
+        if self._retry(self._require_no_command):  # A non-empty result means that the wait timed out.
             return Result(("a fault command is still running and cannot be undone until it finishes",))
+
+        # Undo the faults, unless `docker` now reaches a different daemon. Then remove the data.
         if problem := self._inspector.engine_mismatch():
             return Result((self._cluster.masked(problem),))
 
-        failures = self.undo(self._undo_log.steps()).problems
+        undo_problems = self.undo(self._undo_log.steps()).problems
         if self._missing_secrets:
             self.settle(list(self._undone))
             variables = " and ".join(f"SPLITBRAIN_{name.upper()}" for name in self._missing_secrets)
-            return Result((*failures, f"the run's data cannot be removed without the password: set {variables}"))
-        return self._clean_up_and_verify(failures, disturbed)
+            return Result((*undo_problems, f"the run's data cannot be removed without the password: set {variables}"))
+        return self._clean_up_and_verify(undo_problems, had_active_fault)
 
-    def _clean_up_and_verify(self, failures: Sequence[str], disturbed: bool) -> Result:
-        """`failures` are the problems of the undo commands. They count only if a step remains in the undo log."""
+    def _clean_up_and_verify(self, undo_problems: Sequence[str], had_active_fault: bool) -> Result:
+        """Remove the run's data and compare the containers. `undo_problems` count only if a step is still logged."""
         problems: list[str] = []
         differences: tuple[Difference, ...] = ()
         try:
             with closing(Locator(self._cluster, self._environment)) as locator:
-                problems += self._remove_data(locator.located(), disturbed)
+                problems += self._remove_data(locator.located(), had_active_fault)
             differences = self._inspector.differences(self._run.before, self._recovery_timeout_seconds)
         except UsageError as error:
             problems.append(str(error))
         problems += [difference.text for difference in differences if difference.is_fault]
-        if left := ", ".join(step.name for step in self._undo_log.steps()):
-            problems = [f"not undone: {left}", *failures, *problems]
+        if remaining_steps := ", ".join(step.name for step in self._undo_log.steps()):
+            problems = [f"not undone: {remaining_steps}", *undo_problems, *problems]
         elif not problems and not differences:
             self._undo_log.remove()
         return Result(tuple(map(self._cluster.masked, problems)), differences=differences)
@@ -184,9 +191,10 @@ class Guardian:
 
     def _begin(self, step: UndoableCommand) -> Result:
         def too_long(seconds: float) -> bool:
-            # A probed command (no node) has no limit. Without an undo it is never stopped: it may repair its fault.
+            # The timeout does not apply to a probe's command, which has no node.
             if step.node and seconds > COMMAND_TIMEOUT_SECONDS:
                 return True
+            # After the run, stop a command only if it can be undone. Otherwise it may still repair its own fault.
             return bool(step.undo) and time.monotonic() > self._restore_started_at + GRACE_SECONDS
 
         if self.ended:
@@ -197,6 +205,7 @@ class Guardian:
             return self._execute(step, step.command, too_long, lock if step.node else None)
 
     def _undo(self, step: UndoableCommand) -> Result:
+        # During the run, a successful undo may be repeated, because its command can take effect late.
         if (self.ended and step in self._undone) or step not in self._undo_log.steps():
             return Result()
         # Without the closing brace, this matches both `{password}` and `{password:url}`.
@@ -205,7 +214,7 @@ class Guardian:
         result = self._execute(step, step.undo, lambda seconds: seconds > COMMAND_TIMEOUT_SECONDS)
         if not result.problems:
             self._undone.add(step)
-            if not step.silences:
+            if not step.silences:  # A kill or a pause stays in the log until `settle`.
                 self._undo_log.mark_undone(step)
         return result
 
@@ -213,12 +222,12 @@ class Guardian:
         self,
         step: UndoableCommand,
         command: Sequence[str],
-        too_long: Callable[[float], bool],
+        should_abort: Callable[[float], bool],
         lock: IO[str] | None = None,
     ) -> Result:
         words = [self._cluster.unmasked(word) for word in command]
         environment = with_pinned_contexts(self._environment, self._run.contexts, self._undo_log.directory)
-        failure, output = execute(words, step.directory, environment, too_long, lock)
+        failure, output = execute(words, step.directory, environment, should_abort, lock)
         output = self._cluster.masked(output)
         if not failure:
             return Result((), output)
@@ -228,7 +237,7 @@ class Guardian:
             problem += f": {last_output}"
         return Result((problem,), output)
 
-    def _remove_data(self, cluster: RunningCluster, disturbed: bool) -> tuple[str, ...]:
+    def _remove_data(self, cluster: RunningCluster, had_active_fault: bool) -> tuple[str, ...]:
         """Remove the run's data, and return any problems. An unrecovered server is one: it may apply a write later."""
         client = client_of(cluster)
         sites = sites_of(cluster, self._run.prefix, RESPONSE_TIMEOUT_SECONDS, {}, self._undo_log.keys())
@@ -238,7 +247,7 @@ class Guardian:
                 with closing(client.watch(site)) as statuses:
                     status = next(statuses)
                 self.settle([step for step in self._undo_log.steps() if step.silences and step.node == site.name])
-                if status.trouble:
+                if status.trouble:  # The server's own complaint, such as "had no leader".
                     raise ConnectionError(f"it {status.trouble}")
 
             error = self._retry(require_recovered)
@@ -246,8 +255,10 @@ class Guardian:
 
         with ThreadPoolExecutor(len(sites)) as pool:
             recovery_problems = list(pool.map(wait_for, sites))
-        if disturbed:
+        if had_active_fault:
             time.sleep(SETTLE_SECONDS)
+
+        # Try the recovered servers in turn, until one has removed the data.
         recovered = [site for site, problem in zip(sites, recovery_problems, strict=True) if not problem]
         round_robin = cycle(recovered)
         error = self._retry(lambda: client.remove(next(round_robin))) if recovered else "no server has recovered"
@@ -276,19 +287,19 @@ def _merge_results(results: Sequence[Result]) -> Result:
 
 
 def main() -> None:
-    """Serve the bench until it is gone."""
+    """Serve requests until Splitbrain closes the input, and then make sure that the cluster is restored."""
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda number, frame: None)  # not SIG_IGN, which commands would inherit
     responses = os.fdopen(os.dup(1), "wb")
     write_lock = threading.Lock()
-    os.dup2(2, 1)  # the user's client may print
+    os.dup2(2, 1)  # Send stdout to stderr, so that a print in the user's client cannot corrupt the responses.
 
     def serve(request: Request) -> None:
         try:
             result = getattr(guardian, request.verb)(request.steps)
         except Exception as error:
             result = Result((f"the cleanup process could not {request.verb}: {error}",))
-        with write_lock, suppress(OSError):  # the bench is gone
+        with write_lock, suppress(OSError):  # Splitbrain has exited.
             responses.write(msgspec.json.encode((request.number, result)) + b"\n")
             responses.flush()
 
@@ -297,7 +308,7 @@ def main() -> None:
         guardian = Guardian(undo_log, msgspec.json.decode(sys.stdin.buffer.readline(), type=dict[str, str]))
         with ThreadPoolExecutor(64) as pool:
             restoring = False
-            with suppress(msgspec.DecodeError):  # the bench was killed in the middle of a line
+            with suppress(msgspec.DecodeError):  # Splitbrain was killed in the middle of a line.
                 for line in sys.stdin.buffer:
                     request = msgspec.json.decode(line, type=Request)
                     restoring |= request.verb == "restore"

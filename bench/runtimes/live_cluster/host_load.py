@@ -25,7 +25,11 @@ PERSISTENT_SYMPTOM_NS: Final = 4 * SECOND
 
 
 class LoadMonitor:
-    """Records when the machine was `busy`, and when Splitbrain `stalled`. Call `sample` many times a second."""
+    """Lists the times at which the machine was `busy` or Splitbrain had `stalled`. Call `sample` many times a second.
+
+    Load is measured by Linux's *pressure* counters: the total time for which tasks have waited for a resource. Without
+    them, the load average is used.
+    """
 
     def __init__(self, now: Callable[[], int]) -> None:
         self.busy: list[int] = []
@@ -57,20 +61,23 @@ class LoadMonitor:
 
 
 def has_symptom_beyond_load(symptoms: Sequence[Symptom], load: LoadMonitor) -> bool:
-    """Whether any of the symptoms, oldest first, cannot be explained by a busy machine.
+    """Whether any of the symptoms, oldest first, cannot be explained by a busy machine. There are three cases:
 
-    That is a broken connection, a symptom while the machine was calm, or one that has persisted without a gap.
+    1. A poll failed in under half its timeout. Load only delays a poll, so the connection must have broken.
+    2. The symptom began at least `LOAD_EFFECT_NS` after the last load spike, or there was no spike.
+    3. It lasted for `PERSISTENT_SYMPTOM_NS` while Splitbrain never stalled. Slow or timed-out operations do not count.
     """
     latest_spikes = (*load.busy[-1:], *load.stalled[-1:])
     present_since: dict[str, int] = {}
     last_seen: dict[str, int] = {}
     for symptom in symptoms:
-        # Load makes a poll time out. A poll that fails much sooner indicates a broken connection.
+        # Cases 1 and 2.
         failed_before_timeout = symptom.text == SILENT and symptom.seen - symptom.onset < RESPONSE_TIMEOUT_NS // 2
         was_calm = all(time <= symptom.onset - LOAD_EFFECT_NS for time in latest_spikes)
         if failed_before_timeout or was_calm:
             return True
 
+        # Case 3.
         key = str(symptom)
         # A lasting symptom recurs at every poll. After a longer gap than a poll can take, it counts as new.
         if key not in last_seen or symptom.seen - last_seen[key] > RESPONSE_TIMEOUT_NS + STALL_THRESHOLD_NS:

@@ -1,18 +1,16 @@
-"""Injects faults into a running cluster by commands, such as `docker pause db1`.
+"""Injects faults into a running cluster by commands, and verifies that each command had an effect.
 
-A command may succeed without affecting the tested cluster, so a fault counts only if it has a *symptom* (observers.py),
-such as "db1 did not respond". Each fault has these stages:
+A command may succeed without affecting the tested cluster, so a fault counts only if it has a *symptom* (observers.py).
+For example, `CommandInjector._inject` pauses the leader db1 in four stages:
 
-1. Choose the targets, and let the guardian (cleanup_process.py) run the commands.
-2. Wait for symptoms, and report the fault's start. A command that never has any makes the run inconclusive.
-3. Wait until the fault is due to end, and undo it.
-4. For random faults, wait until the cluster has recovered. Then trigger the faults that follow this one.
+1. The cleanup process (the *guardian*) runs `docker pause db1`. Such a command with its undo command is a *step*.
+2. The symptom "db1 did not respond" appears, and the fault is reported as started. A command that never has a symptom
+   makes the run inconclusive.
+3. When the fault is due to end, the guardian runs `docker unpause db1`.
+4. The next fault is triggered. Random faults (no `test.schedule`) first wait for the cluster to recover.
 
-A *probe* (`splitbrain probe`) runs a single command of the user instead, whose targets are unknown.
-
-A *step* is a command with its undo command. It `silences` its node if it is a kill or a pause. In a `Unit`, `chosen`
-holds the targets, `nodes` the killed or paused servers (none for link faults), and `grudge` the affected links.
-`test.schedule` is empty if the faults are random.
+A `Unit` is a fault with its `chosen` targets, and `fault.unit` is the fault's id. Times are nanoseconds since the start
+of the run. `_probe` is a separate path for `splitbrain probe`, which runs one user command whose targets are unknown.
 """
 
 import threading
@@ -49,7 +47,7 @@ from .undo_log import UndoableCommand
 SYMPTOM_TIMEOUT_NS: Final = 6 * SECOND
 """A command has had no effect if no symptom is seen this long after it has ended."""
 MIN_DURATION_FACTOR: Final = 3
-"""A fault lasts at least this many times as long as its commands took."""
+"""Once its commands have finished, a fault lasts at least this many times as long as they took."""
 FINAL_MARGIN_NS: Final = 3 * SECOND
 """No random fault begins in this last part of the fault phase, because it would hardly affect clients."""
 SYSTEMD_ADVICE: Final = ": for longer kills set Restart=no in the unit"
@@ -95,22 +93,22 @@ class CommandInjector:
         self._locate = context.locate
         self._groups = dict.fromkeys(self._cluster.nodes, "server")
         self._model = model.among(self._groups)
-        self._armed: list[Fault] = []
-        self._fired_triggers: set[tuple[TriggerEvent, int | None]] = set()
+        self._armed: list[Fault] = []  # The faults that wait for another fault to start or stop.
+        self._fired_triggers: set[tuple[TriggerEvent, int | None]] = set()  # ("start" or "stop", fault id)
         self._threads: list[threading.Thread] = []
         self._active: dict[int, Unit] = {}
         self._targets_by_fault: dict[int, tuple[str, ...]] = {}
         self._ending: set[int] = set()  # The faults that the runner has asked to end.
-        self._failures: list[str] = []
+        self._failures: list[str] = []  # A failed command or undo, which makes the verdict unknown.
         self._effective: dict[str, bool] = {}
         """Whether each command has ever had an effect. The key is the message to report if it has not."""
         self._restarts: dict[str, list[int]] = {}
         """The durations of faults whose node recovered before the undo, keyed by a description of the recovery."""
         self._first_fault_missed = False
-        """Whether the first fault has hit something that clients do not see."""
+        """Whether the first fault lacked its symptom, so the commands may be reaching the wrong servers."""
         self._overtime = 0
-        """By how much outages have made the fault phase longer."""
-        self._healing = False
+        """The time spent waiting for failovers, which extends the fault phase."""
+        self._healing = False  # Once true, active faults end and no others begin.
         self._closed = threading.Event()
         self._lock = threading.RLock()
 
@@ -179,6 +177,7 @@ class CommandInjector:
         self._threads.append(thread)
 
     def _run(self, fault: Fault, trigger: Trigger | None) -> None:
+        """Wait for the trigger's delay, and then inject or skip the fault. This runs in the fault's own thread."""
         delay = trigger.wait if trigger else 0
         was_cancelled = self._wait(lambda: self._is_over(fault), delay)
         if was_cancelled or self._first_fault_missed:
@@ -186,10 +185,10 @@ class CommandInjector:
         if self._test.probe is not None:
             self._probe(fault, self._test.probe)
         elif fault.family in omitted_families(self._test, self._cluster):
-            # The servers reported a risk after the fault was planned.
+            # Preflight found this fault type unsafe after it was planned. Skip it, but trigger its successors.
             self._fire_trigger("start", fault.unit)
             self._fire_trigger("stop", fault.unit)
-        # The final margin applies neither to a fault with a fixed time nor to a handwritten schedule.
+        # Inject if the fault has a fixed time, if the user scheduled it, or if enough time is left.
         elif not trigger or self._test.schedule or self._now() < self._test.time + self._overtime - FINAL_MARGIN_NS:
             self._inject(self._resolve(fault))
 
@@ -210,23 +209,27 @@ class CommandInjector:
             return unit
 
     def _inject(self, unit: Unit) -> None:
+        """Take a fault through the four stages in the module docstring, beginning with its commands."""
         try:
             steps = self._steps(unit)
         except UsageError as error:
             steps = []
             self._fail([str(error)])
-        since = self._now()
-        is_first = not self._effective
+        began_at = self._now()
+        is_first = not self._effective  # No command has been evaluated yet.
         self._fail(self._guardian.request("begin", steps).result().problems)
-        earliest_end = self._now() + MIN_DURATION_FACTOR * (self._now() - since)
+        earliest_end = self._now() + MIN_DURATION_FACTOR * (self._now() - began_at)
 
-        symptoms = self._wait_for_symptoms(unit, steps, since) if steps and not self._failures else []
-        effect = self._report_start(unit, symptoms, since)
+        # Confirm the fault, and keep it active until it is due to end.
+        symptoms = self._wait_for_symptoms(unit, steps, began_at) if steps and not self._failures else []
+        effect = self._report_start(unit, symptoms, began_at)
         if symptoms:
             self._wait_until_fault_ends(unit, effect, symptoms[-1].seen, earliest_end)
             if not unit.nodes:
-                _describe(effect, self._observers.symptoms(since))
+                # A link fault (no killed or paused `nodes`) may have caused more symptoms meanwhile.
+                _describe(effect, self._observers.symptoms(began_at))
 
+        # Detect a miss, such as a kill or pause (`silences`) whose node kept responding.
         ineffective_steps = [step for step in steps if step.silences and step.node not in effect.targets]
         # A handwritten schedule may begin with a harmless partition, but a random one begins by isolating the leader.
         is_random_partition = unit.fault.family == "partition" and not self._test.schedule
@@ -235,11 +238,12 @@ class CommandInjector:
             self._first_fault_missed = True
             self.notes.append("no more faults were injected, because the first had no client-visible effect")
 
+        # Undo the fault, and trigger the next one.
         self._undo(steps, doubtful=ineffective_steps)
         self._report_stop(effect)
         for step in ineffective_steps:
             self._spawn(partial(self._undo_if_late, step))
-        self._continue_after(unit.fault, since)
+        self._continue_after(unit.fault, began_at)
 
     def _continue_after(self, fault: Fault, since: int) -> None:
         """Trigger the next faults. A random schedule ends if its first fault missed or the cluster does not recover."""
@@ -261,7 +265,7 @@ class CommandInjector:
                 return found
             return [symptom for symptom in found if symptom.text == SILENT and symptom.server in unit.nodes]
 
-        if unit.nodes:
+        if unit.nodes:  # The killed or paused servers. A link fault has none.
             self._wait(lambda: {symptom.server for symptom in symptoms()} == {*unit.nodes}, SYMPTOM_TIMEOUT_NS)
             for step in steps:
                 silent = any(symptom.server == step.node for symptom in symptoms())
@@ -283,8 +287,9 @@ class CommandInjector:
 
     def _report_start(self, unit: Unit, symptoms: Sequence[Symptom], since: int) -> Effect:
         """Report that the fault has begun. The history names only those targets at which it was seen."""
-        nodes = tuple(node for node in unit.nodes if any(symptom.server == node for symptom in symptoms))
-        observed_unit = msgspec.structs.replace(unit, nodes=nodes, grudge=unit.grudge if symptoms else ())
+        silent_nodes = tuple(node for node in unit.nodes if any(symptom.server == node for symptom in symptoms))
+        # `grudge` lists the cut or delayed links.
+        observed_unit = msgspec.structs.replace(unit, nodes=silent_nodes, grudge=unit.grudge if symptoms else ())
         effect = self.effects[unit.fault.unit] = new_effect(observed_unit if symptoms else unit, since)
         if symptoms:
             effect.started = max(since, self._observers.onset(symptoms))
@@ -296,12 +301,12 @@ class CommandInjector:
         self._fire_trigger("start", unit.fault.unit)
         return effect
 
-    def _wait_until_fault_ends(self, unit: Unit, effect: Effect, seen_at: int, earliest_end: int) -> None:
+    def _wait_until_fault_ends(self, unit: Unit, effect: Effect, last_symptom_at: int, earliest_end: int) -> None:
         """Wait until the fault is due to end, or all its nodes have recovered without an undo."""
         fault = unit.fault
 
         def recovered_nodes() -> list[str]:
-            return [node for node in effect.targets if unit.nodes and self._observers.responds(node, seen_at)]
+            return [node for node in effect.targets if unit.nodes and self._observers.responds(node, last_symptom_at)]
 
         def has_new_leader() -> bool:
             roles = self._observers.roles()
@@ -317,26 +322,28 @@ class CommandInjector:
                 self._on_event(FailedOver(fault.unit))
         self._wait(should_end)
         if fault.outage and self._test.open_ended:  # Without `--time`, the wait for a failover extends the run.
-            self._overtime += max(0, self._now() - seen_at - fault.linger)
+            self._overtime += max(0, self._now() - last_symptom_at - fault.linger)
 
+        # Without a `start` command, a killed server must come back by itself.
         needs_automatic_restart = fault.family == "kill" and not self._cluster.commands["start"]
         if needs_automatic_restart:
             self._wait(lambda: len(recovered_nodes()) == len(effect.targets), self._cluster.recovery_time)
 
+        # Record the servers that came back before the undo, for `restart_warnings`.
         if recovered := recovered_nodes():
             verb = "restarted" if fault.family == "kill" else "resumed"
             effect.seen += f", then {verb} by itself"
             for node in recovered:
                 durations = self._restarts.setdefault(f"after a {fault.family}, {node} {verb}", [])
-                durations.append(self._now() - (effect.started or seen_at))
+                durations.append(self._now() - (effect.started or last_symptom_at))
             effect.stopped = self._now() if len(recovered) == len(effect.targets) else None
 
     def _undo_if_late(self, step: UndoableCommand) -> None:
         """A command that seemed to have no effect may have it after its undo. Then the undo must run again."""
 
         def is_silent() -> bool:
-            hit = any(step.node in unit.chosen for unit in list(self._active.values()))
-            return not hit and not self._observers.responds(step.node, 0)
+            has_other_fault = any(step.node in unit.chosen for unit in list(self._active.values()))
+            return not has_other_fault and not self._observers.responds(step.node, 0)
 
         self._wait(lambda: self._healing or is_silent())
         if is_silent():
@@ -359,17 +366,20 @@ class CommandInjector:
 
         ran_undo = not problems and any(step.undo for step in steps)
         self._wait(lambda: not still_silent(), self._cluster.recovery_time if ran_undo else SYMPTOM_TIMEOUT_NS)
-        missing = still_silent()
-        self._guardian.request("settle", [step for step in silenced if step not in (*missing, *doubtful)]).result()
-        if missing and not problems:
-            step = missing[0]
+        unrecovered = still_silent()
+        # "settle" removes the steps of recovered nodes from the undo log.
+        self._guardian.request("settle", [step for step in silenced if step not in (*unrecovered, *doubtful)]).result()
+
+        if unrecovered and not problems:
+            step = unrecovered[0]
             limit = self._cluster.recovery_time / SECOND
             problems = (
                 f"{step.node} did not respond within {limit:g} s after {format_command(step.undo or step.command)}",
             )
-        if problems and (missing or not silenced):
+        # Fail if a node stays silent, or if the undo of a link fault or a probe failed.
+        if problems and (unrecovered or not silenced):
             self._fail(problems)
-            for node in {step.node for step in missing or steps} - {""}:
+            for node in {step.node for step in unrecovered or steps} - {""}:  # A probe's node is "".
                 self._on_event(HostLost(node, "its fault could not be undone"))
 
     def _probe(self, fault: Fault, probe: Probe) -> None:
@@ -385,6 +395,7 @@ class CommandInjector:
         def definite_symptoms() -> list[Symptom]:
             """Return the symptoms, unless load explains them: a busy machine also causes delays and elections."""
             found = self._observers.symptoms(since)
+            # Once the fault has been reported as started, every symptom counts.
             return found if fault.unit in self.effects or has_symptom_beyond_load(found, load) else []
 
         def watch(until: Callable[[], bool], limit: float) -> None:
@@ -403,7 +414,7 @@ class CommandInjector:
         else:
             self._fail([f"{command_text} did not finish within --time"])
 
-        watch(lambda: False, probe.after)
+        watch(lambda: False, probe.after)  # Keep watching for the whole of `--after`.
         if command.done():
             self._undo([step])
         self._finish_probe(probe, unit, definite_symptoms(), since)
@@ -460,6 +471,7 @@ class CommandInjector:
         self._effective[no_effect_message] = effective or self._effective.get(no_effect_message, False)
 
     def _fail(self, problems: Sequence[str]) -> None:
+        """If there are problems, record the first one and end fault injection."""
         if problems and not self._closed.is_set():
             messages = self.notes if self._failures else self._failures  # Only the first failure explains the verdict.
             messages.append(problems[0])
@@ -469,11 +481,11 @@ class CommandInjector:
     def _is_over(self, fault: Fault) -> bool:
         return self._healing or fault.unit in self._ending
 
-    def _wait(self, until: Callable[[], bool], limit: float = inf) -> bool:
-        """Wait for a condition, for `limit` nanoseconds at most. Returns whether it holds."""
-        end = self._now() + limit
+    def _wait(self, until: Callable[[], bool], timeout_ns: float = inf) -> bool:
+        """Wait for a condition, and return False on timeout. Raises `_ClosedError` if the run ends first."""
+        deadline = self._now() + timeout_ns
         while not until():
-            if self._now() >= end:
+            if self._now() >= deadline:
                 return False
             if self._closed.wait(0.05):
                 raise _ClosedError

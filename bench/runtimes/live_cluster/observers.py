@@ -2,6 +2,10 @@
 
 The injector needs symptoms to confirm that a fault's command had an effect. Polls reveal silence, role changes and
 replication lag. Operations reveal timeouts, refusals and slowness.
+
+Lag is inferred from a server's replication *position*, a value that changes with each write that reaches it. Suppose
+that db2's position last changed at 5.0 s, and a write that began later is acknowledged at 5.2 s. If a poll after 6.7 s
+(`RESPONSE_TIMEOUT_NS` later) still finds the same position, the symptom is "db2 fell behind", with its onset at 5.0 s.
 """
 
 import ssl
@@ -77,7 +81,7 @@ class Observers:
         self._proxies: defaultdict[str, _Server] = defaultdict(lambda: _Server(None))
         self._sites: dict[str, Site] = {}
         self._now = now
-        self._on_role = role
+        self._on_role = role  # Called with (server, role) after each poll.
         self._symptoms: list[Symptom] = []
         self._closed = threading.Event()
         self._lock = threading.Lock()
@@ -108,15 +112,15 @@ class Observers:
     def symptoms(self, since: int) -> list[Symptom]:
         """Return the symptoms since that time, oldest first, omitting any that were already present just before."""
         recent = self._since(since - RECOVERED_AFTER_NS)
-        old = {str(symptom) for symptom in recent if symptom.seen < since}
-        return [symptom for symptom in recent if symptom.seen >= since and str(symptom) not in old]
+        already_present = {str(symptom) for symptom in recent if symptom.seen < since}
+        return [symptom for symptom in recent if symptom.seen >= since and str(symptom) not in already_present]
 
     def was_silent(self, since: int) -> bool:
         """Return whether any poll has failed since that time."""
         return any(symptom.text == SILENT for symptom in self._since(since))
 
     def onset(self, symptoms: Sequence[Symptom]) -> int:
-        """When the trouble began. A server that shows a symptom may have received no write for a while before."""
+        """Estimate when the symptoms began. A responding server may have been cut off since it was last up to date."""
         times = [symptom.onset for symptom in symptoms]
         responding = [symptom.server for symptom in symptoms if symptom.text != SILENT]
         times += [self._servers[name].up_to_date_at for name in responding if name in self._servers]
@@ -164,25 +168,27 @@ class Observers:
         """Record the result of a poll that began at `polled_at`. `status` is None if the poll failed."""
         with self._lock:
             server = self._servers[name]
-            before, server.status = server.status, status
+            previous_status, server.status = server.status, status
             self._on_role(name, status.role if status else "")
             if status is None:
                 self._add_symptom(name, SILENT, polled_at)
                 return
-            previous, server.responded_at = server.responded_at, polled_at
+            previous_poll_at, server.responded_at = server.responded_at, polled_at
             if status.trouble:  # The server's own complaint, such as "had no leader".
                 self._add_symptom(name, status.trouble, polled_at)
-            elif before and before.role and status.role not in ("", before.role):
+            elif previous_status and previous_status.role and status.role not in ("", previous_status.role):
                 self._add_symptom(name, f"became {status.role}", polled_at)
-            # A position that cannot be compared counts as progress.
-            if before is None or status.position is None or status.position != before.position:
-                server.up_to_date_at = previous
+
+            # Detect lag. A position that cannot be compared counts as progress.
+            if previous_status is None or status.position is None or status.position != previous_status.position:
+                server.up_to_date_at = previous_poll_at
                 server.advanced_at = self._now()
                 server.behind_since = None
             elif server.behind_since is not None and polled_at - server.behind_since > RESPONSE_TIMEOUT_NS:
                 self._add_symptom(name, "fell behind", server.advanced_at)
 
     def _since(self, time: int) -> list[Symptom]:
+        """Return the symptoms seen at or after this time, oldest first."""
         return list(takewhile(lambda symptom: symptom.seen >= time, reversed(self._symptoms)))[::-1]
 
     def _add_symptom(self, name: str, text: str, onset: int) -> None:

@@ -1,8 +1,9 @@
-"""The faults for a running cluster: one at a time, each after the cluster has recovered from the one before.
+"""Plans the faults for a running cluster: one at a time, each after the cluster has recovered from the previous one.
 
-A *verb* names a command in the cluster file, such as `cut`. `cluster.refusals` explains why a verb cannot be used, and
-`kill_risk` why a kill may destroy data. `test.schedule` is a handwritten schedule. `test.probe` is the user's command
-in `splitbrain probe`, which replaces all faults.
+For example, if the cluster file has the commands `pause` and `cut`, the schedule pauses the leader, isolates the
+leader, and then alternates pauses and partitions with random targets.
+
+A command's name in that file is its *verb*. `cluster.refusals` maps each unusable verb to the reason.
 """
 
 from collections.abc import Mapping
@@ -28,6 +29,7 @@ VERBS: Final[Mapping[Family, str]] = {"kill": "kill", "pause": "pause", "partiti
 BUILT_IN_VERBS: Final = ("cut", "delay")
 """Between containers these need no command."""
 DELAY_RANGE_NS: Final = (150 * MILLISECOND, 300 * MILLISECOND)
+# Relative frequencies of targets and partition shapes. They favor the leader and its complete isolation.
 TARGET_WEIGHTS: Final = {"primaries": 5, "one": 3, "minority": 2}
 PARTITION_WEIGHTS: Final = {"isolate": 5, "deaf": 2, "random-halves": 1, "bridge": 1}
 DISPOSABLE_ADVICE: Final = "if you can afford to lose this cluster, pass --disposable"
@@ -58,7 +60,7 @@ def omitted_families(test: Test, cluster: RunningCluster) -> dict[Family, str]:
 
 
 def uses_default_faults(test: Test) -> bool:
-    """Whether the test leaves the choice of its faults to the cluster's description."""
+    """Whether `--faults` has its default, and the user passed neither a schedule nor a probe command."""
     return test.faults == SWARM and not test.schedule and test.probe is None
 
 
@@ -70,10 +72,11 @@ def is_built_in(family: Family, cluster: RunningCluster) -> bool:
 def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault, ...]:
     """Return a schedule with more faults than fit in the run. The families alternate.
 
-    The first fault of each family targets the leader. It is normally an outage, which continues for its random duration
-    after the failover.
+    The first fault of each family targets the leader. It is normally an *outage*: it waits for another server to take
+    over, and only then does its random duration begin.
     """
     if test.probe is not None:
+        # `splitbrain probe` has a single fault, which stands for the user's command.
         return (Fault(unit=0, family="admin", at=test.probe.before, lasts=test.time),)
     families = families_of(test, cluster)
     random = stream(test.seed, "nemesis", "plan")
@@ -82,27 +85,27 @@ def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault,
 
     fault_count = len(families) + test.time // SECOND // 2  # One per family, and one for every 2 s of the run.
     faults = []
-    for unit in range(fault_count):
-        family = families[unit % len(families)]
-        is_first = unit < len(families)
-        after_previous = Trigger(moment="stop", follows=unit - 1, wait=int(random.uniform(0, SECOND)))
-        varies_shape = not is_first and len(cluster.nodes) > 2 and _cuts_links(cluster)
+    for fault_id in range(fault_count):
+        family = families[fault_id % len(families)]
+        is_first_of_family = fault_id < len(families)
+        after_previous = Trigger(moment="stop", follows=fault_id - 1, wait=int(random.uniform(0, SECOND)))
+        varies_shape = not is_first_of_family and len(cluster.nodes) > 2 and _cuts_links(cluster)
         shape = weighted(PARTITION_WEIGHTS, random) if varies_shape else "isolate"
-        lasts = int(cluster.fault_time * random.uniform(0.75, 1.25))
+        duration = int(cluster.fault_time * random.uniform(0.75, 1.25))
         delay = int(random.uniform(*DELAY_RANGE_NS)) if family == "packets.delay" else 0
         if family != "partition":
             shape = "servers" if delay else ""  # A delay affects the traffic between servers.
-        outage = is_first and test.rules.has_outages and len(cluster.nodes) > 1 and not delay
+        awaits_failover = is_first_of_family and test.rules.has_outages and len(cluster.nodes) > 1 and not delay
         faults.append(
             Fault(
-                unit=unit,
+                unit=fault_id,
                 family=family,
-                at=after_previous if unit else min(FIRST_FAULT_AT_NS, test.time // 4),
+                at=after_previous if fault_id else min(FIRST_FAULT_AT_NS, test.time // 4),
                 # For an outage, `lasts` limits the whole fault, and `linger` is its least duration after the failover.
-                lasts=max(lasts, outage_limit(model)) if outage else lasts,
-                outage=outage,
-                linger=lasts if outage else 0,
-                on="primaries" if is_first else weighted(TARGET_WEIGHTS, random),
+                lasts=max(duration, outage_limit(model)) if awaits_failover else duration,
+                outage=awaits_failover,
+                linger=duration if awaits_failover else 0,
+                on="primaries" if is_first_of_family else weighted(TARGET_WEIGHTS, random),
                 shape=shape,
                 delay=delay,
                 jitter=delay // 10,
@@ -138,6 +141,7 @@ def _requested_families(test: Test, cluster: RunningCluster, supported: list[Fam
             raise UsageError(f"faults: {family} needs containers: use a compose file or the docker recipe")
         raise UsageError(f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/reference/clusters.md")
 
+    # Naming `kill` accepts a possible risk. If a kill is certain to destroy data, it also needs `--disposable`.
     if "kill" in requested and cluster.kill_risk and cluster.kill_risk.is_certain and not test.disposable:
         raise UsageError(f"faults: kill is refused: {cluster.kill_risk.reason} ({DISPOSABLE_ADVICE})")
     for fault in test.schedule:
@@ -155,6 +159,7 @@ def _cuts_links(cluster: RunningCluster) -> bool:
 
 
 def _require_possible(fault: Fault, cluster: RunningCluster) -> None:
+    """Raise UsageError if a fault of the user's schedule needs a trigger or shape that commands cannot provide."""
     if fault.until is not None or (isinstance(fault.at, Trigger) and fault.at.moment not in ("start", "stop")):
         raise UsageError(
             f"fault {fault.unit}: in a running cluster `at` must be a time, or the start or stop of another fault, "

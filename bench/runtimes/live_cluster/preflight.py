@@ -1,8 +1,10 @@
-"""Looks at all servers of a running cluster before anything is written, and reports every problem at once.
+"""Queries all servers of a running cluster before anything is written, and reports every problem at once.
 
-Servers *advertise* (or announce) the addresses of their peers. `client.needs_announced` is true if the listed servers
-hold no data, like Redis sentinels. The advertised servers are then added to the cluster. `prefix` begins the names of
-the run's data.
+`survey` requires that each listed server responds, and that at most one is the leader. It also tries the peer addresses
+that the servers *advertise* (announce). For example, if the user lists only Redis sentinels, which hold no data,
+`client.needs_announced` is true, and the Redis servers that they advertise are added to the cluster.
+
+`prefix` begins the names of the run's data.
 """
 
 import time
@@ -29,6 +31,7 @@ T = TypeVar("T")
 R = TypeVar("R")
 RESPONSE_TIMEOUT_SECONDS: Final = 5.0
 """Seconds to wait for a server's first response, because it may have only just started."""
+# Substrings that identify a login error. "permi" matches "permission" and "permitted".
 LOGIN_WORDS: Final = ("password", "auth", "access", "user name", "permi", "wrongpass")
 
 
@@ -43,23 +46,24 @@ class Survey:
 
 def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems: Sequence[str]) -> Survey:
     """Query all servers. Raises UsageError that lists `problems` and the servers' problems, if there are any."""
-    leftovers = _leftovers(cluster)
+    leftover_warnings = _leftovers(cluster)
     cluster = _without_unused_password(cluster, client, prefix)
-    statuses = _statuses(cluster, client, prefix, problems, leftovers)
-    warnings = [*cluster.notes, *leftovers]
+    statuses = _statuses(cluster, client, prefix, problems, leftover_warnings)
+    warnings = [*cluster.notes, *leftover_warnings]
     warnings += [f"at the start, {name} {status.trouble}" for name, status in statuses.items() if status.trouble]
 
-    # Containers advertise addresses in their own network, which may belong to unrelated hosts from here.
+    # Try the advertised addresses. Skip those of containers unless they are needed: they belong to the containers'
+    # network, and may lead to unrelated hosts from here.
     skips_advertised = _is_discovered(cluster) and not client.needs_announced(statuses)
-    errors = {} if skips_advertised else _try_advertised_addresses(cluster, client, prefix)
-    unreachable = ", ".join(f"{address} ({error})" for address, error in errors.items() if error)
+    error_by_address = {} if skips_advertised else _try_advertised_addresses(cluster, client, prefix)
+    unreachable = ", ".join(f"{address} ({error})" for address, error in error_by_address.items() if error)
     if unreachable:
         warnings.append(f"the cluster advertises addresses that cannot be reached from here: {unreachable}")
 
     if client.needs_announced(statuses):
-        nodes = {str(address): address for address, error in errors.items() if not error}
-        cluster = msgspec.structs.replace(cluster, nodes=cluster.nodes | nodes)
-        statuses = _statuses(cluster, client, prefix, (), leftovers)
+        reachable = {str(address): address for address, error in error_by_address.items() if not error}
+        cluster = msgspec.structs.replace(cluster, nodes=cluster.nodes | reachable)
+        statuses = _statuses(cluster, client, prefix, (), leftover_warnings)
         if unreachable and all(status.role != LEADER for status in statuses.values()):
             raise UsageError(f"{warnings[-1]}: list these servers as nodes, with reachable addresses")
 
@@ -130,16 +134,16 @@ def _statuses(
             time.sleep(0.5)
 
     sites = sites_of(cluster, prefix, RESPONSE_TIMEOUT_SECONDS, {})
-    found = dict(zip(cluster.nodes, _map_concurrently(status_or_error, sites), strict=True))
-    by_reason: dict[str, list[str]] = {}
-    for name, status in found.items():
+    results = dict(zip(cluster.nodes, _map_concurrently(status_or_error, sites), strict=True))
+    servers_by_error: dict[str, list[str]] = {}
+    for name, status in results.items():
         if isinstance(status, str):
             address = str(cluster.nodes[name])
-            by_reason.setdefault(status, []).append(name if name == address else f"{name} at {address}")
-    problems = [*problems, *(f"{', '.join(names)}: {reason}" for reason, names in by_reason.items())]
+            servers_by_error.setdefault(status, []).append(name if name == address else f"{name} at {address}")
+    problems = [*problems, *(f"{', '.join(names)}: {reason}" for reason, names in servers_by_error.items())]
     if problems:
         raise UsageError(f"the cluster cannot be tested: {'; '.join((*problems, *hints))}")
-    return {name: status for name, status in found.items() if isinstance(status, Status)}
+    return {name: status for name, status in results.items() if isinstance(status, Status)}
 
 
 def _is_discovered(cluster: RunningCluster) -> bool:
@@ -148,7 +152,7 @@ def _is_discovered(cluster: RunningCluster) -> bool:
 
 
 def _without_unused_password(cluster: RunningCluster, client: ClusterClient, prefix: str) -> RunningCluster:
-    """A container may have a variable with a password that its server ignores, as Redis does with REDIS_PASSWORD."""
+    """Drop a password from a container's variables if the server ignores it, as Redis does with REDIS_PASSWORD."""
     if _is_discovered(cluster) and "password" in cluster.settings:
         try:
             with closing(client.watch(sites_of(cluster, prefix, RESPONSE_TIMEOUT_SECONDS, {})[0])) as statuses:

@@ -90,6 +90,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         self._logs = logs
         self._client = client_of(self._cluster)  # Speaks the database's protocol. `_clients` run the workload.
         self._undo_log = UndoLog(f"splitbrain_{secrets.token_hex(6)}")
+        # Begins the names of all data that the run creates in the cluster.
         self._prefix = self._cluster.settings.get("prefix", "") + self._undo_log.name
         self._data_description = self._client.data.format(prefix=self._prefix)
         self._on_progress = on_progress
@@ -99,6 +100,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         self._recorder = Recorder(self._clock)
         self._locating = threading.Lock()
         self._closed = threading.Event()
+        # (client number, invocation), by operation number.
         self._pending_operations: dict[int, tuple[int, Invocation]] = {}
         self._keys: set[str] = set()
         self._healing = self._is_data_removed = self._has_leftover_faults = False
@@ -113,12 +115,12 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
             self._launcher = stack.enter_context(closing(launcher_of(WorkerCode(self._client, self._client.database))))
 
             # Prepare the cleanup before anything in the cluster changes.
-            built_in = [family for family in self._families if is_built_in(family, self._cluster)]
-            before = Inspector(self._cluster).snapshot(may_use_helpers=bool(built_in))
-            with_health_check = ", ".join(node for node in self._cluster.nodes if before.health(node))
+            container_link_faults = [family for family in self._families if is_built_in(family, self._cluster)]
+            initial_snapshot = Inspector(self._cluster).snapshot(may_use_helpers=bool(container_link_faults))
+            with_health_check = ", ".join(node for node in self._cluster.nodes if initial_snapshot.health(node))
             if "pause" in self._families and with_health_check:
                 self._on_progress(f"note: a pause marks {with_health_check} as unhealthy until the next health check")
-            stack.enter_context(self._undo_log.created(self._survey.cluster, self._prefix, before))
+            stack.enter_context(self._undo_log.created(self._survey.cluster, self._prefix, initial_snapshot))
             self._guardian = GuardianClient(self._undo_log, self._survey.cluster.secrets)
             stack.callback(self._guardian.close)
             if self._guardian.request("settle").result() is GUARDIAN_EXITED:  # Without steps, this is a ping.
@@ -126,11 +128,11 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
                 raise BenchError("the cleanup process, which undoes faults, could not be started")
 
             # Create the run's data, and test that link faults work.
-            first = next(site for site in self._sites if site.name in self._client.contacts(self._survey.statuses))
-            self._set_up(replace(first, timeout=DATA_TIMEOUT_SECONDS))
-            if built_in:  # Link faults between containers, which need no command of the user.
+            setup_site = next(site for site in self._sites if site.name in self._client.contacts(self._survey.statuses))
+            self._set_up(replace(setup_site, timeout=DATA_TIMEOUT_SECONDS))
+            if container_link_faults:  # Splitbrain builds the commands for these itself.
                 self._links = ContainerLinks(self._cluster, self._undo_log.name, self._guardian)
-                self._links.require(built_in)
+                self._links.require(container_link_faults)
 
             # Start the run.
             self._clock.origin = time.monotonic_ns()
@@ -180,7 +182,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
             case Invoke(thread, op):
                 if op.key is not None and str(op.key) not in self._keys:
                     self._keys.add(str(op.key))
-                    self._undo_log.add_key(str(op.key))
+                    self._undo_log.add_key(str(op.key))  # So that the cleanup can delete it, even after a crash.
                 self._pending_operations[op.operation] = thread, op
             case Discard(thread):
                 abandoned = [number for number, (owner, _) in self._pending_operations.items() if owner == thread]
@@ -208,9 +210,9 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         if event is None:
             return []
         if isinstance(event, BaseException):
-            event.args = (self._cluster.masked(str(event)),)
+            event.args = (self._cluster.masked(str(event)),)  # Hide passwords.
             raise event
-        if isinstance(event, HostLost):  # its clients would wait for it until the end of each phase
+        if isinstance(event, HostLost):  # Move its clients to other servers, or they would keep waiting for it.
             self._contacts = [name for name in self._contacts if name != event.server] or self._contacts
         if isinstance(event, Undone | HostLost):
             self._reconnect(first=0)
@@ -283,11 +285,14 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         """Query all servers and proxies, and announce what the run will affect. This changes nothing in the cluster."""
         cluster = self._locator.located()
         self._survey = survey(cluster, self._client, self._prefix, [*missing_programs(cluster, self._test)])
+
+        # Ask the servers whether a kill could destroy data. If so, the default faults omit kills.
         if "kill" in self._families and not self._test.disposable:
             risk = kill_risk(self._survey.cluster, self._client)
             self._cluster = msgspec.structs.replace(self._cluster, kill_risk=risk)
             self._families = families_of(self._test, self._cluster)
 
+        # Clients connect through the cluster's proxies, if it has any.
         self._proxies = proxies_of(self._survey.cluster, self._client, self._locator)
         self._contacts = list(self._proxies or self._client.contacts(self._survey.statuses))
         self._observers = Observers(self._survey.statuses, lambda: self.now, self._recorder.role)
@@ -296,6 +301,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         self._summary = summary(cluster, self._survey.statuses, self._addresses, self._families)
         self._notes = list(self._survey.warnings)
         for family, verb in VERBS.items():
+            # A remark says how this cluster's command differs from the usual meaning of the fault.
             if family in self._families and verb in cluster.remarks:
                 self._notes.append(f"each {family} is {cluster.remarks[verb]}")
 
@@ -330,6 +336,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
                 self._update_addresses(self._locator.addresses(self._proxies))
 
     def _track_addresses(self) -> None:
+        """Look up the addresses again whenever a symptom suggests that a container may have restarted."""
         since = 0
         while not self._closed.wait(LOCATE_INTERVAL_SECONDS):
             if self._observers.was_silent(since) or (self._proxies and self._observers.symptoms(since)):
@@ -362,6 +369,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         return Client(f"c{number}", self._launcher, WorkerLocation(), contact, self._inbox, self._recorder)
 
     def _observe(self, operation: int, outcome: Outcome) -> None:
+        """Pass an operation's outcome to the observers, which treat timeouts, refusals and slowness as symptoms."""
         if operation in self._pending_operations:
             thread, op = self._pending_operations.pop(operation)
             self._observers.record_completion(
@@ -375,6 +383,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
             client.reconnect()
 
     def _restore(self) -> None:
+        """Undo the remaining faults and remove the run's data. Add a warning for anything that is left."""
         result = self._guardian.request("restore").result()
         if result is GUARDIAN_EXITED and self._undo_log.directory.exists():
             # The guardian process has died, so do its work in this process.
@@ -397,17 +406,18 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
             )
 
     def _fetch_logs(self) -> None:
-        texts = {"command": self._injector.output}
+        log_texts = {"command": self._injector.output}
         if "logs" in self._cluster.commands and self._logs is not None and not self._guardian.has_exited:
-            since = time.time() - self.now / SECOND
+            run_started_at = time.time() - self.now / SECOND
             futures = {
-                n: self._guardian.request("fetch", [log_step(self._cluster, n, since)]) for n in self._cluster.nodes
+                n: self._guardian.request("fetch", [log_step(self._cluster, n, run_started_at)])
+                for n in self._cluster.nodes
             }
             results = {node: future.result() for node, future in futures.items()}
-            texts |= {node: result.output for node, result in results.items() if not result.problems}
+            log_texts |= {node: result.output for node, result in results.items() if not result.problems}
             if problems := [problem for result in results.values() for problem in result.problems]:
                 self._notes.append(f"logs are missing: {problems[0]}")
-        for name, text in texts.items():
+        for name, text in log_texts.items():
             if text and (path := self._log_path(name)):
                 try:
                     path.write_text("".join(f"{printable(line)}\n" for line in text.splitlines()), encoding="utf-8")

@@ -1,8 +1,13 @@
-"""Sends commands to the nodes of the local runtime, and handles their events on the event loop.
+"""Sends commands to the Python nodes of a real-time run, and handles their events on the event loop.
 
-Servers exchange *frames* (frames.py) with this process. A fault is *armed* while it waits for a trigger event, such as
-a sync. The nodes are told to `Watch` for that event, and report it with `Reached`. `states`, from the base class, holds
-the servers by name.
+Each server is a process that exchanges *frames* (frames.py) with this one. For example, for the fault "pause a server
+when it starts a sync":
+
+1. The fault is *armed*: it waits for its trigger. `refresh_watch` sends `Watch` to all nodes.
+2. A server starts a sync, sends `Reached`, and waits. `_handle_frame` passes the event to the injector.
+3. The injector enters `standstill`: each server gets `Freeze` and replies with its `State`. So no role can change while
+   the injector chooses the targets and begins the fault.
+4. `Thaw` lets the servers continue.
 """
 
 import asyncio
@@ -33,10 +38,9 @@ from .server import Server, ServerExitedError
 
 
 class Coordinator(Supervisor[Server]):
-    """A supervisor that also implements the `Time` and `Clocks` primitives. The runtime sets `injector`.
+    """Starts, kills and pauses servers, and implements the `Time` and `Clocks` fault primitives.
 
-    All servers are frozen while the injector chooses a fault's targets and starts it. A server that reaches a watched
-    trigger event also stays frozen until the event has been handled.
+    `states`, from the base class, holds the servers by name. The runtime sets `injector`.
     """
 
     injector: FaultInjector
@@ -72,7 +76,7 @@ class Coordinator(Supervisor[Server]):
         self.roles: list[tuple[int, str, str]] = []
         """Each change of a role: the time, the server, and the new role."""
         self._watched: tuple[Watched, ...] = ()
-        self._starting: set[str] = set()
+        self._starting: set[str] = set()  # Servers whose process exists, but that have not been sent `Start`.
         self._ready: list[Server] = []  # Servers that have sent their port, and wait for `Start`.
         self._begun = False  # True once all servers have sent their first port.
 
@@ -93,11 +97,11 @@ class Coordinator(Supervisor[Server]):
             yield
             return
         self._is_frozen = True
-        halted = [server for server in self.states.values() if server.up and not server.blocked]
-        for server in halted:
+        frozen_servers = [server for server in self.states.values() if server.up and not server.blocked]
+        for server in frozen_servers:
             server.send(Freeze(self._fetches_memory))
 
-        for server in halted:
+        for server in frozen_servers:
             with self._handling_server_failure(server):
                 self._receive_state(server)
         self.take_counts()
@@ -106,12 +110,12 @@ class Coordinator(Supervisor[Server]):
         finally:
             self._is_frozen = False
             self.refresh_watch()
-            for server in halted:
+            for server in frozen_servers:
                 if server.up:
                     server.send(Thaw())
 
     def take_counts(self) -> None:
-        """Add the counts of the network and the clients to the faults' effects."""
+        """Add to each fault's effect the packets and client messages that it has affected since the last call."""
         self._add_counts(self._network.take_counts())
         for client in self._clients.values():
             self._add_counts(client.local.take_counts())
@@ -304,6 +308,7 @@ def _watched(armed: ArmedFault, effects: Mapping[int, Effect]) -> Watched | None
     # The injector itself sees other faults start and stop. A trigger that `follows` a fault is idle until that begins.
     if trigger.moment in ("start", "stop") or (trigger.follows is not None and trigger.follows not in effects):
         return None
-    # Nodes cannot evaluate a selector such as `unit:3`, so all of them ("") report, and the injector filters.
+    # Nodes cannot evaluate a selector such as `unit:3` (the targets of fault 3). So all nodes ("") report the event,
+    # and the injector filters.
     injector_selects = ":" in trigger.node or trigger.node == "followers"
     return Watched(trigger.moment, trigger.type, trigger.after, "" if injector_selects else trigger.node)

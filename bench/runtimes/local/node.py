@@ -1,11 +1,15 @@
-"""Runs a node on an event loop: implements its handlers, timers, storage and links in real time.
+"""Runs a Python node on an event loop: implements its handlers, timers, storage and links in real time.
 
-Servers run in separate processes (host.py), and clients in Splitbrain's process. When a node reaches a watched trigger
-event, it calls `on_trigger`, which blocks until the node may continue.
+A handler performs no I/O. It leaves requests in the `Host`, which holds the node's state. For example, a follower
+receives a log entry, stores and syncs it, and replies:
 
-The `Host` holds the node's state. Its `parts` are the node (path "") and its nested nodes, and are empty while it is
-down. A handler performs no I/O: it appends sends, timers and completions to `host.outputs`, and requests a sync by
-setting `host.mark`, a position in the disk's sequence of writes. `_finish_handler` then carries these out.
+1. `deliver` calls the handler. That appends the reply to `host.outputs`, and requests the sync by setting `host.mark`.
+   A *mark* is a position in the disk's sequence of writes.
+2. `_finish_handler` holds the reply back, and starts the sync.
+3. `_synced` passes the reply to `_release`, which sends it.
+
+A fault may be waiting for any of these events. `_fire` then calls `on_trigger`, which blocks until the node may
+continue. Servers run in separate processes (host.py), and clients in Splitbrain's process.
 """
 
 import asyncio
@@ -39,8 +43,8 @@ class Watched(NamedTuple):
     """An event that a `Trigger` (nemesis/fault.py) waits for. `nodes` is "", `primaries` or a list of names."""
 
     event: TriggerEvent
-    type: str
-    after: int
+    type: str  # See `type_of`. "" matches any type.
+    after: int  # Events before this time do not count.
     nodes: str
 
 
@@ -105,6 +109,7 @@ class LocalNode:
         self._on_completion = on_completion
         self._after_handler = after_handler
         self._sender = ""
+        # Both by peer name. A `Link` holds one direction's faults, and a `Transport` carries the bytes.
         self._incoming: dict[str, Link] = {}
         self._outgoing: dict[str, Transport] = {}
         self._connections: set[Incoming] = set()
@@ -112,10 +117,10 @@ class LocalNode:
         self._new_socket: Callable[[], socket.socket] = new_socket
         self._secret = b""
         self._timers: dict[int, tuple[asyncio.TimerHandle, str, int]] = {}
-        """The handle, name and due time of each timer, by its ticket."""
+        """The handle, name and due time of each timer, by its *ticket*: an id that is new each time a timer is set."""
         self._held: deque[HeldOutputs] = deque()
         self._syncing = False
-        self._sequence = 0
+        self._sequence = 0  # Numbers the messages that are sent on faulty links.
         self._effects: dict[int, Effect] = {}
 
     async def listen(self, address: str, new_socket: Callable[[], socket.socket], secret: bytes) -> int:
@@ -152,7 +157,7 @@ class LocalNode:
         host.open = None  # The number of a client's pending operation.
         self._held.clear()
         self._syncing = False
-        parts = host.boot()
+        parts = host.boot()  # The node itself (path "") and its nested nodes.
         for part in parts:
             self._handle(type(part.instance).start, part.instance, part.context)
         self._finish_handler("start")
@@ -241,9 +246,9 @@ class LocalNode:
         clock = host.use_faulty_clock()
         now = self._clock.now
         # `passes` converts a real duration to the node's clock, and `takes` converts it back.
-        left = {ticket: clock.passes(due - now) for ticket, (_, _, due) in self._timers.items()}
+        remaining_by_ticket = {ticket: clock.passes(due - now) for ticket, (_, _, due) in self._timers.items()}
         clock.set_drift(gain)
-        for ticket, time_left in left.items():
+        for ticket, time_left in remaining_by_ticket.items():
             handle, name, _ = self._timers[ticket]
             handle.cancel()
             self._set_timer(name, ticket, clock.takes(time_left))
@@ -257,7 +262,7 @@ class LocalNode:
     def deliver(self, src: str, data: bytes) -> None:
         """Hand the node a message that has arrived."""
         host = self.host
-        if not host.parts:
+        if not host.parts:  # The node is down.
             return
         try:
             path, message = self._codec.decode(data)
@@ -307,16 +312,21 @@ class LocalNode:
         if isinstance(host.disk, FileDisk):
             host.disk.flush()
         self._after_handler()
+
+        # A role change can trigger a fault. `believes()` is the current role, and `host.role` the previous one.
         if self.watched and host.up:
             role = host.believes()
             if role != host.role:
                 host.role = role
                 self._fire("role", role)
+
+        # If nothing waits for a sync, the outputs can leave now.
         if host.mark is None and not self._held:
             outputs, host.outputs = host.outputs, []
             self._release(outputs)
             return
 
+        # Queue the outputs behind earlier ones, and start the sync if this handler requested one.
         mark, outputs = host.mark, host.outputs
         host.mark = None
         host.outputs = []
@@ -343,7 +353,8 @@ class LocalNode:
         self._synced(epoch, mark)
 
     def _synced(self, epoch: int, mark: int) -> None:
-        if epoch != self.host.epoch or not self.host.up:
+        """Complete a sync of the writes up to `mark`, release the outputs that waited for it, and start the next."""
+        if epoch != self.host.epoch or not self.host.up:  # The node has restarted or stopped since the sync began.
             return
         self.host.disk.finish(mark)
         for held in tuple(self._held):
@@ -358,6 +369,7 @@ class LocalNode:
             self._syncing = False
 
     def _release(self, outputs: Outputs) -> None:
+        """Carry out a handler's outputs in order: send messages, set timers and complete operations."""
         for output in outputs:
             kind = output[0]
             if kind == SEND:
@@ -374,9 +386,10 @@ class LocalNode:
             else:
                 self._complete_operation(*output[1:])
 
-    def _send(self, link: Link, message: Message, path: str, key: list[int]) -> None:
-        identity, n = key  # Identifies and counts this message class on this link. Both seed its random faults.
-        key[1] = n + 1
+    def _send(self, link: Link, message: Message, path: str, class_counter: list[int]) -> None:
+        """Send a message to the nested node `path` of a peer, applying the link's faults."""
+        class_id, sent_count = class_counter  # Per message class and link. Both seed the message's random faults.
+        class_counter[1] = sent_count + 1
         try:
             data = self._codec.encode(message, path)
         except ContractError as error:
@@ -391,7 +404,7 @@ class LocalNode:
 
         self._sequence += 1
         parcel: Parcel = (self._sequence, message, path, self._clock.now)
-        delays = link.copies(parcel, type_of(message), identity, n, self._guarantees.root)
+        delays = link.copies(parcel, type_of(message), class_id, sent_count, self._guarantees.root)
         if isinstance(delays, str):  # It was dropped or held.
             return
         delay, *duplicate_delays = delays

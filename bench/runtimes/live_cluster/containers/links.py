@@ -1,10 +1,11 @@
 """Builds the commands that cut and delay links between containers, inside each server's network namespace.
 
-Root enters a namespace with `nsenter`. Other users start a helper container in it, which stays until the run ends.
+To cut the link from db1 to db2, a command adds an nftables table at db2 that drops the packets from db1's addresses.
+Its undo command deletes the table. A delay adds such a table too, after starting delay_line.py, which resends the
+dropped packets later. Each pair of commands is a *step*, which the guardian (cleanup_process.py) runs.
 
-A *step* is a command with its undo command, which the guardian (cleanup_process.py) runs. A cut adds firewall rules
-that drop packets at the receiver. A delay adds them too, and starts delay_line.py, which resends the dropped packets
-later. `unit.grudge` lists a fault's links as (source, destination).
+Each step has two forms. Root enters the namespace with `nsenter`. For other users, `nsenter()` returns an empty prefix,
+so the command runs in a *helper* container that shares the namespace and stays until the run ends.
 """
 
 import shlex
@@ -44,7 +45,7 @@ class ContainerLinks:
         self._lock = threading.Lock()
 
     def require(self, families: Sequence[Family]) -> None:
-        """Check that these faults can be injected in every server's namespace, without affecting real traffic."""
+        """Check that these faults can be injected, by running and undoing steps that match no real traffic."""
         servers = {
             node: server for node, server in self._running_containers().items() if node in self._containers.servers
         }
@@ -80,6 +81,7 @@ class ContainerLinks:
         minority = minority_nodes(unit, list(self._containers.servers)) if is_cut else ()
         # Other containers that have client ports may be proxies.
         auxiliaries = [name for name, member in self._containers.others.items() if not member.ports]
+        # `grudge` lists the fault's links as (source, destination). The steps run at the destinations.
         targets = {node: running[node] for _, node in unit.grudge if node in running}
         self._start_helpers(targets)
 
@@ -107,23 +109,25 @@ class ContainerLinks:
         return {node: running[member.name] for node, member in members.items() if member.name in running}
 
     def _rules_step(self, node: str, container: Container, table: str, rules: str) -> UndoableCommand:
-        if enter := nsenter(container):
-            nft = (*enter, system_program("nft"))
+        if nsenter_prefix := nsenter(container):
+            nft = (*nsenter_prefix, system_program("nft"))
             undo = self._unless_gone(container, (*nft, removal(table)))
-        else:  # The rules persist even if the helper has been removed.
+        else:
             nft = self._docker("exec", self._helper_name(container), "nft")
             remove_in_new_helper = self._docker(
                 "run", "--rm", *helper_options(container), "--entrypoint=nft", self._image, removal(table)
             )
             list_container = self._docker("ps", "--quiet", f"--filter=id={container.id}")
+            # The rules outlive the helper. If `exec` fails and the server still runs, remove them in a new helper.
             undo = f"{shlex.join((*nft, removal(table)))} || {{ {_if_listed(list_container, remove_in_new_helper)}; }}"
         return _step(f"rules {table}", node, shlex.join((*nft, rules)), undo)
 
     def _delay_step(self, node: str, container: Container, table: str, arguments: Sequence[str]) -> UndoableCommand:
-        if enter := nsenter(container):
-            program = (*enter, sys.executable, *PYTHON_OPTIONS, delay_line.__file__, table)
+        """Return the step that starts delay_line.py with (delay, jitter, *sources). Without arguments, it stops."""
+        if nsenter_prefix := nsenter(container):
+            program = (*nsenter_prefix, sys.executable, *PYTHON_OPTIONS, delay_line.__file__, table)
             undo = self._unless_gone(container, program)
-        else:  # the process ends with its helper at the latest
+        else:  # A failed undo is harmless, because the process also ends with its helper.
             program = self._docker(
                 "exec", self._helper_name(container), "python3", *PYTHON_OPTIONS, "/delay_line.py", table
             )
@@ -132,23 +136,23 @@ class ContainerLinks:
 
     def _start_helpers(self, servers: dict[str, Container]) -> None:
         with self._lock:
-            new = {
+            needing_helper = {
                 node: server
                 for node, server in servers.items()
                 if not nsenter(server) and self._helper_name(server) not in self._helpers
             }
-            if new:
+            if needing_helper:
                 self._image = self._image or helper_image(self._engine, with_nft=True)
-                self._execute([self._helper_step(node, server) for node, server in new.items()])
-                self._helpers.update(map(self._helper_name, new.values()))
+                self._execute([self._helper_step(node, server) for node, server in needing_helper.items()])
+                self._helpers.update(map(self._helper_name, needing_helper.values()))
 
     def _helper_step(self, node: str, container: Container) -> UndoableCommand:
         name = self._helper_name(container)
         program = ("--entrypoint=python3", self._image, *PYTHON_OPTIONS, "-c", IDLE_SCRIPT)
         start = self._docker("run", "--detach", f"--name={name}", *helper_options(container), *program)
         copy = self._docker("cp", delay_line.__file__, f"{name}:/")
-        listed = self._docker("ps", "--all", "--quiet", f"--filter=name={name}")
-        undo = _if_listed(listed, self._docker("rm", "--force", name))
+        list_helper = self._docker("ps", "--all", "--quiet", f"--filter=name={name}")
+        undo = _if_listed(list_helper, self._docker("rm", "--force", name))
         return _step("helper", node, f"{shlex.join(start)} && {shlex.join(copy)}", undo)
 
     def _helper_name(self, container: Container) -> str:
@@ -163,6 +167,7 @@ class ContainerLinks:
         list_container = shlex.join(self._docker("ps", "--quiet", f"--filter=id={container.id}"))
         print_pid = shlex.join(self._docker("inspect", "--format={{.State.Pid}}", container.id))
         old_pid = container.described["State"]["Pid"]
+        # Succeeds if the container is not running, or has restarted with another pid.
         has_ended = (
             f'id=$({list_container}) && {{ [ -z "$id" ] || {{ pid=$({print_pid}) && [ "$pid" != {old_pid} ]; }}; }}'
         )

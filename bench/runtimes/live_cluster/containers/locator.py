@@ -23,7 +23,7 @@ class Locator:
         self._cluster = cluster
         self._engine = Engine(cluster.containers.engine if cluster.containers else (), environment)
         servers = cluster.containers.servers if cluster.containers else {}
-        # A member without `ports` has its address in the cluster file: see `_configured_addresses`.
+        # The discovered servers. The others have no `ports`, because the cluster file gives their addresses.
         self._servers = {node: member for node, member in servers.items() if member.ports}
         self._tunnels: dict[str, Tunnel] = {}
         self._closed_port: socket.socket | None = None
@@ -33,18 +33,22 @@ class Locator:
         return msgspec.structs.replace(self._cluster, nodes=self._cluster.nodes | self.addresses({}))
 
     def addresses(self, extra_members: Mapping[str, Member]) -> dict[str, Address]:
-        """The present addresses of the servers, and of the first ports of further containers."""
+        """Return the current address of each server, and of `extra_members` such as proxies, by name."""
         members = {**self._servers, **extra_members}
-        found = {
+        containers = {
             container.name: container
             for container in self._engine.inspect({member.name for member in members.values()})
         }
         # A container that shares another's network (`network_mode: container:…`) is reached at that owner's address.
-        owners = self._engine.inspect({container.network_owner for container in found.values()} - {""})
-        for name, container in found.items():
+        owners = self._engine.inspect({container.network_owner for container in containers.values()} - {""})
+        for name, container in containers.items():
             if container.runs and container.network_owner:
-                found[name] = next((owner for owner in owners if owner.is_called(container.network_owner)), container)
-        located = {name: self._address(found.get(member.name), member.ports[0]) for name, member in members.items()}
+                containers[name] = next(
+                    (owner for owner in owners if owner.is_called(container.network_owner)), container
+                )
+        located = {
+            name: self._address(containers.get(member.name), member.ports[0]) for name, member in members.items()
+        }
         return located | self._configured_addresses()
 
     def close(self) -> None:
@@ -70,17 +74,21 @@ class Locator:
         }
 
     def _address(self, container: Container | None, port: int) -> Address:
+        """Return the address at which this machine reaches the container's port."""
         if container is None or not container.runs:
             return self._refusing_address()
         networks = {name: settings for name, settings in container.networks.items() if settings.get("IPAddress")}
         if self._is_local:  # The container engine runs on this machine.
-            if container.on_host or port in container.published:
+            if container.on_host or port in container.published:  # `on_host`: it uses the host's network.
                 return container.published.get(port) or Address("127.0.0.1", port)
-            # Without the network's bridge, its addresses would lead to other machines, as with Docker Desktop.
-            bridges = {name for _, name in socket.if_nameindex()}
+            # The container's own address works only if its network's bridge is an interface of this machine. With
+            # Docker Desktop it is not, and the address could belong to an unrelated host.
+            interfaces = {name for _, name in socket.if_nameindex()}
             for settings in networks.values():
-                if f"br-{settings['NetworkID'][:12]}" in bridges:
+                if f"br-{settings['NetworkID'][:12]}" in interfaces:
                     return Address(settings["IPAddress"], port)
+
+        # There is no direct route, so tunnel through a helper container in one of its networks.
         if not networks and not container.on_host:
             raise UsageError(f"{container.name} has no IPv4 address: publish its port {port}")
 
@@ -99,12 +107,15 @@ class Locator:
         return Address(*self._closed_port.getsockname())
 
 
-def _moved(address: Address, before: Placement, now: Container) -> Address:
-    """Return the current equivalent of an initial container address or published port."""
-    for name, host in before.networks.items():
+def _moved(address: Address, initial: Placement, current: Container) -> Address:
+    """Update a configured address after the container's restart.
+
+    For example, if its port 5432 was published as 32768 and is now 32771, `localhost:32768` becomes `localhost:32771`.
+    """
+    for name, host in initial.networks.items():
         if host == address.host:
-            return Address(now.networks.get(name, {}).get("IPAddress") or host, address.port)
-    for port, published in before.published.items():
-        if published == address.port and port in now.published:
-            return Address(address.host, now.published[port].port)
+            return Address(current.networks.get(name, {}).get("IPAddress") or host, address.port)
+    for port, published in initial.published.items():
+        if published == address.port and port in current.published:
+            return Address(address.host, current.published[port].port)
     return address

@@ -1,8 +1,9 @@
-"""Inspects a cluster's containers before and after a run, without changing them.
+"""Compares a cluster's containers before and after a run, to verify that the run left no fault behind.
 
-An `Engine` is a command such as `docker` or `ssh db1 docker`. `cluster.placements` gives each server's container and
-engine, which can differ between servers. `cluster.containers`, if set, describes a cluster on one engine, including the
-containers that are not servers. *Rules* are a container's firewall rules.
+`Inspector.snapshot` records each container's status, addresses, health and firewall rules. After the run,
+`Inspector.differences` reports changes such as "db1 is paused, but was running". Neither changes these containers.
+
+An `Engine` is the command that reaches a container daemon, such as `docker` or `ssh db1 docker`.
 """
 
 import time
@@ -43,16 +44,21 @@ class Inspector:
 
     def __init__(self, cluster: RunningCluster, environment: Mapping[str, str] | None = None) -> None:
         self._cluster = cluster
+        # `cluster.containers` is set if the whole cluster runs on one engine. Helper containers run there.
         self._engine = Engine(cluster.containers.engine, environment) if cluster.containers else None
         self._names: dict[Engine, dict[str, str]] = defaultdict(dict)
-        """For each engine, the names of its containers by their names in the cluster."""
+        """For each engine, the container name of each node, as in `{"db1": "shop-db1-1"}`."""
         self._identities: dict[Engine, str] = {}  # The daemon that each command reached at the start.
+
+        # A placement gives a server's container and engine, which can differ between servers.
         for node, placement in cluster.placements.items():
             engine = Engine((cluster.unmasked(placement.engine),), environment, shell_in=cluster.directory)
             if self._engine and self._engine.line == placement.engine:
-                engine = self._engine  # it needs no directory, which may be gone
+                engine = self._engine  # The same command, but it works even if `cluster.directory` is deleted.
             self._names[engine][node] = placement.name
             self._identities[engine] = placement.identity
+
+        # Add the containers that are not servers, and the servers too if they have no placements.
         if cluster.containers and self._engine:
             members = cluster.containers.others | ({} if cluster.placements else cluster.containers.servers)
             self._names[self._engine] |= {name: member.name for name, member in members.items()}
@@ -60,24 +66,29 @@ class Inspector:
     def snapshot(self, *, may_use_helpers: bool) -> Snapshot:
         """The containers as they are now. Only root sees their rules without a helper container."""
         image = ""
-        found = self._containers()
-        if may_use_helpers and self._engine and not all(nsenter(server) for server in self._servers(found).values()):
+        containers = self._containers()
+        if (
+            may_use_helpers
+            and self._engine
+            and not all(nsenter(server) for server in self._servers(containers).values())
+        ):
             with suppress(UsageError):  # the first fault that needs the image says what is missing
                 image = helper_image(self._engine, with_nft=True)
-        return Snapshot(self._states(found, image), image)
+        return Snapshot(self._states(containers, image), image)
 
     def differences(self, before: Snapshot, timeout_seconds: float) -> tuple[Difference, ...]:
         """Return the differences from a snapshot. Wait up to the timeout for health checks to pass again."""
 
-        def awaits_check(found: Mapping[str, Container]) -> bool:
+        def awaits_check(containers: Mapping[str, Container]) -> bool:
             return any(
-                is_less_healthy(before.states.get(name, GONE), _state(container)) for name, container in found.items()
+                is_less_healthy(before.states.get(name, GONE), _state(container))
+                for name, container in containers.items()
             )
 
-        end = time.monotonic() + timeout_seconds
-        while awaits_check(found := self._containers()) and time.monotonic() < end:
+        deadline = time.monotonic() + timeout_seconds
+        while awaits_check(containers := self._containers()) and time.monotonic() < deadline:
             time.sleep(0.5)
-        after = self._states(found, before.image)
+        after = self._states(containers, before.image)
         return tuple(
             difference
             for name, state in before.states.items()
@@ -89,8 +100,8 @@ class Inspector:
         if node not in self._cluster.placements:
             return False
         with suppress(UsageError):
-            found = self._containers().get(node)
-            return found is None or _state(found).status != "running"
+            container = self._containers().get(node)
+            return container is None or _state(container).status != "running"
         return True
 
     def engine_mismatch(self) -> str:
@@ -99,19 +110,20 @@ class Inspector:
         If no identity is available, as in the records of earlier releases, the engine must know one of the containers.
         """
         for engine, names in self._names.items():
-            identity = ""
+            current_identity = ""
             with suppress(UsageError):
-                identity = self._identities.get(engine, "") and engine.identity()
-            if identity and identity != self._identities[engine]:
+                current_identity = self._identities.get(engine, "") and engine.identity()
+            if current_identity and current_identity != self._identities[engine]:
                 return (
                     f"`{engine.line}` points to a different engine than at the start of the run: {SWITCH_ENGINE_ADVICE}"
                 )
             with suppress(UsageError):  # An unresponsive engine is reported when later commands fail.
-                if names and not identity and not engine.inspect(names.values()):
+                if names and not current_identity and not engine.inspect(names.values()):
                     return f"`{engine.line}` finds none of the run's containers: {SWITCH_ENGINE_ADVICE}"
         return ""
 
     def _containers(self) -> dict[str, Container]:
+        """Inspect the containers, and return those that exist, by node name."""
         found: dict[str, Container] = {}
         for engine, names in self._names.items():
             by_name = {container.name: container for container in engine.inspect(names.values())}
@@ -120,23 +132,24 @@ class Inspector:
             }
         return found
 
-    def _servers(self, found: Mapping[str, Container]) -> dict[str, Container]:
+    def _servers(self, containers: Mapping[str, Container]) -> dict[str, Container]:
         """Return the running servers that are not on the host network, and so have separate firewall rules."""
         return {
             name: container
-            for name, container in found.items()
+            for name, container in containers.items()
             if name in self._cluster.nodes and container.runs and not container.on_host
         }
 
-    def _states(self, found: Mapping[str, Container], image: str) -> dict[str, ContainerState]:
-        servers = self._servers(found)
+    def _states(self, containers: Mapping[str, Container], image: str) -> dict[str, ContainerState]:
+        servers = self._servers(containers)
         with ThreadPoolExecutor(8) as pool:
             rules = dict(
                 zip(servers, pool.map(lambda container: self._rules(container, image), servers.values()), strict=True)
             )
-        return {name: _state(container, rules.get(name)) for name, container in found.items()}
+        return {name: _state(container, rules.get(name)) for name, container in containers.items()}
 
     def _rules(self, server: Container, image: str) -> tuple[str, ...] | None:
+        """Return the server's firewall rules, read with `nsenter` or in a helper container, or None if unreadable."""
         with suppress(UsageError):  # the kernel may lack nftables
             if enter := nsenter(server):
                 return parse_rules(output_of((*enter, system_program("nft"), *LIST_ARGUMENTS)).decode())
