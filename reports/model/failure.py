@@ -1,10 +1,14 @@
 """Identifies a run's failure. Only this module decides what failed, and whether two runs have the same failure.
 
-The failure kind `answer` is a violation that a checker found in the history. A *cause* is a failure's message without
-run-specific details, as campaigns store it.
+Shrinking needs this to stay on one bug, and campaigns need it to group runs. A `get` with a stale result has:
 
-Failures are compared by their `Origin`, whose *finder* is the checker or invariant that found them. `normalize_message`
-replaces the run-specific details of a message with `…`.
+    kind    "answer"                              A checker found it in the history.
+    origin  Origin("linearizable", "stale read")  Compared between runs. Its first field is the *finder*.
+    name    "stale read"                          Shown to the user.
+    key     "linearizable: stale read"            Stored by regression tests.
+    cause   "linearizable: stale read, of get"    Stored by campaigns, and matched against `known` patterns.
+
+So that these are equal across runs, `normalize_message` replaces a message's run-specific details with `…`.
 """
 
 import re
@@ -214,18 +218,18 @@ def _of_verdict(verdict: Verdict, run: Graded) -> Failure:
     else:
         evidence = next(named_operations([verdict], run.history), None)
         findings = verdict.details.get("findings")
-        first = findings[0] if isinstance(findings, list) and findings else None
-        anomaly = normalize_message(str(first.get("anomaly", ""))) if isinstance(first, dict) else ""
+        first_finding = findings[0] if isinstance(findings, list) and findings else None
+        anomaly = normalize_message(str(first_finding.get("anomaly", ""))) if isinstance(first_finding, dict) else ""
         reason = anomaly or normalize_message(stored_text.first_clause(verdict.reason))
         operation = ""
 
     operations = evidence.operations if evidence else ()
     time = max((op.completed or op.invoked for op in operations), default=run.record.ended_at)
     message = f"{verdict.checker}: {reason}{_operation_suffix(operation)}"
-    is_term = "…" not in reason and len(reason.split()) <= MAX_TERM_WORDS
+    is_short_name = "…" not in reason and len(reason.split()) <= MAX_TERM_WORDS
     if operation:  # A counterexample's anomaly, such as `stale read`, needs no checker name.
         name = anomaly
-    elif is_term:
+    elif is_short_name:
         name = message
     else:
         name = verdict.checker

@@ -1,9 +1,11 @@
-"""Derives approximate counterexamples to focus a report on.
+"""Derives approximate counterexamples, which tell a report which operations and key to show. No verdict uses them.
 
-Some checkers only name operations, and a transaction counterexample may span several keys.
+- Some checkers return no counterexample, but only *findings* such as
+  `{"anomaly": "lost", "value": 7, "operations": [3, 9]}`. `named_operations` builds one from operations 3 and 9.
+- A counterexample of transactions may span several keys. If one transaction writes x and y, and another sees the new x
+  but the old y, `one_key_of` reduces them to a plain write and a plain read of y.
 
-A *finding* is an entry of a verdict's details, such as `{"anomaly": "lost", "value": 7, "operations": [3, 9]}`. The
-*culprit* is the operation to look at first. A transaction consists of steps `(function, key, value)`.
+The *culprit* is the operation to look at first. A transaction consists of steps `(function, key, value)`.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -50,13 +52,14 @@ def _evidence_of_findings(verdict: Verdict, history: History) -> Iterator[Eviden
             continue
         if _is_lost_element(finding.get("value"), operations):
             operations += _found_empty(operations[0].key, history)
+
         culprit = max(operations, key=lambda operation: operation.completed or 0)
         reads = [operation for operation in operations if operation.f in READS]
         if len(reads) == len(operations) > 1:
-            # The reads disagree. The one with the oldest value is the culprit.
-            written_at = {read.index: _writer(read, history) for read in reads}
-            culprit = min(reads, key=lambda read: -1 if (writer := written_at[read.index]) is None else writer.invoked)
-            operations = [*filter(None, written_at.values()), culprit]
+            # The finding names only reads, which disagree. The one with the oldest value is the culprit.
+            writer_of = {read.index: _writer(read, history) for read in reads}
+            culprit = min(reads, key=lambda read: -1 if (writer := writer_of[read.index]) is None else writer.invoked)
+            operations = [*filter(None, writer_of.values()), culprit]
         key = culprit.key if all(operation.key == culprit.key for operation in operations) else None
         yield Evidence(
             key=key, operations=tuple(operations), anomaly=str(finding.get("anomaly", "")), culprit=culprit.index
@@ -104,20 +107,22 @@ def one_key_of(evidence: Evidence) -> Evidence | None:
     if culprit is None or culprit.f != "txn":
         return evidence
     others = [op for op in evidence.operations if op is not culprit]
-    candidates: list[tuple[int, Evidence]] = []
+    scored_projections: list[tuple[int, Evidence]] = []
     steps = _steps(culprit.output)
-    written = dict.fromkeys(key for op in others for f, key, _ in _steps(op.input) if f not in ("r", "scan"))
-    scanned_reads = [read for step in steps for read in _scanned(step, written)]
+    written_keys = dict.fromkeys(key for op in others for f, key, _ in _steps(op.input) if f not in ("r", "scan"))
+    scanned_reads = [read for step in steps for read in _scanned(step, written_keys)]
+
+    # Build a projection for each of the culprit's reads, scored by the number of writes that it missed.
     for f, key, value in steps + scanned_reads:
         if f == "r":
             writes = [write for op in others if (write := _write(op, key)) is not None]
             # A read has seen a write if it returned that value, or a list that contains it.
-            missing = sum(
+            missed_count = sum(
                 write.input != value and not (isinstance(value, tuple) and write.input in value) for write in writes
             )
             read = replace(culprit, f="read", key=key, input=None, output=value)
-            candidates.append((missing, replace_data(evidence, operations=(*writes, read), key=key)))
-    return max(candidates, key=lambda pair: pair[0])[1] if candidates else None
+            scored_projections.append((missed_count, replace_data(evidence, operations=(*writes, read), key=key)))
+    return max(scored_projections, key=lambda pair: pair[0])[1] if scored_projections else None
 
 
 def _scanned(step: Any, keys: Iterable[Value]) -> Iterator[tuple[Value, Value, Value]]:

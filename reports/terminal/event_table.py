@@ -41,25 +41,25 @@ class Columns:
     @classmethod
     def fitting(cls, rows: Sequence[TableRow], origin: int, width: int) -> "Columns":
         """Return the layout that needs the fewest lines and omits the fewest fields."""
-        time = max(map(len, ["ms", *(milliseconds(row.time - origin) for row in rows)]))
+        time_width = max(map(len, ["ms", *(milliseconds(row.time - origin) for row in rows)]))
         node_width = max(map(len, ["node", *(printable(row.cells.place) for row in rows)]))
-        code = max((len(printable(row.cells.code)) for row in rows), default=0) if width >= WIDTH_FOR_CODE else 0
-        code = min(code, width // 3)
-        code_with_gap = code + len(_GAP) if code else 0
+        code_width = max((len(printable(row.cells.code)) for row in rows), default=0) if width >= WIDTH_FOR_CODE else 0
+        code_width = min(code_width, width // 3)
+        code_with_gap = code_width + len(_GAP) if code_width else 0
         # Two gaps follow the time and the node. The failure marker `> ` is as wide as a third.
-        room = max(MIN_COLUMN_WIDTH, width - time - node_width - 3 * len(_GAP) - code_with_gap)
-        columns = cls(origin, time, node_width, room, code=code)
+        room = max(MIN_COLUMN_WIDTH, width - time_width - node_width - 3 * len(_GAP) - code_with_gap)
+        columns = cls(origin, time_width, node_width, room, code=code_width)
 
-        # Divide the remaining room between the event and effect columns.
+        # Divide the remaining room between the event and effect columns: try every split, and keep the cheapest.
         with_effects = [row.cells for row in rows if row.cells.effects]
-        shared = room - len(_GAP)
-        if code and not with_effects:  # Keep the code next to its event.
+        shared_width = room - len(_GAP)
+        if code_width and not with_effects:  # Keep the code next to its event.
             longest = max(len(row.cells.as_row.text) for row in rows)
             return replace(columns, event=min(room, max(longest, MIN_COLUMN_WIDTH)))
-        if not with_effects or shared < 2 * MIN_COLUMN_WIDTH:
+        if not with_effects or shared_width < 2 * MIN_COLUMN_WIDTH:
             return columns
-        event_widths = range(MIN_COLUMN_WIDTH, shared - MIN_COLUMN_WIDTH + 1)
-        layouts = (replace(columns, event=event, effect=shared - event) for event in event_widths)
+        event_widths = range(MIN_COLUMN_WIDTH, shared_width - MIN_COLUMN_WIDTH + 1)
+        layouts = (replace(columns, event=event, effect=shared_width - event) for event in event_widths)
         return min(layouts, key=lambda layout: sum(map(layout._cost, with_effects)))
 
     @property
@@ -93,7 +93,10 @@ class Columns:
         return [self._side_by_side(*pair) for pair in zip_longest(event, effects, fillvalue="")]
 
     def _cost(self, cells: Cells) -> int:
-        """Weigh the lines of a row, its omitted fields, and its parts that are spread over several lines."""
+        """Score a row in this layout; lower is better. The weights trade the table's height against its detail.
+
+        A line costs 2. A field that is omitted or split costs 1, and any other part that is not whole on one line 2.
+        """
         lines = self._body(cells)
 
         def count_missing(parts: Sequence[str]) -> int:

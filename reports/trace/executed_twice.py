@@ -1,10 +1,13 @@
 """Finds operations that a server executed more than once, in any system whose state names the keys.
 
-An operation counts if its request arrived more than once, and its change was made twice. A change counts only if the
-server made it while it handled that request, or if no other operation can have made it.
-
 For example, a client retries `append x "a"`, and the server's `data.x` goes from "" to "a" to "aa". Each of these is a
-`Change` at the path `("memory", ".data", ".x")`. Its `before` is UNSET for a new entry, and `after` for a deleted one.
+`Change` at the path `("memory", ".data", ".x")`. (`before` is UNSET for a new entry, and `after` for a deleted one.)
+
+The report states the result as a fact, so an operation must pass three tests:
+
+1. The same request was delivered more than once.
+2. Two changes match the operation. Each was made while handling its request, or has no other possible cause.
+3. The first change was not lost before the second, as in a restart. A server may redo lost work.
 """
 
 from collections.abc import Container, Iterator, Sequence
@@ -39,8 +42,8 @@ def executed_twice(
         requests = [
             event for event in index.requests(operation.index) if event.kind == "deliver" and event.id <= last.id
         ]
-        contents = {repr((event.message.fields, event.message.data)) for event in requests if event.message}
-        if len(contents) == len(requests):
+        distinct_requests = {repr((event.message.fields, event.message.data)) for event in requests if event.message}
+        if len(distinct_requests) == len(requests):
             continue  # No request arrived twice.
 
         effects = {server: list(_effects(index, server, operation, writes, last)) for server in index.servers}
@@ -56,8 +59,8 @@ def _effects(
     index: Index, server: str, operation: Operation, writes: Sequence[Operation], last: Event
 ) -> Iterator[tuple[Event, Change]]:
     """Yield the changes that the operation made to a server's memory."""
-    # Any change of its keys matches a swap, whose values are unknown. So a swap counts only as the sole possible cause.
-    requests = {event.id for event in index.requests(operation.index) if operation.f != "swap"}
+    # A swap's input has no values, so any change of its keys matches. Being made during its request is not enough.
+    request_ids = {event.id for event in index.requests(operation.index) if operation.f != "swap"}
     for event in index.at(server, index.invocations[operation.index].id, last.id):
         # A restart only recovers earlier effects. Changes are not split by field, because a mapping that appears as a
         # whole is a state transfer.
@@ -70,7 +73,7 @@ def _effects(
                 continue
             others = (op for op in writes if op is not operation and op.invoked <= event.time)
             is_only_cause = operation.f != "txn" and not any(_may_cause(change, op) for op in others)
-            if event.id in requests or (is_only_cause and not _rolls_back(event, change)):
+            if event.id in request_ids or (is_only_cause and not _rolls_back(event, change)):
                 yield event, change
 
 
@@ -91,19 +94,24 @@ def _rolls_back(event: Event, effect: Change) -> bool:
 def _on_one_server(
     index: Index, effects: Sequence[tuple[Event, Change]], operation: Operation
 ) -> Iterator[tuple[Event, Event]]:
-    """Yield pairs of repeated effects. The first must not have been undone, because a server may redo lost work."""
-    earlier: dict[tuple[str, ...], tuple[Event, Change]] = {}
+    """Yield consecutive events that made the operation's change at the same path, unless the first was undone."""
+    last_effect_at: dict[tuple[str, ...], tuple[Event, Change]] = {}
     for event, change in effects:
-        if change.path in earlier:
-            first, first_change = earlier[change.path]
-            # An add or append that starts from the same value again was undone in between. `WRITERS` overwrite.
+        if change.path in last_effect_at:
+            first, first_change = last_effect_at[change.path]
+            # An add or append that starts from the same value again was undone in between. This does not apply to
+            # `WRITERS` (write and put), which ignore the old value.
             is_relative = change.action == "set" and operation.f not in WRITERS
             is_reverted = is_relative and change.before == first_change.before
             between = index.at(event.node, first.id + 1, event.id - 1)
-            is_other_step = operation.f == "txn" and first.message != event.message
-            if not is_reverted and not is_other_step and not any(_loses(other, change.path) for other in between):
+            is_other_txn_request = operation.f == "txn" and first.message != event.message
+            if (
+                not is_reverted
+                and not is_other_txn_request
+                and not any(_loses(other, change.path) for other in between)
+            ):
                 yield first, event
-        earlier[change.path] = event, change
+        last_effect_at[change.path] = event, change
 
 
 def _loses(event: Event, path: tuple[str, ...]) -> bool:

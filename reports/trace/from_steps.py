@@ -1,9 +1,14 @@
-"""Builds the trace of simulated Python nodes or asyncio services from an observed rerun.
+"""Builds the trace of simulated Python nodes or asyncio services from a rerun that recorded their state and code.
 
-The trace has every event within the observed windows. Outside of them it has only operations, faults and role changes.
+The simulator's event log consists of *steps*, such as deliveries and timers. Faults, violations, log lines and timeouts
+are not steps, and are inserted between them. So a step's *position* in the log differs from its event id:
 
-A *step* is an entry of the simulator's event log, and its *position* is its index there. Faults, violations, log lines
-and timeouts are not steps. They are inserted between the steps, so event ids run ahead of positions.
+    event     deliver  fault  kill  timer
+    position  0        -      1     2
+    id        0        1      2     3
+
+State is recorded only in some time *windows*, the `(start, end)` keys of `observed.snapshots`. The trace has every step
+within them. Outside of them it keeps only the steps for operations, faults and role changes.
 """
 
 from bisect import bisect_left, bisect_right
@@ -69,19 +74,24 @@ class _Builder:
         """The positions of a message's receipts, by the sending step's position, the receiver and `id(message)`."""
         self._completions: dict[int, Step] = {}
         """The completion of each operation, by the position of the client's handler that made it."""
-        handlers: dict[str, int] = {}
+        last_handler_position: dict[str, int] = {}
         for step in self._steps:
             if step.kind in HANDLED:  # The node ran a handler.
-                handlers[step.node] = step.position
-            elif step.kind == "complete" and self._steps[handlers[step.node]].time == step.time:
-                self._completions[handlers[step.node]] = step
+                last_handler_position[step.node] = step.position
+            elif step.kind == "complete" and self._steps[last_handler_position[step.node]].time == step.time:
+                self._completions[last_handler_position[step.node]] = step
             if step.src and step.caused_by is not None:
                 self._receipts[step.caused_by, step.node, id(step.subject)].append(step.position)
+
+        # The events that are not steps, each with the position of the step that follows it.
         self._inserted = sorted(self._other_events(), key=lambda pair: (pair[0], pair[1].time))
         self._insertions = [position for position, _ in self._inserted]
 
     def trace(self) -> Trace:
-        inserted = [replace(event, id=position + n) for n, (position, event) in enumerate(self._inserted)]
+        inserted = [
+            replace(event, id=position + inserted_before)
+            for inserted_before, (position, event) in enumerate(self._inserted)
+        ]
         merged = sorted([*self._step_events(), *inserted], key=attrgetter("id"))
         events = tuple(with_handlers(_with_faults(merged)))
         is_grouped = len(set(self._groups.values())) > 1
@@ -126,12 +136,16 @@ class _Builder:
         if record.liveness.promised and not record.liveness.met:
             text = f"liveness: {record.liveness.sentence}"
             yield self._steps_before(record.ended_at), Event(id=0, time=record.ended_at, kind="violation", text=text)
+
+        # The end of a fault repeats the detail of its start. Crashes were yielded above.
         details = {event.unit: event.detail for event in self._run.history.nemesis if event.what == "start"}
         for event in self._run.history.nemesis:
             if event.what != "crash":
-                named = replace(event, detail=event.detail or details.get(event.unit))
-                marked = positions.get((event.what, event.unit), 0)  # Orders it among the steps of the same instant.
-                yield max(marked, self._steps_before(event.time)), nemesis_event(named)
+                with_detail = replace(event, detail=event.detail or details.get(event.unit))
+                # The recorded position orders the event among the steps of the same instant.
+                recorded_position = positions.get((event.what, event.unit), 0)
+                yield max(recorded_position, self._steps_before(event.time)), nemesis_event(with_detail)
+
         yield from self._timeouts()
         violation = self._run.violation
         if violation is not None and violation.kind == "checker" and violation.operation is None:
@@ -154,23 +168,24 @@ class _Builder:
         return bisect_left(self._steps, time, key=_time)
 
     def _steps_through(self, time: int) -> int:
+        """Count the steps up to and including this time."""
         return bisect_right(self._steps, time, key=_time)
 
     def _step_events(self) -> Iterator[Event]:
-        landmarks: set[str] = {*_FAULT_EFFECTS}  # These kinds are included even outside of the windows.
+        always_included: set[str] = {*_FAULT_EFFECTS}
         if len(self._operations) <= MAX_OPERATIONS:
-            landmarks |= {"invoke", "complete"}
+            always_included |= {"invoke", "complete"}
 
         roles: dict[str, str] = {}
         for step in self._steps:
-            previous = roles.get(step.node, "")
+            previous_role = roles.get(step.node, "")
             # A handler that has crashed reports no role.
             if step.kind == "kill" or (step.kind in HANDLED and (step.role or not step.errors)):
                 roles[step.node] = step.role
             role = roles.get(step.node, "")
-            is_observed = any(start <= step.time <= end for start, end in self._observed.snapshots)
-            if is_observed or step.kind in landmarks or role != previous:
-                yield self._event(step, role, None if role == previous else previous)
+            is_in_window = any(start <= step.time <= end for start, end in self._observed.snapshots)
+            if is_in_window or step.kind in always_included or role != previous_role:
+                yield self._event(step, role, None if role == previous_role else previous_role)
 
     def _event(self, step: Step, role: str, previous_role: str | None) -> Event:
         code = self._sources.calls(step.calls)
@@ -290,14 +305,18 @@ def _file_names(files: Sequence[FileWrite]) -> str:
 
 def _with_faults(events: Sequence[Event]) -> Iterator[Event]:
     """Yield the events, adding the fault id to each kill, pause, restart and resumption."""
-    faults: dict[str, Event] = {}
+    last_fault_on: dict[str, Event] = {}
     stopped_by: dict[str, int | None] = {}
     for event in events:
         if event.kind == "fault":
-            faults |= dict.fromkeys(event.targets, event)
-        if event.kind in ("kill", "pause") and event.node in faults and faults[event.node].time == event.time:
-            stopped_by[event.node] = faults[event.node].fault
-            yield replace(event, fault=faults[event.node].fault, cause=faults[event.node].id)
+            last_fault_on |= dict.fromkeys(event.targets, event)
+        if (
+            event.kind in ("kill", "pause")
+            and event.node in last_fault_on
+            and last_fault_on[event.node].time == event.time
+        ):
+            stopped_by[event.node] = last_fault_on[event.node].fault
+            yield replace(event, fault=last_fault_on[event.node].fault, cause=last_fault_on[event.node].id)
         elif event.kind in ("start", "resume") and event.node in stopped_by:
             yield replace(event, fault=stopped_by.pop(event.node))
         else:

@@ -1,10 +1,15 @@
-"""Selects the key events of a trace without knowing the protocol. The rules choose rows; they never add a claim.
+"""Selects the key events of a trace: the few rows, out of thousands, that help to explain a failure.
 
-A lower *rank* is more important, so `rank + 1` demotes an event. The *culprit* is the operation that shows the failure,
-and a *stall* is a liveness failure (see `focus.py`).
+For example, x is set to 1, then to 2, and is read as 1. The rules select these operations, their response handlers,
+each server's last changes of x, the dropped messages that carried the 2, and the leader changes and faults nearby. They
+know nothing about the protocol, and never add a claim. `_Selection.trace` applies them in order.
 
-The ranks are ESSENTIAL (0), IMPORTANT, RELEVANT and CONTEXT (3). "The key" is the data key of the counterexample
-(`focus.keys`). A *receipt* delivers, drops or holds a message. `has_content` excludes empty TCP segments.
+Each selected event gets a *rank*: ESSENTIAL (0), IMPORTANT, RELEVANT or CONTEXT (3). Short outputs omit the higher
+numbers, so `rank + 1` demotes an event. Ranks, and limits such as `[-2:]`, trade detail against the table's length.
+
+`focus` describes the failure. Above, its `culprit` is the read, the writes are `conflicting`, and "the key" is x. A
+*stall* is a liveness failure. Event ids increase with time, and `index.at(node, first, last)` takes a range of ids. A
+*receipt* is the event that delivers, drops or holds a message. `has_content` excludes empty TCP segments.
 """
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
@@ -171,8 +176,8 @@ class _Selection:
         self._add(_last_of_each(dropped, _link)[-RECENT_COUNT:], rank + 2, "dropped request or response")
         delivered = [event for event in requests if event.kind == "deliver"]
         self._add(_last_of_each(delivered, _link), CONTEXT, "request of an operation in the counterexample")
-        effective = [event for event in delivered if event.changes]
-        for request in (*effective[:1], *effective[-2:]):
+        changed_state = [event for event in delivered if event.changes]
+        for request in (*changed_state[:1], *changed_state[-2:]):
             is_executed = any(map(self._changes_key, request.changes)) or not self._focus.keys
             self._add([request], rank + (1 if is_executed else 2), "request of an operation in the counterexample")
         if outcome is invocation or not replies:
@@ -183,20 +188,23 @@ class _Selection:
     def _select_response_path(self, replies: Sequence[Event], rank: int) -> Event | None:
         """Select an operation's replies, and the events that led to the last. Return the event that responded."""
         index = self._index
-        # A quorum client computes its result from the last reply of each server.
+        # A quorum client computes its result from the last reply of each server to the same broadcast.
         same_type = [reply for reply in replies if _type(reply) == _type(replies[-1])]
-        quorum = _last_of_each(
+        final_replies = _last_of_each(
             [reply for reply in same_type if self._request_of(reply) is self._request_of(replies[-1])], _link
         )
-        has_several_replies = len(quorum) > 1
-        self._add(quorum, rank + 1 if has_several_replies else CONTEXT, "response in the counterexample")
+        has_several_replies = len(final_replies) > 1
+        self._add(final_replies, rank + 1 if has_several_replies else CONTEXT, "response in the counterexample")
+
+        # Follow the last reply back through the servers, until the chain of causes reaches a client.
         causes = islice(index.causes(replies[-1]), 2 * RECENT_COUNT)
         path = filter(has_content, takewhile(lambda event: event.node in index.servers, causes))
         responder = index.by_id.get(replies[-1].cause)
-        intermediate = [reply for reply in replies[:-1] if reply.changes]
-        self._add(_last_of_each(intermediate, _behaviour), rank + 2, "changed the client's state")
+        earlier_replies = [reply for reply in replies[:-1] if reply.changes]
+        self._add(_last_of_each(earlier_replies, _behaviour), rank + 2, "changed the client's state")
         self._add(path, rank + 2, "led to a response in the counterexample")
         self._add([responder], rank + 2 if has_several_replies else rank, "sent a response in the counterexample")
+
         if responder is not None and rank == ESSENTIAL:
             self._responders.append(responder)
         if responder is not None and responder.kind == "send":  # A Maelstrom program, whose handlers are unknown.
@@ -259,6 +267,8 @@ class _Selection:
                 self._select_ignored_messages(handler.node)
             causes = (cause for cause in index.causes(handler) if cause.message is None or has_content(cause))
             self._add(islice(causes, RECENT_COUNT), rank, "led to the violation")
+
+            # Each server's last earlier change of a variable that the handler changed.
             fields = {change.variable for change in handler.changes}
             for server in index.servers:
                 earlier = (event for event in index.at(server, 0, handler.id - 1) if not event.is_first_start)
@@ -267,14 +277,15 @@ class _Selection:
                 self._add(writers[-1:], writer_rank, "changed the same field before the violation")
 
     def _select_ignored_messages(self, node: str) -> None:
-        """Of the server message types that the node never acted on, select the last message of the latest two."""
+        """Find the types of peer messages that the node never acted on. Select the last message of up to two types."""
         received = [event for event in self._index.at(node, 0, self._last_id) if event.kind == "deliver" and event.code]
-        effective = {_type(event) for event in received if not _is_missed(event)}
-        ignored = [event for event in received if _type(event) not in effective and has_content(event)]
+        effective_types = {_type(event) for event in received if not _is_missed(event)}
+        ignored = [event for event in received if _type(event) not in effective_types and has_content(event)]
         ignored = [event for event in ignored if event.sender in self._index.servers]
         self._add(_last_of_each(ignored, _type)[-2:], IMPORTANT, "message of a type that never had an effect")
 
     def _select_exceptions(self) -> None:
+        """Select the servers' last exceptions. Skip those that a server caught during its first start."""
         raised = [event for event in self._events if event.errors and event.node in self._index.servers]
         raised = [event for event in raised if UNCAUGHT in event.details or not event.is_first_start]
         distinct = _last_of_each(raised, lambda event: event.errors[-1])
@@ -287,17 +298,18 @@ class _Selection:
     def _select_writers(self, server: str, rank: int) -> None:
         """Select the server's last changes of the key or its shard, with their causes and dropped messages."""
         handler = self._handler if self._is_responder(server) else None
-        last = self._last_id if handler is None else handler.id
-        events = [event for event in reversed(self._index.at(server, 0, last)) if not event.is_first_start]
-        writers = (event for event in events if any(map(self._changes_key, event.changes)))
+        last_id = self._last_id if handler is None else handler.id
+        latest_first = [event for event in reversed(self._index.at(server, 0, last_id)) if not event.is_first_start]
+        writers = (event for event in latest_first if any(map(self._changes_key, event.changes)))
         latest_rank = rank if handler is None else rank - 1
         for age, writer in enumerate(islice(writers, RECENT_COUNT)):
             self._add([writer], latest_rank + min(age, 1), "changed the key or its container")
             self._select_context(writer, rank + age)
-        removals = (event for event in events if any(map(self._removes_key, event.changes)))
+        removals = (event for event in latest_first if any(map(self._removes_key, event.changes)))
         self._add(islice(removals, 1), rank + 1, "removed data that names the key")
 
     def _is_responder(self, node: str) -> bool:
+        """Return whether the node ran the handler that produced the failure."""
         return self._handler is not None and self._handler.node == node
 
     def _changes_key(self, change: Change) -> bool:
@@ -349,20 +361,22 @@ class _Selection:
         kills = [event for event in events if event.kind == "kill"]
         if lossy_kills := [kill for kill in kills if kill.changes or kill.files]:  # A kill's changes are its losses.
             kill = lossy_kills[-1]
-            paths = {change.path for change in kill.changes}
+            lost_paths = {change.path for change in kill.changes}
             writes = [
                 event
                 for event in events
-                if event.id < kill.id and any(disk_change.path in paths for disk_change in event.changes)
+                if event.id < kill.id and any(disk_change.path in lost_paths for disk_change in event.changes)
             ]
             unsynced = [event for event in writes if not event.synced and has_key(event.changes, self._focus.keys)]
             self._add([kill, *(unsynced or writes)[-1:]], IMPORTANT, "write that a kill lost")
+
+        # The last kill, and data that the server itself deleted: up to its restart, or at any time with a file call.
         if kills:
             restarts = [event for event in events if event.kind == "start" and event.id > kills[-1].id]
             self._add([kills[-1], *restarts], CONTEXT, "last kill of an involved server")
-            recovered = restarts[-1].id if restarts else self._last_id
+            restart_id = restarts[-1].id if restarts else self._last_id
             deletions = [event for event in events if event.kind != "kill" and _deletes_from_disk(event)]
-            deletions = [event for event in deletions if event.id <= recovered or event.files]
+            deletions = [event for event in deletions if event.id <= restart_id or event.files]
             for event in deletions[-2:]:
                 may_have_key = event.files or any(map(self._removes_key, event.changes))
                 self._add([event], IMPORTANT if may_have_key else CONTEXT, "deleted or replaced data on disk")
@@ -378,6 +392,7 @@ class _Selection:
             if event.time >= operation.invoked and {event.sender, event.node} <= {*self._index.servers}
         )
         carriers = [event for event in between_servers if value_words <= words_in([event.message, event.text])]
+
         for event in _last_of_each(carriers[::-1], lambda event: (event.node, event.kind)):
             rank = CONTEXT if event.kind == "deliver" else RELEVANT
             if self._is_responder(event.node):
@@ -387,21 +402,24 @@ class _Selection:
                 earlier = self._index.at(event.node, 0, event.id)
                 accepted = [other for other in earlier if other.changes and _type(other) == _type(event)]
                 self._add(accepted[-1:], rank, "last accepted message before the written value was ignored")
+
         if operation in self._focus.expected_writes:
             undelivered = [event for event in reversed(carriers) if event.kind in ("drop", "hold")]
-            first = _last_of_each(undelivered, lambda event: event.node)
-            self._add(first, ESSENTIAL, "undelivered message with the expected value")
+            first_per_server = _last_of_each(undelivered, lambda event: event.node)
+            self._add(first_per_server, ESSENTIAL, "undelivered message with the expected value")
 
     def _select_leader_changes(self, involved: Collection[str]) -> None:
         nodes = self._index.trace.nodes
         groups = {node.group for node in nodes if node.name in involved and node.kind == "server"}
         for group in groups:
             members = {node.name for node in nodes if node.group == group}
-            changes = [event for event in self._events if event.node in members and event.previous_role is not None]
-            elected = [event for event in changes if event.role in PRIMARY_ROLES]
-            deposed = [event for event in changes if event.previous_role in PRIMARY_ROLES and event.kind != "kill"]
+            role_changes = [
+                event for event in self._events if event.node in members and event.previous_role is not None
+            ]
+            elected = [event for event in role_changes if event.role in PRIMARY_ROLES]
+            deposed = [event for event in role_changes if event.previous_role in PRIMARY_ROLES and event.kind != "kill"]
             self._add([*elected[-RECENT_COUNT:], *deposed[-RECENT_COUNT:]], CONTEXT, "leader change")
-            failovers = elected[1:]
+            failovers = elected[1:]  # The first election replaces no leader.
             self._add(failovers[-2:], RELEVANT, "leader change")
             for event in failovers[-1:]:
                 self._add([event], ESSENTIAL if self._is_responder(event.node) else IMPORTANT, "leader change")
@@ -431,8 +449,8 @@ class _Selection:
         if not moves:
             return
         # Requests and acknowledgements name the shard too, but the type that carries its data has more fields.
-        carrier = _type(max(moves, key=lambda event: len(_fields(event))))
-        handoffs = [event for event in moves if _type(event) == carrier]
+        handoff_type = _type(max(moves, key=lambda event: len(_fields(event))))
+        handoffs = [event for event in moves if _type(event) == handoff_type]
         since = min((operation.invoked for operation in self._focus.operations), default=0)
         has_two_owners = len({groups.get(event.node) for event in self._responders}) > 1
         rank = ESSENTIAL if has_two_owners or handoffs[-1].time >= since else RELEVANT
@@ -443,18 +461,26 @@ class _Selection:
 
     def _select_faults(self, involved: Collection[str]) -> None:
         """Select the faults that may have caused the top-ranked events, then the last faults on the involved nodes."""
-        best = [self._index.by_id[id] for id, key in self._reasons.items() if key.rank <= IMPORTANT]
+        top_events = [self._index.by_id[id] for id, key in self._reasons.items() if key.rank <= IMPORTANT]
         of_faults = [event for event in self._events if event.fault is not None or event.kind in ("fault", "heal")]
         starts = [event for event in of_faults if event.kind == "fault"]
         faults = [(start, _fault_events(of_faults, start.fault)) for start in starts]
-        linked = [events for start, events in faults if any(self._is_linked(event, start, events) for event in best)]
+
+        linked = [
+            events for start, events in faults if any(self._is_linked(event, start, events) for event in top_events)
+        ]
         for events in linked:
             self._add(events, IMPORTANT, "fault")
-        hits = [events for start, events in faults if not start.targets or not {*start.targets}.isdisjoint(involved)]
-        first = min(event.id for event in best)
-        for age, events in enumerate(reversed(hits[-MAX_FAULTS:])):
+
+        # The last faults on the involved nodes. One that ended before all top events is only context.
+        on_involved_nodes = [
+            events for start, events in faults if not start.targets or not {*start.targets}.isdisjoint(involved)
+        ]
+        first_top_id = min(event.id for event in top_events)
+        for age, events in enumerate(reversed(on_involved_nodes[-MAX_FAULTS:])):
             rank = IMPORTANT if age + len(linked) < 2 else RELEVANT  # Fill up to two important faults.
-            self._add(events, rank if self._end_of(events) >= first else CONTEXT, "fault")
+            self._add(events, rank if self._end_of(events) >= first_top_id else CONTEXT, "fault")
+
         for _, events in faults[-RECENT_COUNT:]:
             self._add(events, CONTEXT, "fault")
 
@@ -465,6 +491,7 @@ class _Selection:
         return event.fault == start.fault
 
     def _end_of(self, fault_events: Sequence[Event]) -> int:
+        """Return the id of the event that ends the fault, or the last id if it is still active."""
         return fault_events[-1].id if fault_events[-1].kind in ("heal", "start", "resume") else self._last_id
 
     def _look_at(self) -> tuple[int, ...]:
@@ -495,6 +522,7 @@ def _fault_events(events: Sequence[Event], unit: int | None) -> list[Event]:
 
 
 def _last_of_each(events: Sequence[Event], category: Callable[[Event], Hashable]) -> list[Event]:
+    """Return the last event of each category, in trace order. Pass reversed events to get the first of each."""
     return sorted({category(event): event for event in events}.values(), key=lambda event: event.id)
 
 

@@ -1,9 +1,10 @@
-"""Selects the key events of a liveness failure.
+"""Selects the trace events that help to explain a liveness failure.
 
-They show the stuck operation, how far its request got, the messages that repeat while it waits, and the last state
-change of each involved server.
+For example, a leader accepts a write and resends it forever to a follower that ignores it. The selected events are the
+write, its delivery, one of the resent messages, and the last state change of both servers.
 
-The *stall* is the time from that operation's invocation to the failure.
+The *stall* is the time from the stuck operation's invocation to the failure. It consists mostly of retries, so only one
+event per *behavior* is kept: its kind, its message type or timer name, and the lines that it executed.
 """
 
 from collections import Counter
@@ -56,6 +57,7 @@ def stall_events(index: Index, start: Event, failure: Event) -> Iterator[Choice]
     other_requests = _distinct(requests)[-MAX_PER_RULE:]
     yield Choice(other_requests, IMPORTANT, "request of a waiting client")
 
+    # How far the operation got: the first request that changed a server's state, and its consequences.
     accepted = [request for request in requests if request.changes][:1]
     # Reversed, so that `_distinct` keeps the first event with each behavior.
     progress = _distinct(reversed(list(_consequences(index, accepted, failure))))[:MAX_PER_RULE]
@@ -80,6 +82,7 @@ def _server_events(index: Index, start: Event, stall: Sequence[Event], contacted
             [drop, *islice(index.causes(drop), 1)], IMPORTANT, "last dropped message of its type, or its cause"
         )
 
+    # The last state changes of the contacted servers, and of the peers in those repeating messages.
     peers = {node for event in messages for node in (event.sender, event.node)}
     context = RowContext.of(index.trace)
     involved = [*sorted(contacted), *sorted(peers - contacted)]
@@ -94,8 +97,8 @@ def _unrepaired_drops(index: Index, contacted: set[str], failure: Event) -> list
     """Return the last dropped messages between servers, unless a later one of their type had an effect on that link."""
     drops: dict[Hashable, Event] = {}
     for event in index.trace.events:
-        ends = {event.sender, event.node}
-        if event.id < failure.id and event.message and ends & contacted and ends.issubset(index.servers):
+        endpoints = {event.sender, event.node}
+        if event.id < failure.id and event.message and endpoints & contacted and endpoints.issubset(index.servers):
             channel = event.sender, event.node, event.message.type
             if event.kind == "drop":
                 drops[channel] = event
@@ -105,7 +108,7 @@ def _unrepaired_drops(index: Index, contacted: set[str], failure: Event) -> list
 
 
 def _last_change(changes: Sequence[Event]) -> Sequence[Event]:
-    """Skip the garbage collection of a subnode, such as a replicated log, which follows every command."""
+    """Return the last event, if any, that is not a subnode's cleanup. A replicated log cleans up after each command."""
 
     def is_cleanup(event: Event) -> bool:
         is_in_subnode = all(change.is_in_subnode for change in event.changes)

@@ -1,7 +1,10 @@
-"""Summarizes the state of the nodes that are involved in a liveness failure.
+"""Summarizes the state of the nodes in a liveness failure, as in `n1  leader; synced=false; timers: tick`.
 
-The *stall* is the time in which a client waited. State is encoded as in `events/values.py`: `.name` is an attribute,
-`$` an object's class, `$set` the elements of a set, and `$raw` the text of any other value.
+A node has too many variables to print. So only those are shown that its code mentioned during the *stall*, the time in
+which a client waited. Variables in conditions come first, because they may be what the node is waiting for.
+
+State is encoded as in `events/values.py`: `.name` is an attribute, `$` an object's class, `$set` the elements of a set,
+and `$raw` the text of any other value.
 """
 
 from collections.abc import Iterator, Sequence
@@ -27,7 +30,7 @@ def stalled_nodes(trace: Trace, context: RowContext) -> Iterator[StalledNode]:
     if trace.stall_start is None or trace.failure is None or not context.has_state:
         return
     events = [event for event in trace.events if event.id < trace.failure]
-    key_events = {event.node: event for event in events if event.key and event.key.rank <= IMPORTANT}
+    last_key_event = {event.node: event for event in events if event.key and event.key.rank <= IMPORTANT}
     final_states = {final.node: final for final in trace.final_states}
     state = state_after(trace, trace.failure)
     for node in _representatives(trace, events):
@@ -37,7 +40,7 @@ def stalled_nodes(trace: Trace, context: RowContext) -> Iterator[StalledNode]:
             yield StalledNode(node.name, (status,))
             continue
         # The runner replaces a client whose operation times out, so take its state from before that.
-        states = state_after(trace, key_events[node.name].id) if node.kind == "client" else state
+        states = state_after(trace, last_key_event[node.name].id) if node.kind == "client" else state
         memory = states.get(node.name, {}).get("memory", {})
         during_stall = [event for event in own_events if event.id >= trace.stall_start]
         facts = [status, *_variables(memory, during_stall, trace)]
@@ -49,17 +52,20 @@ def stalled_nodes(trace: Trace, context: RowContext) -> Iterator[StalledNode]:
 
 
 def _representatives(trace: Trace, events: Sequence[Event]) -> list[Node]:
-    """Choose the waiting client and some servers: first one per group and role, with those in key events first."""
+    """Choose up to `MAX_NODES` of the servers and the involved clients.
+
+    Prefer one node of each group and status, then clients and leaders, then the nodes of important key events.
+    """
     involved = {event.node for event in events if event.key and event.key.rank <= IMPORTANT}
     candidates = [node for node in trace.nodes if node.kind == "server" or node.name in involved]
-    seen: set[tuple[str, str, str]] = set()
-    order: dict[Node, tuple[bool, ...]] = {}
+    represented: set[tuple[str, str, str]] = set()
+    sort_keys: dict[Node, tuple[bool, ...]] = {}
     for node in sorted(candidates, key=lambda node: node.name not in involved):
         status = _status([event for event in events if event.node == node.name])
         is_central = node.kind == "client" or status in PRIMARY_ROLES
-        order[node] = (node.kind, node.group, status) in seen, not is_central, node.name not in involved
-        seen.add((node.kind, node.group, status))
-    chosen = sorted(candidates, key=order.__getitem__)[:MAX_NODES]
+        sort_keys[node] = (node.kind, node.group, status) in represented, not is_central, node.name not in involved
+        represented.add((node.kind, node.group, status))
+    chosen = sorted(candidates, key=sort_keys.__getitem__)[:MAX_NODES]
     return [node for node in candidates if node in chosen]
 
 
@@ -73,13 +79,13 @@ def _status(events: Sequence[Event]) -> str:
 
 def _variables(memory: Json, events: Sequence[Event], trace: Trace) -> list[str]:
     """Return the variables that the executed lines name, as `name=value`. Those in conditions come first."""
-    tested: set[str] = set()
-    used: set[str] = set()
+    names_in_conditions: set[str] = set()
+    names_in_code: set[str] = set()
     for call in {call for event in events for call in event.code}:
         function = trace.functions[call.function]
         numbered = enumerate(function.source, function.first_line)
-        used |= words_in([line for number, line in numbered if number in call.lines])
-        tested |= words_in([condition.source for condition in conditions_of(call, function)])
+        names_in_code |= words_in([line for number, line in numbered if number in call.lines])
+        names_in_conditions |= words_in([condition.source for condition in conditions_of(call, function)])
 
     node_names = [node.name for node in trace.nodes]
     ranked = []
@@ -87,10 +93,10 @@ def _variables(memory: Json, events: Sequence[Event], trace: Trace) -> list[str]
         name = path[-1].removeprefix(".").rpartition("/")[2]  # An embedded node's variable looks like `log/votes`.
         is_peer_list = isinstance(value, list) and bool(value) and all(item in node_names for item in value)
         # Skip values that say nothing: lists of node names, omitted values (`…`) and the node's own name.
-        if name in used and not is_peer_list and value not in ("…", events[0].node):
+        if name in names_in_code and not is_peer_list and value not in ("…", events[0].node):
             is_in_subnode = "/" in path[1]
-            order = is_in_subnode, name not in tested, isinstance(value, list | dict)
-            ranked.append((order, f"{path_text(path)}={compact(value, MAX_VALUE_CHARS) or _size(value)}"))
+            sort_key = is_in_subnode, name not in names_in_conditions, isinstance(value, list | dict)
+            ranked.append((sort_key, f"{path_text(path)}={compact(value, MAX_VALUE_CHARS) or _size(value)}"))
     ranked.sort(key=lambda pair: pair[0])
     return [text for _, text in ranked[:MAX_VARIABLES]]
 

@@ -1,4 +1,8 @@
-"""Turns key events into the terminal's table rows. Equal rows are merged, and minor ones are marked for `-v`.
+"""Turns a trace's key events into the rows of the terminal's table.
+
+1. Simultaneous events that look alike share a row. For example, a broadcast may become one row for `n1 → n2,n3`.
+2. The best-ranked rows are the *main* rows, which are always shown. The next ones are *minor*, and need `-v`.
+3. The rows are put back into trace order.
 
 Ranks run from ESSENTIAL (0) through IMPORTANT and RELEVANT to CONTEXT (3). A *stall* is a liveness failure.
 `context.has_state` says whether state changes were recorded, which they are not for external programs.
@@ -34,8 +38,8 @@ def table_rows(trace: Trace, context: RowContext) -> tuple[TableRow, ...]:
     for event in trace.key_events:
         is_mergeable = event.kind in ("drop", "hold", "deliver", "kill", "start", "pause", "resume")
         # Rows may be merged even if their nodes (`place`) and message fields differ.
-        content = event.time, event.sender, replace(cells[event.id], place="", fields=())
-        groups.setdefault(content if is_mergeable and event.id != trace.failure else event.id, []).append(event)
+        merge_key = event.time, event.sender, replace(cells[event.id], place="", fields=())
+        groups.setdefault(merge_key if is_mergeable and event.id != trace.failure else event.id, []).append(event)
     best_first = sorted(groups.values(), key=lambda group: (_rank(group, trace), -group[0].id))
     main = _main_groups(best_first, trace, context)
     minor = [group for group in best_first[:MAX_VERBOSE_ROWS] if group not in main]
@@ -57,7 +61,8 @@ def _cells(trace: Trace, context: RowContext) -> dict[int, Cells]:
     if trace.stall_start is None or trace.failure is None:
         return cells
     stall = [event for event in trace.events if trace.stall_start <= event.id <= trace.failure]
-    has_gaps = len(stall) <= trace.failure - trace.stall_start  # The trace omits ids, so counts are lower bounds.
+    # If the range has fewer events than ids, the trace omits some, and the counts are lower bounds.
+    has_gaps = len(stall) <= trace.failure - trace.stall_start
     repeatable = [event for event in stall if event.kind in ("deliver", "drop", "timer")]
     counts = Counter(map(repetition_key, repeatable))
     for event in repeatable:
@@ -78,12 +83,14 @@ def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext)
         limit = MAX_STALL_ROWS if context.is_stall and rank <= IMPORTANT else MAX_MAIN_ROWS
         if rank > ESSENTIAL and (rank > RELEVANT or len(chosen) >= limit):
             break
-        # A fault that lost or recovered no state.
+
+        # Limit the rows of faults that lost or recovered no state, unless the failure requires them.
         is_bare_fault = (event.fault is not None or event.kind == "heal") and not (event.changes or event.files)
         if is_bare_fault and rank > ESSENTIAL and event.fault not in trace.conclusions.required_faults:
             fault_rows += 1
             if fault_rows > MAX_FAULT_ROWS and context.has_state:
                 continue
+
         if rank <= IMPORTANT or context.is_stall or _is_notable(event, context):
             chosen.append(group)
         else:
@@ -94,7 +101,7 @@ def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext)
 
 
 def _is_notable(event: Event, context: RowContext) -> bool:
-    """Without recorded state, the effects of an event are unknown, so any event may be notable."""
+    """Return whether a RELEVANT event deserves a main row. Without recorded state, any event may matter."""
     if not context.has_state or event.fault is not None or event.kind in ("drop", "hold", "heal", "violation", "crash"):
         return True
     return bool(event.errors or event.previous_role) or shows_disk(event, context)

@@ -1,8 +1,9 @@
-"""Guesses which client operation caused each exchange. The guess only selects events, and is never reported.
+"""Guesses which client operation caused each request. The guess only selects events, and is never reported.
 
-Programs compute in almost no virtual time, so a request that leaves a server just after a message arrives was most
-likely caused by that message. These links form *chains*. An *ID* is a value from an operation's input; if a request
-contains one, that takes precedence over timing.
+For example, a client sends `POST /pay/7001` to a service, which sends a `SELECT` to its database, and after the reply
+an `UPDATE`. Programs compute in almost no virtual time, so a request that leaves a server just after a message arrives
+was most likely caused by it. This gives the *chain* POST → SELECT → UPDATE. If a server's request contains an *ID*, a
+value from an operation's input such as 7001, that takes precedence over timing.
 
 An *exchange* is a request with its reply. Its `client` is the sender, which may be a server that calls a database.
 """
@@ -66,14 +67,18 @@ class Chains:
         return sorted(word for word in request_words(exchange) if word in self._by_id)
 
     def _find_operation(self, exchange: Exchange) -> Operation | None:
+        # A client's request belongs to the operation that the client was running.
         if exchange.client not in self.servers:
             client_operations = self._by_client[exchange.client]
-            index = bisect_right(client_operations, exchange.sent, key=lambda op: op.invoked)
-            is_open = index and exchange.sent <= (client_operations[index - 1].completed or exchange.sent)
-            return client_operations[index - 1] if is_open else None
-        id_sources = exchange.transaction if exchange is exchange.transaction[0] else [exchange]  # BEGIN has no ID.
+            begun_count = bisect_right(client_operations, exchange.sent, key=lambda op: op.invoked)
+            is_open = begun_count and exchange.sent <= (client_operations[begun_count - 1].completed or exchange.sent)
+            return client_operations[begun_count - 1] if is_open else None
+
+        # A server's request belongs to the operation whose ID it has. BEGIN has none, so search its transaction.
+        id_sources = exchange.transaction if exchange is exchange.transaction[0] else [exchange]
         if id_ := next((id_ for source in id_sources for id_ in self.ids(source)), None):
             return self._by_id[id_]
+
         is_background = self.root(exchange).client in self.servers  # No client request began this chain.
         if is_background and len(jobs := reply_words(exchange) & self._by_id.keys()) == 1:
             return self._by_id[jobs.pop()]  # A worker has taken its next job.
@@ -99,14 +104,14 @@ def _with_causes(exchanges: Sequence[Exchange], servers: Collection[str]) -> Ite
                 arrivals[node].append((time, exchange))
     for node_arrivals in arrivals.values():
         node_arrivals.sort(key=lambda arrival: arrival[0])
-    latest: dict[int, Exchange] = {}
+    last_on_connection: dict[int, Exchange] = {}
     for exchange in exchanges:
-        previous = latest.get(exchange.connection)
-        latest[exchange.connection] = exchange
+        previous = last_on_connection.get(exchange.connection)
+        last_on_connection[exchange.connection] = exchange
         if previous is not None and previous.transaction is exchange.transaction:
             yield exchange, previous
             continue
         node_arrivals = arrivals[exchange.client]
-        index = bisect_right(node_arrivals, exchange.sent, key=lambda arrival: arrival[0])
-        is_reaction = index and exchange.sent - node_arrivals[index - 1][0] <= MAX_REACTION_NS
-        yield exchange, node_arrivals[index - 1][1] if is_reaction else None
+        arrived_count = bisect_right(node_arrivals, exchange.sent, key=lambda arrival: arrival[0])
+        is_reaction = arrived_count and exchange.sent - node_arrivals[arrived_count - 1][0] <= MAX_REACTION_NS
+        yield exchange, node_arrivals[arrived_count - 1][1] if is_reaction else None

@@ -10,19 +10,23 @@ _WORD: Final = re.compile(rb"([ -~]{5,})")
 
 
 def format_payload(data: bytes, limit: int, focus: int = 0) -> str:
-    """Format the data in about `limit` characters: its start, and its end or the bytes at the offset `focus`."""
+    """Format the data in about `limit` characters: its start, and its end or the bytes at the offset `focus`.
+
+    >>> format_payload(b"abcdefghijklmnopqrstuvwxyz", 9, focus=12)
+    'abcdef … lmn …'
+    """
     render = _as_text if is_text(data) else _as_hex
-    room = limit if render is _as_text else limit // 3  # In bytes. Hex takes three characters for each.
-    if len(data) <= room:
+    max_bytes = limit if render is _as_text else limit // 3  # Hex takes three characters per byte.
+    if len(data) <= max_bytes:
         return render(data)
-    head, tail = room * 2 // 3, room // 3
-    start = len(data) - tail  # The offset of the second part.
-    if focus >= head - tail // 2:  # Center the second part on the focus, unless the head shows enough of it.
-        start = min(focus - tail // 2, start)
-    if start <= head:
-        return f"{render(data[: start + tail])} …"
-    suffix = " …" if start + tail < len(data) else ""
-    return f"{render(data[:head])} … {render(data[start : start + tail])}{suffix}"
+    head_size, tail_size = max_bytes * 2 // 3, max_bytes // 3
+    tail_start = len(data) - tail_size
+    if focus >= head_size - tail_size // 2:  # Center the tail on the focus, unless the head shows enough of it.
+        tail_start = min(focus - tail_size // 2, tail_start)
+    if tail_start <= head_size:
+        return f"{render(data[: tail_start + tail_size])} …"
+    suffix = " …" if tail_start + tail_size < len(data) else ""
+    return f"{render(data[:head_size])} … {render(data[tail_start : tail_start + tail_size])}{suffix}"
 
 
 def as_integers(data: bytes, limit: int, focus: int = 0) -> str:
@@ -37,16 +41,19 @@ def as_integers(data: bytes, limit: int, focus: int = 0) -> str:
         return ""
     for order, name in (("<", "int32le"), (">", "int32be")):
         numbers = struct.unpack(f"{order}{len(data) // 4}i", data)
-        sample = [number for number in numbers[:100] if number]
-        small_count = sum(abs(number) < 2**16 for number in sample)
-        if small_count <= len(sample) / 2:
+        nonzero = [number for number in numbers[:100] if number]
+        small_count = sum(abs(number) < 2**16 for number in nonzero)
+        if small_count <= len(nonzero) / 2:
             continue
         if len(numbers) <= 2 * limit and len(whole := _with_runs(numbers)) <= limit:
             return f"{name} {whole}"
-        head, tail = limit // 15, limit // 30  # In numbers: 2/3 and 1/3 of the limit, at ten characters each.
-        start = max(head, len(numbers) - tail if focus // 4 < head else focus // 4 - tail // 2)
-        end = " …" if start + tail < len(numbers) else ""
-        return f"{name} {_with_runs(numbers[:head])} … {_with_runs(numbers[start : start + tail])}{end}"
+
+        # `head` and `tail` count numbers: 2/3 and 1/3 of the limit, at ten characters each. `focus // 4` is
+        # the index of the number at the focus.
+        head, tail = limit // 15, limit // 30
+        tail_start = max(head, len(numbers) - tail if focus // 4 < head else focus // 4 - tail // 2)
+        suffix = " …" if tail_start + tail < len(numbers) else ""
+        return f"{name} {_with_runs(numbers[:head])} … {_with_runs(numbers[tail_start : tail_start + tail])}{suffix}"
     return ""
 
 

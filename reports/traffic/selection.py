@@ -1,11 +1,15 @@
-"""Selects the exchanges that explain an application's failed check.
+"""Selects the few requests, out of an application's whole traffic, that explain a failed check.
 
-If the check's output names an ID, as in "order 7001 is not paid", the selection follows the requests with that ID.
-Otherwise it starts from the rows that the check read, and looks for races and unusual writes on them.
+- If the check's output names an ID, as in "order 7001 is not paid", `_by_values` follows the requests with that ID, and
+  the concurrent transactions on the same rows.
+- Otherwise, as for "the stock is 9, expected 8", `_by_rows` starts from the rows that the check read. It looks for a
+  race on them, such as two requests that both read 10 and wrote 9, or for an operation with unusual writes.
 
-An *exchange* is a request with its reply, between any two nodes. `chains` guesses each exchange's causes and client
-operation; its *root* is the first cause. A *pattern* is a request with its values masked. Two exchanges *conflict* if
-they may touch the same row and one writes it. A check may make several *attempts* before it fails.
+Both yield candidates, most important first, and `chosen` keeps the first `MAX_SELECTED`. The order is a heuristic.
+
+An *exchange* is a request with its reply, between any two nodes. `chains` guesses its causes: the *root* of an `UPDATE`
+may be a client's `POST /pay/7001`. That request's *pattern* is `POST /pay/#`. Two exchanges *conflict* if they may
+touch the same row and one writes it. A check may make several *attempts* before it fails.
 """
 
 from collections import Counter, defaultdict
@@ -111,6 +115,8 @@ class Selection:
         related = [*dict.fromkeys((*requests_with_value, *of_operations))]
         if not related:
             return
+
+        # At first, use only half of the limit, to leave room for the check's reads and for the writes.
         yield from requests_with_value[: MAX_SELECTED // 2]
         yield from self._check_reads(related)
         yield from filter(writes, (*requests_with_value, *competing, *of_operations))
@@ -145,16 +151,18 @@ class Selection:
             for exchange in self._workload
             if exchange.transaction[0] not in transactions and not _is_queue_command(exchange)
         ]
+
+        # A rival overlaps in time with the statements of one root request, and conflicts with one of them.
         rivals: list[Exchange] = []
-        for part in by_root.values():
-            first = min(lifetime(exchange).start for exchange in part)
-            last = max(lifetime(exchange).end for exchange in part)
-            concurrent = (other for other in others if lifetime(other).start <= last and lifetime(other).end >= first)
-            rivals += (rival for rival in concurrent if _conflicts_with_any(rival, part))
+        for statements in by_root.values():
+            start = min(lifetime(exchange).start for exchange in statements)
+            end = max(lifetime(exchange).end for exchange in statements)
+            concurrent = (other for other in others if lifetime(other).start <= end and lifetime(other).end >= start)
+            rivals += (rival for rival in concurrent if _conflicts_with_any(rival, statements))
         writes_with_id = [exchange for exchange in selected if writes(exchange) and self.chains.ids(exchange)]
 
         def weight(rival: Exchange) -> tuple[bool, bool]:
-            """A poll that missed the row with the ID matters more if it found other rows."""
+            """Prefer a rival that conflicts with a write of an ID, and then one that found or changed any rows."""
             has_found_rows = has_changed(rival) or bool(reply_words(rival))
             return _conflicts_with_any(rival, writes_with_id), has_found_rows
 
@@ -190,20 +198,24 @@ class Selection:
         """Yield the check's reads, then a race on those rows, their last writes, or an unusual operation."""
         check_reads = self._check_reads(())
         reads = [read for read in check_reads if not read.is_http] or self._last_attempt
-        changes = [
+        committed_writes = [
             exchange for exchange in self._workload if has_changed(exchange) and _conflicts_with_any(exchange, reads)
         ]
         yield from check_reads
-        race = max(races(changes, self.chains), key=self._weight, default=None)
+
+        # Show the best race: its reads, its writes and their HTTP requests. A lost update needs nothing further.
+        race = max(races(committed_writes, self.chains), key=self._weight, default=None)
         if race is not None:
             yield from (*race, *filter(None, [read_before(race.rival, self.chains)]))
             yield from (request for write in (race.rival, race.write) for request in self._request_for(write))
             if race.loses_update:
                 return
-        last = sorted(changes, key=lambda write: write.end)[-2:]
-        unusual = self._most_unusual(changes)
-        if any(self.words & request_words(write) for write in last) or (unusual is None and race is None):
-            yield from (*last, *(cause for write in last for cause in self._causes(write)))
+
+        # Show the last writes if they contain a value from the check's output, or if there is no other lead.
+        last_writes = sorted(committed_writes, key=lambda write: write.end)[-2:]
+        unusual = self._most_unusual(committed_writes)
+        if any(self.words & request_words(write) for write in last_writes) or (unusual is None and race is None):
+            yield from (*last_writes, *(cause for write in last_writes for cause in self._causes(write)))
         if unusual is not None:
             yield from self._following([atom for atom in atoms(unusual.input) if len(atom) >= MIN_ID_LENGTH], [unusual])
 
@@ -242,16 +254,18 @@ class Selection:
     def _check_reads(self, selected: Sequence[Exchange]) -> list[Exchange]:
         """Return the check's reads that contain the output's values, or else touch the selected rows, or came last."""
         attempt = self._last_attempt
-        matching = [read for read in attempt if self.words & (reply_words(read) | request_words(read))]
-        related = [read for read in attempt if _conflicts_with_any(read, selected)]
-        of_rows = [read for read in attempt if accesses_of(read.request)]
-        sources = [read for read in matching if read in of_rows]
+        with_value = [read for read in attempt if self.words & (reply_words(read) | request_words(read))]
+        on_selected_rows = [read for read in attempt if _conflicts_with_any(read, selected)]
+        queries = [read for read in attempt if accesses_of(read.request)]
+        queries_with_value = [read for read in with_value if read in queries]
         # A long result may contain a number by chance.
-        single = [read for read in sources if read.reply and len(read.reply.rows) == 1]
-        reads = single or sources or related or ([] if selected else of_rows)
-        explained = {self.chains.root(read) for read in sources}
-        requests = [read for read in matching or attempt if read.is_http and read not in explained]
-        return [*reads[-MAX_PER_RULE:], *requests[-1:]]
+        single_row = [read for read in queries_with_value if read.reply and len(read.reply.rows) == 1]
+        reads = single_row or queries_with_value or on_selected_rows or ([] if selected else queries)
+
+        # Add one of the check's HTTP requests, unless a query that it caused already has the value.
+        covered_requests = {self.chains.root(read) for read in queries_with_value}
+        http_requests = [read for read in with_value or attempt if read.is_http and read not in covered_requests]
+        return [*reads[-MAX_PER_RULE:], *http_requests[-1:]]
 
     def _causes(self, exchange: Exchange) -> Iterator[Exchange]:
         """Yield the reads just before the exchange, and the request that led to them."""
@@ -292,6 +306,7 @@ class Selection:
 
 
 def _distinct(exchanges: Iterable[Exchange], key: Callable[[Exchange], Hashable], per_key: int = 1) -> list[Exchange]:
+    """Keep the first `per_key` exchanges with each key, in order."""
     seen: Counter[Hashable] = Counter()
     result = []
     for exchange in exchanges:

@@ -1,7 +1,12 @@
-"""Follows a written value through transfers and files, by searching for its bytes.
+"""Follows a written value through network transfers and file writes, by searching for its bytes.
 
-A short value such as 17 also occurs by chance, for example as a term or an index. So a match is ignored if the same
-bytes occurred before the write began, or if its sender cannot have known the value yet.
+This shows which servers received, stored and synced the value, without knowing their protocol. But a short value such
+as 17 also occurs by chance, for example as a term or an index. Three filters reduce such matches:
+
+1. If `term:17` occurred shortly before the write began, 17 is ignored after that same byte, the colon.
+2. A transfer is ignored if the value had not yet reached its sender.
+3. If the first match between servers is `x=17`, the value's *usual form* is after `=`. If it is sent to a server in
+   that form, the other matches in peer messages to that server are ignored.
 """
 
 import re
@@ -121,10 +126,7 @@ class ValueTracker:
         return [call for call in self.traffic.file_calls if call.data]
 
     def _plausible_matches(self, matches: _Found, client: str, since: int) -> _Found:
-        """Keep the transfers to servers whose senders could know the value. Other matches are coincidental.
-
-        If a server receives the value in the same form as the first peer message had, drop its other matches.
-        """
+        """Keep the transfers to servers that pass filters 2 and 3 (see above). `matches` is in send order."""
         requests = [
             transfer for transfer in self.traffic.transfers if transfer.src == client and transfer.sent >= since
         ]
@@ -140,6 +142,7 @@ class ValueTracker:
                 if transfer not in lost:
                     known_since[transfer.dst] = min(transfer.arrived, known_since.get(transfer.dst, transfer.arrived))
 
+        # Filter 3: prefer the usual form.
         usual_prefix = next(
             (_byte_before(match) for transfer, match in plausible.items() if transfer.src != client), b""
         )
@@ -161,6 +164,7 @@ class ValueTracker:
         return min(arrivals, key=lambda transfer: transfer.arrived, default=None)
 
     def _on_wire(self, arrival: Transfer | None, incoming: _Found) -> str:
+        """Describe how the value reached one server, or why it did not."""
         if arrival is not None:
             return f"received from {arrival.src} at {self._at(arrival.arrived)} {_quoted(incoming[arrival])}"
         if not incoming:
@@ -170,6 +174,7 @@ class ValueTracker:
         return f"sent by {first.src} at {self._at(first.sent)}, {fate}"
 
     def _in_files(self, server_writes: Mapping[FileCall, re.Match[bytes]]) -> str:
+        """Describe one server's first write of the value, and whether a sync followed before its next kill."""
         if not server_writes:
             return "not found in its file writes"
         write = next(iter(server_writes))
@@ -194,11 +199,11 @@ class ValueTracker:
 
 def _with_earlier_pieces(transfers: Iterable[Transfer]) -> Iterator[tuple[int, bytes, Transfer]]:
     """Prefix each piece with the end of the previous one, because large or slow data may be split inside a value."""
-    ends: dict[tuple[int, str, int], bytes] = {}
+    tails: dict[tuple[int, str, int], bytes] = {}
     for transfer in transfers:
         message_key = transfer.connection, transfer.src, transfer.sent
-        data = ends.get(message_key, b"") + transfer.data
-        ends[message_key] = data[-OVERLAP_BYTES:] if transfer.connection else b""
+        data = tails.get(message_key, b"") + transfer.data
+        tails[message_key] = data[-OVERLAP_BYTES:] if transfer.connection else b""
         yield transfer.sent, data, transfer
 
 
@@ -215,7 +220,7 @@ def _search(
 
 
 def _without_coincidences(pattern: bytes, earlier: Iterable[bytes]) -> bytes:
-    """Exclude matches after any byte that also preceded a match in the earlier data, where it was coincidental."""
+    """Apply filter 1: add a negative lookbehind for each byte that precedes a match in the `earlier` data."""
     before = {_byte_before(match) for data in earlier for match in re.finditer(pattern, data)}
     return b"".join(b"(?<!%b)" % (re.escape(byte) or rb"\A") for byte in sorted(before)) + pattern
 

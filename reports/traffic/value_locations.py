@@ -1,7 +1,10 @@
-"""Determines which servers and files had a missed write's value at its acknowledgement and at the failure.
+"""Determines which servers and files had a written value, when a later read has missed that value.
 
-A byte search can miss a value, so an empty result does not prove that no server had it. That claim also requires that
-no bytes were transferred at all, or that the value was found in its usual form elsewhere.
+For example, n1 acknowledges a write of 17, all servers lose power, and the value is gone. `at_acknowledgement` may then
+return `received by n2` and `synced by no server`, which points to a missing sync.
+
+The facts come from a search for the value's bytes, which misses unknown encodings. So a negative fact needs further
+evidence: for example, that a server completed no sync at all, or that the search found the value elsewhere.
 """
 
 from collections.abc import Iterator, Sequence, Set
@@ -93,9 +96,9 @@ class ValueLocations:
 
     def _on_other_servers(self) -> Iterator[str]:
         if reached := self._reached(self.acknowledged):
-            is_ignored = bool(self.files(self.server, self.acknowledged)) and not self.was_copied
+            is_stored_only_locally = bool(self.files(self.server, self.acknowledged)) and not self.was_copied
             yield f"received by {', '.join(reached)}"
-            if is_ignored:
+            if is_stored_only_locally:
                 yield f"found only in a file of {self.server}"
         elif self._is_known_unreplicated:
             client_contacted_others = any(transfer.dst != self.server for transfer in self._requests)
@@ -105,14 +108,18 @@ class ValueLocations:
                 else "received by no other server"
             )
 
-    def _on_disk(self, kills: Set[str]) -> Iterator[str]:
-        """Describe the value's durability. A plain kill keeps unsynced writes, so a missing sync is irrelevant then."""
+    def _on_disk(self, kill_types: Set[str]) -> Iterator[str]:
+        """Describe the value's durability at the acknowledgement, if a later fault may have lost it.
+
+        Unlike a power failure, a plain `kill` keeps unsynced writes. A missing sync is then reported only if the server
+        had made no file call at all.
+        """
         time = self.acknowledged
-        synced = self._synced_at(self.acknowledged)
-        if not kills or (kills == {"kill"} and not synced and self.calls(self.server, time)):
+        synced_servers = self._synced_at(self.acknowledged)
+        if not kill_types or (kill_types == {"kill"} and not synced_servers and self.calls(self.server, time)):
             return
-        if synced:
-            yield f"synced by {', '.join(synced)}"
+        if synced_servers:
+            yield f"synced by {', '.join(synced_servers)}"
         elif self.was_in_no_synced_file:
             yield "synced by no server"
         elif files := self.files(self.server, time):
@@ -138,6 +145,7 @@ class ValueLocations:
         return len(self.servers) > 1 and (not forwarded or is_in_flight or is_readable)
 
     def _reached(self, time: int) -> list[str]:
+        """Return the other servers that had received the value from a peer by `time`."""
         return [copy.dst for copy in self.copies if copy.arrived <= time and copy not in self._lost]
 
     def _synced_at(self, time: int) -> list[str]:
@@ -167,7 +175,7 @@ class ValueLocations:
 
     @cached_property
     def _received(self) -> int:
-        """No server can have had the value before this time."""
+        """When the client's request first reached a server. No server can have had the value earlier."""
         return min((transfer.arrived for transfer in self._requests), default=self.write.invoked)
 
     @cached_property

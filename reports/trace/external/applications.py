@@ -1,8 +1,11 @@
 """Selects the requests, statements, log lines and faults that are relevant to an application's failed check.
 
-An `Exchange` is a decoded request with its response. `Selection` picks the relevant ones: `chosen` has all of them, and
-`work` omits the check's own reads. `named` maps the values in the check's output, such as an order id, to their
-operations. This module turns them into ranked events: IMPORTANT, then RELEVANT, then CONTEXT.
+For example, a check prints "order 7001 is not paid". The trace then shows the HTTP requests and SQL statements that
+contain 7001, the faults that disturbed them, and the log lines with that number.
+
+`Selection` (traffic/selection.py) picks the *exchanges*, which are decoded requests with their responses. Its `chosen`
+has all of them, `work` omits the check's own, and `named` maps values such as 7001 to their operations. This module
+adds faults and log lines, and ranks each event: IMPORTANT, then RELEVANT, then CONTEXT.
 """
 
 from collections.abc import Iterator, Sequence
@@ -43,6 +46,7 @@ def check_highlights(observed: ExternalTimeline, failed: Finding) -> Highlights 
         return None
     value, operations = next(iter(selection.named.items()), ("", ()))
     since = operations[0].invoked if operations else failed.time
+
     faults = observed.effective_faults(failed.time)
     faults = _disturbing(faults, selection) if selection.work else _nearest(faults, since)
 
@@ -53,6 +57,7 @@ def check_highlights(observed: ExternalTimeline, failed: Finding) -> Highlights 
     selected += _requests(observed, selection)
     selected += _undecoded_operations(observed, selection, operations, failed.time)
 
+    # Add the log lines with the value. Without any such line or request, fall back to the servers' last output.
     fields = list(_fields(selection))
     lines = list(_lines_with(observed, value, since, has_requests=bool(selection.work)))
     if not (lines or selection.work):
@@ -71,16 +76,16 @@ def check_highlights(observed: ExternalTimeline, failed: Finding) -> Highlights 
 def _selection(observed: ExternalTimeline, failed: Finding) -> Selection:
     operations = [op for op in observed.operations.values() if op.invoked <= failed.time]
     if failed.is_assertion:  # If a test program made the assertion, its latest run is treated as the check.
-        checker = failed.node
-        since = max((op.invoked for op in operations if op.node == checker), default=failed.time)
+        check_client = failed.node
+        check_start = max((op.invoked for op in operations if op.node == check_client), default=failed.time)
     else:
-        checker = ""  # A check runs after the workload, so all later client requests are its own.
-        since = max((op.completed or op.invoked for op in operations), default=0)
+        check_client = ""  # A check runs after the workload, so all later client requests are its own.
+        check_start = max((op.completed or op.invoked for op in operations), default=0)
     started = observed.run.record.started_at
     exchanges = [exchange for exchange in observed.network.exchanges if started <= exchange.sent <= failed.time]
     chains = Chains(exchanges, operations, observed.servers.names)
     return Selection(
-        chains, failed.sentence, operations_by_mentioned_value(failed.sentence, operations), since, checker
+        chains, failed.sentence, operations_by_mentioned_value(failed.sentence, operations), check_start, check_client
     )
 
 
@@ -90,18 +95,19 @@ def _requests(observed: ExternalTimeline, selection: Selection) -> Selected:
     side_effects = [
         exchange for exchange in selection.work if exchange.client in observed.servers.names and _may_write(exchange)
     ]
-    # Without an id, the selection starts with the statements that race, and their reads matter as much.
+    # If the check named a value, rank the servers' writes first. Otherwise keep the selection's order, because the
+    # reads of a race matter as much as its writes.
     preferred = side_effects if selection.named else []
     important = list(dict.fromkeys((*preferred, *selection.chosen)))[:MAX_IMPORTANT_REQUESTS]
     for exchange in selection.chosen:
         reason = "related request" if exchange in selection.work else "read by the check"
-        key = KeyEventReason(reason, IMPORTANT if exchange in important else RELEVANT)
+        ranked_reason = KeyEventReason(reason, IMPORTANT if exchange in important else RELEVANT)
         request, *responses = exchange.last_pieces  # The transfers that completed the request and the response, if any.
-        yield from ((ref, key) for ref in network.refs_of(request))
+        yield from ((ref, ranked_reason) for ref in network.refs_of(request))
         if responses and network.immediate_response(request) is None:
             is_acknowledgement = _may_write(exchange) and not exchange.is_disturbed
-            key = KeyEventReason(reason, CONTEXT) if is_acknowledgement else key
-            yield from ((ref, key) for ref in network.refs_of(responses[0]))
+            ranked_reason = KeyEventReason(reason, CONTEXT) if is_acknowledgement else ranked_reason
+            yield from ((ref, ranked_reason) for ref in network.refs_of(responses[0]))
 
 
 def _undecoded_operations(
@@ -147,13 +153,14 @@ def _disturbing(faults: Sequence[InjectedFault], selection: Selection) -> list[I
     for exchange in sorted(disturbed, key=lambda exchange: exchange.sent):
         meanwhile = active(faults, exchange.sent, exchange.returned or exchange.end + MAX_REACTION_NS)
         blocking += (fault for fault in meanwhile if fault.family in BLOCKING)
-    first = min(exchange.sent for exchange in work)
-    last = max(exchange.end for exchange in work)
-    kills = [fault for fault in faults if fault.family in KILLS and fault.start >= first]
-    during = [kill for kill in kills if kill.start <= last]
-    losses = [kill for kill in kills if kill.harms_files]
+
+    work_start = min(exchange.sent for exchange in work)
+    work_end = max(exchange.end for exchange in work)
+    kills = [fault for fault in faults if fault.family in KILLS and fault.start >= work_start]
+    kills_during_work = [kill for kill in kills if kill.start <= work_end]
+    kills_with_data_loss = [kill for kill in kills if kill.harms_files]
     # The slices reserve room for one kill, even if many faults blocked requests.
-    by_priority = (*blocking[:2], *kills[:1], *blocking, *during, *losses[:1])
+    by_priority = (*blocking[:2], *kills[:1], *blocking, *kills_during_work, *kills_with_data_loss[:1])
     return list(dict.fromkeys(by_priority))[:MAX_FAULTS]
 
 

@@ -1,7 +1,11 @@
-"""Chooses the events that a trace keeps besides its key events.
+"""Reduces a run's timeline, which may have millions of events, to the few thousand that its trace stores.
 
-An event's id is its index in the timeline, which may have millions of entries. *Traffic* means transfers and file
-system calls. A *shape* approximates a message type, for protocols that are not decoded.
+The key events, which explain the failure, are already chosen. This module adds their context: all events around the
+failure, each key event's neighbours, the nearest faults, roles and log lines, and a ranked sample of the *traffic*
+(network transfers and file system calls). That sample prefers a rare vote, for example, to yet another heartbeat.
+
+An event's id is its index in the timeline. All counts and weights are tuning choices: they trade the size of the report
+against the chance that it has the event that the user needs.
 """
 
 from bisect import bisect_left, bisect_right
@@ -27,7 +31,7 @@ MAX_PER_KIND: Final = 300
 PERIOD: Final = 4
 """A transfer is a repetition if it equals one of this many recent transfers on its link."""
 MAX_RARE_SHARE: Final = 0.05
-"""A shape of messages or calls is rare if it has at most this share of the traffic."""
+"""A type of message or file call is rare if it has at most this share of the traffic."""
 
 
 class Context:
@@ -39,7 +43,7 @@ class Context:
         self._observed = observed
         self._timeline = observed.timeline
         self._key_ids = sorted(key_ids)
-        self._focus = bisect_right(self._timeline, focus, key=lambda ref: ref.time)
+        self._focus = bisect_right(self._timeline, focus, key=lambda ref: ref.time)  # The first id after that time.
         # Seven eighths of the window precede the focus, unless the run begins or ends too close to it.
         first = max(0, min(self._focus - WINDOW_EVENTS * 7 // 8, len(self._timeline) - WINDOW_EVENTS))
         self.window = range(first, min(first + WINDOW_EVENTS, len(self._timeline)))
@@ -49,12 +53,12 @@ class Context:
     def included_ids(self) -> set[int]:
         all_ids = range(len(self._timeline))
         culprit = self._observed.run.culprit
-        on_key = {op.index for op in self._observed.operations.values() if culprit and op.key == culprit.key}
-        operations = [id for id in self._ids("invoke", "complete") if self._timeline[id].subject in on_key]
+        on_failing_key = {op.index for op in self._observed.operations.values() if culprit and op.key == culprit.key}
+        operations = [id for id in self._ids("invoke", "complete") if self._timeline[id].subject in on_failing_key]
         return {
             *self.window,
             *self.traffic,
-            *(id for key in self._key_ids for id in all_ids[max(0, key - NEIGHBOURS) : key + NEIGHBOURS + 1]),
+            *(id for key_id in self._key_ids for id in all_ids[max(0, key_id - NEIGHBOURS) : key_id + NEIGHBOURS + 1]),
             *self._nearest(operations, MAX_PER_KIND),
             *self._nearest(self._faults(), MAX_PER_KIND),
             *self._nearest(self._ids("role"), MAX_PER_KIND),
@@ -97,6 +101,7 @@ class Context:
         near_faults = chain.from_iterable(islice(_outwards_from(ids, id), 24) for id in faults)
         candidates = _interleave((near_focus, 4), (near_operations, 5), (rare, 3), (near_faults, 2))
 
+        # Traffic that is itself a key event comes first.
         ranked = dict.fromkeys(
             id for id in self._key_ids if isinstance(self._timeline[id].subject, Transfer | FileCall)
         )
@@ -109,9 +114,9 @@ class Context:
     def _without_repetitions(self, routine: Collection[object]) -> Iterator[int]:
         """Yield traffic ids. Skip heartbeats and retries, except for their first round after a fault or key event."""
         recent: defaultdict[object, deque[object]] = defaultdict(lambda: deque(maxlen=PERIOD))
-        breaks = {*self._key_ids, *self._faults()}
+        reset_ids = {*self._key_ids, *self._faults()}
         for id, (_, stage, subject) in enumerate(self._timeline):
-            if id in breaks:
+            if id in reset_ids:
                 recent.clear()
             if isinstance(subject, FileCall) and subject not in routine:
                 yield id
@@ -124,22 +129,29 @@ class Context:
                     yield id
 
     def _rare(self, ids: Sequence[int]) -> Iterator[int]:
-        """Return rare file system calls and peer messages, such as votes. The latest of each shape comes first."""
+        """Return rare file calls and peer messages: the latest of each type, then the second latest, and so on.
+
+        `ids` are in time order. `shape` guesses the type of an undecoded message from its first bytes.
+        """
         servers, messages = self._observed.servers.names, self._observed.network.messages
-        by_shape: defaultdict[object, list[int]] = defaultdict(list)
+        by_type: defaultdict[object, list[int]] = defaultdict(list)
         for id in reversed(ids):
             subject = self._timeline[id].subject
             if isinstance(subject, FileCall):
-                by_shape[subject.call, subject.path].append(id)
+                by_type[subject.call, subject.path].append(id)
             elif isinstance(subject, Transfer) and subject.src in servers and subject.dst in servers:
                 decoded = messages.decoded.get(subject)  # Names look like `Raft.Vote#3`, with a sequence number.
-                by_shape[decoded[0].name.partition("#")[0] if decoded else shape(messages.payload(subject))].append(id)
-        rare = [group for group in by_shape.values() if len(group) <= MAX_RARE_SHARE * len(ids)]
+                by_type[decoded[0].name.partition("#")[0] if decoded else shape(messages.payload(subject))].append(id)
+        rare = [group for group in by_type.values() if len(group) <= MAX_RARE_SHARE * len(ids)]
         return (id for turn in zip_longest(*rare) for id in turn if id is not None)
 
 
 def _outwards_from(ids: Sequence[int], middle: int, before: int = 1) -> Iterator[int]:
-    """Order the ids from `middle` outwards, with `before` earlier ones for each later one."""
+    """Order the sorted ids from `middle` outwards, with `before` earlier ones for each later one.
+
+    >>> list(_outwards_from([1, 2, 3, 4, 5, 6], middle=5, before=2))
+    [4, 3, 5, 2, 1, 6]
+    """
     split = bisect_left(ids, middle)
     return (ids[index] for index in _interleave((range(split - 1, -1, -1), before), (range(split, len(ids)), 1)))
 

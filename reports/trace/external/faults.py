@@ -1,7 +1,12 @@
-"""Determines when each fault took effect and ended, and builds the events for both.
+"""Determines when each fault took effect and ended, and builds the trace events for both.
 
-`STOPS` are the fault types that kill or pause a server. The type `stall` suspends a thread. It is unrelated to the
-*disk stall* before a power failure, during which syncs do not finish. Events get their ids later.
+These times can differ from those in the history:
+
+- A power failure is injected as a *disk stall*, during which syncs do not finish. It starts when the power fails.
+- Kills and pauses (`STOPS`) may overlap. If n1 is paused from 1 s to 3 s, and killed from 2 s to 5 s, it does not
+  resume at 3 s. Both faults end with its restart at 5 s: the kill is the *last holder* of n1.
+
+The fault type `stall` suspends a thread, and is unrelated to a disk stall. Events get their ids later.
 """
 
 from collections import defaultdict
@@ -69,15 +74,15 @@ def injected_faults(
     localized_ids: Collection[int] = (),
 ) -> list[InjectedFault]:
     """Return the faults in start order. `power_failures` maps a fault id to the time at which the power failed."""
-    by_unit: dict[int | None, Effect] = {effect.unit: effect for effect in effects}
+    effects_by_id: dict[int | None, Effect] = {effect.unit: effect for effect in effects}
     faults = []
     for span in spans(history.nemesis, effects):
         if span.detail.startswith(NO_TARGET):
             continue
-        due = (power_failures or {}).get(span.unit, span.start)
-        start = min(due, span.stop or due)
+        planned_start = (power_failures or {}).get(span.unit, span.start)
+        start = min(planned_start, span.stop or planned_start)
         fault = InjectedFault(span.unit, span.family, start, span.stop, span.targets, span.detail, start - span.start)
-        if effect := by_unit.get(span.unit):
+        if effect := effects_by_id.get(span.unit):
             fault = replace(
                 fault, location=effect.place, is_localized=effect.unit in localized_ids, losses=effect.losses
             )
@@ -90,19 +95,18 @@ def injected_faults(
 def fault_ends(faults: Sequence[InjectedFault]) -> dict[InjectedFault, list[Ref]]:
     """Map each fault to the events that end it. A paused server that is then killed recovers when the kill ends."""
     stops = sorted((fault for fault in faults if fault.family in STOPS), key=lambda fault: fault.injected)
-    # For each fault, the faults whose ends let its targets run again; and for each of those, the servers it releases.
-    holders: defaultdict[InjectedFault, list[InjectedFault]] = defaultdict(list)
-    released: defaultdict[InjectedFault, set[str]] = defaultdict(set)
+    last_holders: defaultdict[InjectedFault, list[InjectedFault]] = defaultdict(list)
+    released_servers: defaultdict[InjectedFault, set[str]] = defaultdict(set)
     for index, fault in enumerate(stops):
         for server in fault.targets:
             holder = _last_holder(fault, server, stops[index + 1 :])
-            holders[fault].append(holder)
-            released[holder].add(server)
+            last_holders[fault].append(holder)
+            released_servers[holder].add(server)
     return {
         fault: [
-            Ref(last.stop, "fault end", FaultEnd(last, tuple(sorted(released[last]))))
-            for last in dict.fromkeys(holders[fault] or [fault])
-            if last.stop is not None
+            Ref(ending_fault.stop, "fault end", FaultEnd(ending_fault, tuple(sorted(released_servers[ending_fault]))))
+            for ending_fault in dict.fromkeys(last_holders[fault] or [fault])
+            if ending_fault.stop is not None
         ]
         for fault in faults
     }

@@ -1,8 +1,14 @@
-"""Selects the key events of each kind of failure from operations, faults, roles and logs.
+"""Selects the few events that help to explain a failure of external programs, whose state is not recorded.
+
+`failure_events` applies the rule for the kind of failure. For a crash, for example, it selects the server's last kill,
+the file calls around that kill, and its last log lines and requests. `key_events` then adds the rows without which
+these would be hard to follow, such as the restart.
 
 Each rule yields pairs of an event reference and a `KeyEventReason`. Its rank is ESSENTIAL (0), IMPORTANT, RELEVANT or
-CONTEXT (3), and short outputs omit the higher numbers. The *culprit* is the operation with the invalid result. A
-*stall* is a thread suspension. A fault `is_localized` if reruns traced the failure to it.
+CONTEXT (3), and short outputs omit the higher numbers. Limits such as `[-3:]` trade detail against the table's length.
+
+The *culprit* is the operation with the invalid result. A *stall* is a thread suspension. A fault `is_localized` if
+reruns traced the failure to it. `active(faults, 0, time)` returns the faults that had begun by that time.
 """
 
 from collections import Counter
@@ -48,21 +54,21 @@ def key_events(observed: ExternalTimeline, selected: Iterable[tuple[Ref, KeyEven
     """Complete the selection with the failure, the required faults, and necessary context such as restarts."""
     if observed.failure_ref is None:
         return {}
-    keys = {observed.failure_ref: KeyEventReason("failure", ESSENTIAL)}
+    reasons = {observed.failure_ref: KeyEventReason("failure", ESSENTIAL)}
 
     def add(candidates: Iterable[tuple[Ref, KeyEventReason]]) -> None:
-        for ref, key in list(candidates):
-            if ref not in keys or key.rank < keys[ref].rank:
-                keys[ref] = key
+        for ref, reason in list(candidates):
+            if ref not in reasons or reason.rank < reasons[ref].rank:
+                reasons[ref] = reason
 
     add(selected)
     # End at the last selected operation, crash or violation. The latter two have the stage `other`.
-    until = max(ref.time for ref in keys if ref.stage in ("invoke", "complete", "other"))
+    until = max(ref.time for ref in reasons if ref.stage in ("invoke", "complete", "other"))
     add(_required_faults(observed, until))
-    faults = {fault: keys[fault.ref] for fault in observed.faults if fault.ref in keys}
+    faults = {fault: reasons[fault.ref] for fault in observed.faults if fault.ref in reasons}
     add(_recoveries(observed, faults, until))
-    add(_invocations(observed, keys))
-    return {ref: key for ref, key in keys.items() if ref.time <= until}
+    add(_invocations(observed, reasons))
+    return {ref: reason for ref, reason in reasons.items() if ref.time <= until}
 
 
 def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Collection[InjectedFault]) -> Selected:
@@ -112,8 +118,8 @@ def _pending_during_stalls(observed: ExternalTimeline, culprit: Operation) -> Se
             halfway = (stall.start + stall.stop) // 2
             pending = [op for op in on_key if op.invoked <= stall.start and (op.completed or 0) > halfway]
             for operation in pending[-1:]:
-                key = KeyEventReason("pending while the thread was suspended", IMPORTANT)
-                yield from ((refs.invocation(operation), key), (refs.outcome(operation), key))
+                reason = KeyEventReason("pending while the thread was suspended", IMPORTANT)
+                yield from ((refs.invocation(operation), reason), (refs.outcome(operation), reason))
 
 
 def _unserved_requests(observed: ExternalTimeline, since: int) -> Selected:
@@ -128,16 +134,20 @@ def _unserved_requests(observed: ExternalTimeline, since: int) -> Selected:
         waited[observed.server_of(operation)] += refs.outcome(operation).time - operation.invoked
     [(server, _)] = waited.most_common(1)
 
-    first = next(op for op in failed if observed.server_of(op) == server)
-    key = KeyEventReason("first request that was not served", ESSENTIAL)
-    yield refs.invocation(first), key
-    yield refs.outcome(first), key
+    first_unserved = next(op for op in failed if observed.server_of(op) == server)
+    reason = KeyEventReason("first request that was not served", ESSENTIAL)
+    yield refs.invocation(first_unserved), reason
+    yield refs.outcome(first_unserved), reason
 
-    faults = [fault for fault in active(observed.faults, 0, first.invoked) if server in fault.targets or not server]
+    faults = [
+        fault for fault in active(observed.faults, 0, first_unserved.invoked) if server in fault.targets or not server
+    ]
     yield from _last_faults(faults)
 
-    began = faults[-1].start if faults else first.invoked
-    new_leaders = [span for span in elections(observed, [server]) if began <= span.start <= first.invoked]
+    last_fault_start = faults[-1].start if faults else first_unserved.invoked
+    new_leaders = [
+        span for span in elections(observed, [server]) if last_fault_start <= span.start <= first_unserved.invoked
+    ]
     for leader in new_leaders[-3:]:
         yield refs.role(leader), KeyEventReason("leader change", RELEVANT)
 
@@ -187,12 +197,12 @@ def _required_faults(observed: ExternalTimeline, until: int) -> Selected:
             yield from _calls_around(observed, fault, fault.location.server)
     # Faults that ended long ago matter if shrinking could remove none, or if each prepared the next (quorum churn).
     if observed.is_minimal or observed.is_scripted:
-        key = (
+        reason = (
             KeyEventReason("required fault", IMPORTANT)
             if observed.is_minimal
             else KeyEventReason("earlier fault", CONTEXT)
         )
-        yield from ((fault.ref, key) for fault in faults[-MAX_EARLIER_FAULTS:])
+        yield from ((fault.ref, reason) for fault in faults[-MAX_EARLIER_FAULTS:])
 
 
 def _calls_around(observed: ExternalTimeline, kill: InjectedFault, server: str) -> Selected:
@@ -210,19 +220,19 @@ def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEvent
 
     An end gets the rank of its fault, so that no output shows activity on a server that still appears to be stopped.
     """
-    for fault, key in faults.items():
+    for fault, reason in faults.items():
         if fault.family in BLOCKING:
-            yield from ((end, KeyEventReason("end of a fault", key.rank)) for end in observed.fault_ends[fault])
+            yield from ((end, KeyEventReason("end of a fault", reason.rank)) for end in observed.fault_ends[fault])
     errors = (recovery_error(fault, observed.servers.logs, until) for fault in faults if fault.family in KILLS)
     for line in [*filter(None, errors)][:2]:
         yield refs.log(line), KeyEventReason("error after a restart", IMPORTANT)
 
 
-def _invocations(observed: ExternalTimeline, keys: dict[Ref, KeyEventReason]) -> Selected:
+def _invocations(observed: ExternalTimeline, selected: dict[Ref, KeyEventReason]) -> Selected:
     """Select the invocations of the selected operations. They rank higher if another key event is concurrent."""
-    for ref, key in keys.items():
+    for ref, ranked in selected.items():
         if ref.stage == "complete" and isinstance(ref.subject, int):
             invocation = refs.invocation(observed.operations[ref.subject])
-            is_concurrent = any(invocation.time < other.time < ref.time for other in keys)
-            reason = "counterexample" if ref == observed.failure_ref else key.reason
+            is_concurrent = any(invocation.time < other.time < ref.time for other in selected)
+            reason = "counterexample" if ref == observed.failure_ref else ranked.reason
             yield invocation, KeyEventReason(reason, RELEVANT if is_concurrent else CONTEXT)

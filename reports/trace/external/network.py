@@ -1,8 +1,10 @@
-"""The events for the transfers and file system calls of simulated programs.
+"""Builds the trace events for the network traffic and file system calls of simulated programs.
 
-A `Transfer` is a chunk of a TCP stream, or a datagram. It may be decoded in two ways: `_decoded` has the HTTP/1 and
-database exchanges (a request with its reply) that it completes, and `messages.decoded` the gob and gRPC messages.
-Anything else is shown as bytes. Events get their ids later.
+The simulator records `Transfer`s, which are chunks of a TCP stream or datagrams. A trace shows whole messages instead.
+For example, an SQL statement that arrives in three transfers is one `deliver` event. If the database responds at once,
+that event also shows the response.
+
+`refs` lists cheap references to all events, and `event` builds one that was selected. Events get their ids later.
 """
 
 from bisect import bisect_left, bisect_right
@@ -46,6 +48,9 @@ class Network:
         self._traffic = traffic
         self._undelivered = set(traffic.undelivered)
         self._fault_times = sorted(fault.start for fault in faults)
+
+        # The HTTP/1 and database exchanges whose request or reply each transfer completes. For gob and gRPC, see
+        # `messages.decoded`.
         self._decoded: defaultdict[Transfer, list[Exchange]] = defaultdict(list)
         for exchange in self.exchanges:
             for transfer in exchange.last_pieces:
@@ -116,15 +121,17 @@ class Network:
         )
 
     def _message(self, transfer: Transfer, offset: int, words: Collection[str]) -> Message:
+        """Describe the message that the transfer completes: as gob or gRPC fields, as raw bytes, or as an exchange."""
         if transfer not in self._decoded:
             connection = f"{transfer.connection or 'UDP'}, port {transfer.port}"
             if transfer in self.messages.decoded:
                 return _rpc_message(self.messages.decoded[transfer], connection)
             data = self.messages.payload(transfer)
             whole = transfer if data == transfer.data else replace(transfer, data=data, size=len(data))
-            if offset:  # It refers to the last piece.
+            if offset:  # `offset` counts from the start of the last piece. Make it count from the start of the message.
                 offset += max(0, whole.size - transfer.size)
             return Message(data=_payload(whole, offset), size=whole.size, connection=connection)
+
         texts = []
         for exchange in self._decoded[transfer]:
             if exchange.request and transfer.src == exchange.client:

@@ -1,4 +1,9 @@
-"""Recognizes traffic that belongs to keys other than the counterexample's."""
+"""Recognizes traffic on keys other than the failing one, so that text outputs can omit it.
+
+Suppose that the failure is on x, and a client wrote 7 to y. The protocol is unknown, so data is compared as sets of
+words. `SET y 7` and `{"key": "y"}` are on another key, and so are that client's messages during the write. Data that
+also has the word x, such as a batch, never counts.
+"""
 
 import re
 
@@ -41,7 +46,7 @@ class OtherKeys:
         return any(key in text for key in self._quoted_keys) or any(write <= words for write in self._writes)
 
     def _is_pending(self, client: str, time: int) -> bool:
-        """The instant of a completion belongs to the client's next operation."""
+        """Return whether the client was running an operation on another key, and had not yet completed it."""
         return any(op.node == client and op.invoked <= time < (op.completed or 0) for op in self._operations)
 
 

@@ -1,7 +1,11 @@
 """Selects the faults and leader changes that are most likely relevant to a counterexample.
 
-The choice is a heuristic, and only decides which rows a trace shows. `involved` are the faults that delayed a missed
-value's replication. A *stop* is a kill or a pause. `active` returns the faults that overlap an interval.
+For example, n1 acknowledges a write, a partition isolates n1, and the new leader n2 serves a stale read. Of the run's
+many faults, the trace should show that partition, and n2's election. The choice is a heuristic that only selects rows.
+
+`involved` are the faults that delayed the replication of the value that the read missed. A *stop* is a kill or a pause.
+`active(faults, start, end)` returns the faults that overlap that time. A `RoleSpan` is a period in which a server
+reported one role, and `observed.previous_roles` maps each span, in time order, to its server's previous role.
 """
 
 from collections.abc import Collection, Sequence
@@ -44,35 +48,40 @@ def elections(observed: ExternalTimeline, servers: Sequence[str]) -> list[RoleSp
     kills = [fault for fault in observed.faults if fault.family in KILLS]
     leaders = []
     last_seen = dict[str, int]()
-    for span, previous in observed.previous_roles.items():
-        since = last_seen.get(span.server, 0)
+    for span, previous_role in observed.previous_roles.items():
+        previous_span_end = last_seen.get(span.server, 0)
         last_seen[span.server] = span.end
         if span.role in PRIMARY_ROLES and (not groups or observed.groups.get(span.server) in groups):
-            has_restarted = any(span.server in kill.targets for kill in active(kills, since, span.start))
-            if previous != span.role or has_restarted:
+            has_restarted = any(span.server in kill.targets for kill in active(kills, previous_span_end, span.start))
+            if previous_role != span.role or has_restarted:
                 leaders.append(span)
     return leaders
 
 
-def _failovers(observed: ExternalTimeline, servers: Sequence[str], first: int, last: int) -> list[RoleSpan]:
+def _failovers(observed: ExternalTimeline, servers: Sequence[str], start: int, end: int) -> list[RoleSpan]:
     """Return the first and last election in the period, or else the last earlier one during an overlapping fault."""
     leaders = elections(observed, servers)
-    between = [span for span in leaders if first < span.start <= last]
-    between = [span for span in between if span is not leaders[0]] or between  # The first election is no failover.
-    during = active(observed.faults, first, last)
-    before = [span for span in leaders if any(fault.start <= span.start <= first for fault in during)]
-    return [*between[:1], *between[-1:]] or before[-1:]
+    in_period = [span for span in leaders if start < span.start <= end]
+    # The run's first election is no failover, so omit it if there are others.
+    in_period = [span for span in in_period if span is not leaders[0]] or in_period
+    overlapping_faults = active(observed.faults, start, end)
+    before_period = [
+        span for span in leaders if any(fault.start <= span.start <= start for fault in overlapping_faults)
+    ]
+    return [*in_period[:1], *in_period[-1:]] or before_period[-1:]
 
 
 def _deposing(observed: ExternalTimeline, leader: RoleSpan) -> list[InjectedFault]:
     """Return at most one fault that stopped or isolated the group's previous leader shortly before the election."""
     group = observed.groups.get(leader.server)
-    peers = (span for span in observed.previous_roles if observed.groups.get(span.server) == group)
-    earlier = [span for span in peers if span.role in PRIMARY_ROLES and span.start < leader.start]
-    if not earlier:
+    group_spans = (span for span in observed.previous_roles if observed.groups.get(span.server) == group)
+    earlier_leaders = [span for span in group_spans if span.role in PRIMARY_ROLES and span.start < leader.start]
+    if not earlier_leaders:
         return []
-    recent = active(observed.faults, min(earlier[-1].end, leader.start) - ELECTION_LAG_NS, leader.start)
-    on_old_leader = [fault for fault in recent if earlier[-1].server in fault.targets and fault.family in BLOCKING]
+    recent = active(observed.faults, min(earlier_leaders[-1].end, leader.start) - ELECTION_LAG_NS, leader.start)
+    on_old_leader = [
+        fault for fault in recent if earlier_leaders[-1].server in fault.targets and fault.family in BLOCKING
+    ]
     return _by_weight(on_old_leader)[:1]
 
 
@@ -88,30 +97,30 @@ def _suspects(
     fault during the last failover.
     """
     *others, culprit = operations
-    first, last = _extent(operations)
+    start, end = _extent(operations)
     server = observed.server_of(culprit)
-    # The start of the latest other operation, or of the culprit if that is earlier.
-    contradicted_at = min(culprit.invoked, max((op.invoked for op in others), default=culprit.invoked))
-    earlier = active(observed.faults, 0, last)
-    during = active(observed.faults, first, last)
-    recent = active(observed.faults, contradicted_at, last)
+    # A fault is recent if it was active since the last other operation began, or the culprit if that began earlier.
+    recent_since = min(culprit.invoked, max((op.invoked for op in others), default=culprit.invoked))
+    all_begun = active(observed.faults, 0, end)
+    overlapping = active(observed.faults, start, end)
+    recent = active(observed.faults, recent_since, end)
 
-    # Keep the first data loss and one other, preferably a torn write.
-    # Corruption counts at any time. Lost unsynced changes (`harms_files`) count only if they are recent.
-    losses = [fault for fault in earlier if fault.corrupts_files or (fault.harms_files and fault in recent)]
-    losses[1:] = sorted(losses[1:], key=lambda fault: "(torn" not in fault.detail)[:1]
+    # Corruption counts at any time, and lost unsynced changes (`harms_files`) only if they are recent. Keep the first
+    # data loss and one other, preferably a torn write.
+    data_losses = [fault for fault in all_begun if fault.corrupts_files or (fault.harms_files and fault in recent)]
+    data_losses[1:] = sorted(data_losses[1:], key=lambda fault: "(torn" not in fault.detail)[:1]
     stops = [fault for fault in recent if fault.family in STOPS and server in fault.targets]
-    at_failover = [fault for leader in failovers[-1:] for fault in active(during, leader.start, leader.start)]
-    implicated = [fault for fault in earlier if fault.is_localized or fault in involved]
-    likely = list(dict.fromkeys((*implicated, *losses, *stops[:1], *_by_weight(at_failover)[:1], *stops[-1:])))
+    at_failover = [fault for leader in failovers[-1:] for fault in active(overlapping, leader.start, leader.start)]
+    implicated = [fault for fault in all_begun if fault.is_localized or fault in involved]
+    likely = list(dict.fromkeys((*implicated, *data_losses, *stops[:1], *_by_weight(at_failover)[:1], *stops[-1:])))
     if len(likely) >= MIN_SUSPECTS:
         return likely[: max(MAX_SUSPECTS, len(implicated) + 1)]
 
     # Too few are likely, so fill up with other faults from that time.
-    kills = [fault for fault in earlier if fault.family in KILLS and (server in fault.targets or not server)]
+    kills = [fault for fault in all_begun if fault.family in KILLS and (server in fault.targets or not server)]
     # An old kill is a suspect only if the culprit stands alone, or no fault overlaps the counterexample.
-    last_kill = [] if others and during else kills[-1:]
-    possible = (*likely, *_by_weight(recent)[:1], *last_kill, *_by_weight(recent), *_by_weight(during))
+    last_kill = [] if others and overlapping else kills[-1:]
+    possible = (*likely, *_by_weight(recent)[:1], *last_kill, *_by_weight(recent), *_by_weight(overlapping))
     return list(dict.fromkeys(possible))[:MIN_SUSPECTS]
 
 

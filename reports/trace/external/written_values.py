@@ -1,7 +1,12 @@
-"""Selects the messages and file writes that carried the values of a counterexample.
+"""Shows where a written value went, to explain why a later read did not return it.
 
-For example, `write x 7` is acknowledged, and a later read (the *culprit*) returns 5. The traffic is searched for the
-bytes of 7, the *missed* value. Its *copies* are its first transfers to each other server.
+For example, `write x 17` is acknowledged, and a later read (the *culprit*) returns 5. The recorded messages and file
+writes are searched for the bytes of 17, the *missed* value. Its *copies* are its first transfers to each other server.
+`selected` yields the trace rows for these copies, their file writes and their syncs. `fields` yields conclusions such
+as `Value 17 at the acknowledgement: received by no other server`.
+
+The operation that the culprit contradicts is either such a write (`_missed`), or a read that had already returned 17
+(`_earlier_read`). `written(op)` is the value that an operation writes, or None for a read.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -33,6 +38,8 @@ CutLinks = Mapping[int | None, Collection[tuple[str, str]]]
 
 
 class _Read(NamedTuple):
+    """A read, and the time at which its server sent the response."""
+
     operation: Operation
     server: str
     responded: int
@@ -45,7 +52,7 @@ class WrittenValues:
         self._observed = observed
         self._culprit = culprit
         self._links = links
-        self._reader = observed.server_of(culprit)
+        self._reader = observed.server_of(culprit)  # This server sent its response at the time `_responded`.
         self._responded = observed.contacts.responded_at(self._reader, culprit) or observed.failed_at
         self._kills = [fault for fault in observed.faults if fault.family in KILLS]
         killed_at = {
@@ -67,15 +74,15 @@ class WrittenValues:
         """The path of each followed value as text, and the transfers and file writes in which it was found."""
         culprit, observed = self._culprit, self._observed
         # A cas observes its expected value.
-        seen = culprit.input[0] if culprit.f == "cas" and isinstance(culprit.input, tuple) else culprit.output
+        seen_value = culprit.input[0] if culprit.f == "cas" and isinstance(culprit.input, tuple) else culprit.output
         earlier = (op for op in observed.operations.values() if op.invoked <= observed.failed_at)
-        sources = [op for op in earlier if written(op) == seen][-1:]
+        writer_of_seen = [op for op in earlier if written(op) == seen_value][-1:]
         counterexample = observed.failure.operations if observed.failure else ()
         others = (observed.operations.get(op.index) for op in reversed(counterexample))
-        candidates = filter(None, (self._contradicted, *sources, *others))
+        candidates = filter(None, (self._contradicted, *writer_of_seen, *others))
         writes = {op.index: op for op in candidates if written(op) is not None and op != culprit}
-        trails = (self._follower.follow(op, op.node or "") for op in list(writes.values())[:MAX_FOLLOWED])
-        return list(filter(None, trails))
+        flows = (self._follower.follow(op, op.node or "") for op in list(writes.values())[:MAX_FOLLOWED])
+        return list(filter(None, flows))
 
     def blocking_faults(self) -> Iterator[InjectedFault]:
         """Yield the faults that delayed the missed value's replication to another server."""
@@ -113,6 +120,8 @@ class WrittenValues:
             yield Field(f"Value {missed.value} at the acknowledgement", "; ".join(facts))
         if missed.has_not_reached(self._reader, self._responded):
             yield Field(f"Value {missed.value} at the failure", f"not found in messages to {self._reader}")
+
+        # Find a file with the value that lost data in a kill, preferably on the server that acknowledged the write.
         losses = (
             loss
             for kill in kills
@@ -174,8 +183,8 @@ class WrittenValues:
         """Select the first transfer of the value to each server, and each server's first write and sync of it."""
         reason = f"contains the bytes of {missed.value}"
         for copy in missed.copies:
-            key = KeyEventReason(reason, IMPORTANT if copy.dst == self._reader else RELEVANT)
-            yield from ((ref, key) for ref in self._observed.network.refs_of(copy))
+            ranked_reason = KeyEventReason(reason, IMPORTANT if copy.dst == self._reader else RELEVANT)
+            yield from ((ref, ranked_reason) for ref in self._observed.network.refs_of(copy))
 
         later_kills = [kill for kill in self._kills if kill.start >= missed.write.invoked]
         for server in missed.servers:
@@ -186,16 +195,16 @@ class WrittenValues:
                 continue
 
             rank = RELEVANT if until < self._responded else CONTEXT  # The disk matters more after a kill.
-            path, write = next(iter(files.items()))
-            yield refs.file_call(write), KeyEventReason(reason, rank)
-            later = (call for call in missed.calls(server, until) if call.time >= write.time)
+            path, file_write = next(iter(files.items()))
+            yield refs.file_call(file_write), KeyEventReason(reason, rank)
+            later = (call for call in missed.calls(server, until) if call.time >= file_write.time)
             # The file may have been renamed to `path`. A sync with the path "" covers all files.
-            if syncs := [call for call in later if call.call == "sync" and call.path in (path, write.path, "")]:
+            if syncs := [call for call in later if call.call == "sync" and call.path in (path, file_write.path, "")]:
                 yield refs.file_call(syncs[0]), KeyEventReason("next sync of the file", rank)
 
-    def _last_peer_message(self, server: str, first: int, last: int) -> Selected:
+    def _last_peer_message(self, server: str, since: int, until: int) -> Selected:
         arrivals = (
-            transfer for transfer in reversed(self._observed.traffic.transfers) if first <= transfer.arrived <= last
+            transfer for transfer in reversed(self._observed.traffic.transfers) if since <= transfer.arrived <= until
         )
         from_peers = (
             transfer for transfer in arrivals if transfer.dst == server and transfer.src in self._observed.servers.names

@@ -1,8 +1,12 @@
-"""Decodes version 3 of PostgreSQL's protocol, with simple and prepared statements.
+"""Decodes version 3 of PostgreSQL's protocol into one `Request` and one `Reply` per query or execution.
 
-A client sends either a simple Query, or Parse, Bind, Describe and Execute, followed by Sync. It need not wait for
-responses, which come in order. `_awaited` has the requests that still lack theirs. Rows and command *tags*, such as
-`UPDATE 1`, accumulate until the oldest request is complete.
+A message has a type letter, a 4-byte length and a body. A client runs SQL in one of two ways:
+
+    client: Query                                 server: RowDescription, DataRow…, CommandComplete, ReadyForQuery
+    client: Parse, Bind, Describe, Execute, Sync  server: ParseComplete, BindComplete, then as above
+
+The client need not wait for responses, which come in order. `_awaited` queues the requests that still lack theirs. Rows
+and command *tags*, such as `UPDATE 1`, accumulate until the oldest request is complete.
 """
 
 import re
@@ -134,11 +138,12 @@ class Postgres:
             case b"A":  # NotificationResponse
                 body.take(4)  # The sender's process id.
                 yield Reply("NOTIFY", ((text_of(body.until()), text_of(body.until())),), is_pushed=True)
-            case _ if kind not in b"123GHKNRScdv":  # Replication begins with W.
+            # The listed types are ignored: acknowledgements, COPY, notices and login. Replication (W) is an error.
+            case _ if kind not in b"123GHKNRScdv":
                 raise UndecodableError("an unknown response")
 
     def _complete(self, tag: str, sql: str) -> None:
-        """In a pipeline, the server reports the state of the transaction only after the last statement."""
+        """Record a statement's tag. Infer the transaction state, which a pipeline reports only at its end."""
         self._tags.append(tag)
         if tag in ("BEGIN", "START TRANSACTION"):
             self._in_transaction = True
@@ -192,6 +197,7 @@ def _message(buffer: bytearray, *, has_type: bool) -> tuple[bytes, Cursor] | Non
 
 
 def _numbers(body: Cursor, size: int) -> list[int]:
+    """Read a 2-byte count, and that many integers of `size` bytes each."""
     return [body.number(size) for _ in range(body.number(2))]
 
 

@@ -1,11 +1,15 @@
-"""Groups a server's steps into activities. An activity lasts from a wake-up until the server is idle again.
+"""Splits a server's recorded execution into activities, so that source lines can be attributed to their cause.
 
-A task that waits for the disk or is suspended stays in its activity. After any other wait, the reason for its work is
-unknown, unless it then responds to a request: see `Activity.continued`.
+An *activity* lasts from a wake-up until the server is idle again. It consists of *steps*, in each of which a *task* (a
+thread or goroutine) executes lines, reads, sends or makes a file call. For example:
 
-A *task* is a thread or a goroutine. For example, a task reads a request, waits for replication, and responds after a
-peer's message has woken the server. These are two activities. The task's steps in the second are `continued` in the
-first, and the second has all its steps in `handlers`.
+    activity A: task 1 reads a request, and sends it to a peer. The server becomes idle.
+    activity B: task 2 reads the peer's reply. Task 1 executes more lines, responds, and polls for input.
+
+The response shows that task 1 was still working on the request. So its lines in B are also added to `A.continued`, and
+`B.handlers` maps the response to the task's earlier steps in both activities.
+
+A task that waits for the disk, or that a fault suspends, stays in its activity. Any other wait ends that link.
 """
 
 from collections.abc import Container, Iterable
@@ -49,7 +53,8 @@ class _Grouper:
         self._server = server
         self._accepted = accepted
         self._current: Activity | None = None
-        self._blocked: dict[int, Activity] = {}  # The activity of each task that has made a file call or was suspended.
+        # By task: the activity that it resumes after a file call or a suspension.
+        self._blocked: dict[int, Activity] = {}
         self._suspended: set[int] = set()
         self._histories: dict[int, list[tuple[Activity, Step]]] = {}
         """The steps of each task since it started or last looked for input."""
@@ -68,7 +73,8 @@ class _Grouper:
             case "poll" | "exit":  # The task looks for more input, or ends.
                 self._blocked.pop(step.task, None)
                 history = self._histories.pop(step.task, [])
-                # A goroutine that ends after its response was started for the request, as in net/rpc.
+                # The history may be one request's work if it begins with a read, or if the task exits: net/rpc starts a
+                # goroutine for each request.
                 if history and (step.kind == "exit" or history[0][1].kind == "read"):
                     self._link_response(history)
             case _:
@@ -84,6 +90,7 @@ class _Grouper:
             self._begin(step).is_start = True
 
     def _add_work(self, step: Step) -> None:
+        """Add the step to the activity in which its task blocked, or else to the current one. A read ends a startup."""
         activity = self._blocked.get(step.task) or self._current
         if activity is None or (activity.is_start and step.kind == "read"):
             activity = self._begin(step)
@@ -105,12 +112,14 @@ class _Grouper:
 
     def _link_response(self, history: list[tuple[Activity, Step]]) -> None:
         """Fill `continued` and `handlers`, if the task responded in a later activity than that of its request."""
-        request, first = history[0]
-        reads = [first] if first.kind == "read" else request.reads
-        connections = {read.connection for read in reads if read.connection in self._accepted}
+        request_activity, first_step = history[0]
+        reads = [first_step] if first_step.kind == "read" else request_activity.reads
+        request_connections = {read.connection for read in reads if read.connection in self._accepted}
         for index, (activity, step) in enumerate(history):
-            if step.kind == "send" and step.connection in connections:
-                if activity is not request:
-                    request.continued += (earlier for owner, earlier in history[:index] if owner is not request)
+            if step.kind == "send" and step.connection in request_connections:
+                if activity is not request_activity:
+                    request_activity.continued += (
+                        earlier for owner, earlier in history[:index] if owner is not request_activity
+                    )
                     activity.handlers[step] = [earlier for _, earlier in history[:index]]
                 return

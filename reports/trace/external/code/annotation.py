@@ -1,4 +1,8 @@
-"""Fills `Event.code` and `Trace.functions`, within a size limit. Key events have priority.
+"""Attaches to each event of a trace the functions that an external server executed, with their source.
+
+One delivery may run through an event loop, a parser and `handle_vote`. The first two run for every message, so
+functions are ranked by how rare their executed lines are, and `handle_vote` comes first. Size limits keep the report
+small. Events are annotated in the order of their importance, so that key events get the space first.
 
 An *activity* is a server's work from a wake-up until it is idle. `Executed` has the lines of one event within it. If
 the server read several messages at once, they share these lines, and `burst` is their number.
@@ -36,7 +40,7 @@ def with_code(trace: Trace, timeline: Sequence[Ref], attribution: Attribution) -
     """Add the executed lines to a trace whose event ids are positions in the `timeline`."""
     annotator = _Annotator(attribution.activities)
     events = {event.id: event for event in trace.events}
-    main_events: dict[Activity, int] = {}
+    activity_event_ids: dict[Activity, int] = {}
     by_priority = sorted(trace.events, key=lambda event: _priority(event, trace.failure or 0))
     for event in by_priority:
         executed = attribution.executed(timeline[event.id])
@@ -44,12 +48,12 @@ def with_code(trace: Trace, timeline: Sequence[Ref], attribution: Attribution) -
             continue
         # A wake-up, restart or resumption stands for a whole activity. Other events repeat a part of its lines.
         is_wake_up = event.kind in ("deliver", "timer") and event.node == executed.activity.server
-        is_whole = is_wake_up or event.kind == "heal"
-        if is_whole:
-            main_events.setdefault(executed.activity, event.id)
-        is_repeated = not is_whole or (executed.burst > 1 and main_events[executed.activity] != event.id)
+        covers_activity = is_wake_up or event.kind == "heal"
+        if covers_activity:
+            activity_event_ids.setdefault(executed.activity, event.id)
+        is_repeated = not covers_activity or (executed.burst > 1 and activity_event_ids[executed.activity] != event.id)
         events[event.id] = annotator.annotated(event, executed, is_repeated=is_repeated)
-    for id, cause in _senders(events, timeline, attribution, main_events):
+    for id, cause in _senders(events, timeline, attribution, activity_event_ids):
         events[id] = replace(events[id], cause=cause)
 
     with_calls = [events[event.id] for event in by_priority if events[event.id].code]
@@ -62,13 +66,13 @@ def with_code(trace: Trace, timeline: Sequence[Ref], attribution: Attribution) -
 class _Annotator:
     def __init__(self, activities: Sequence[Activity]) -> None:
         self._index = FunctionIndex()
-        self._numbers: dict[SourceFunction, int] = {}
+        self._numbers: dict[SourceFunction, int] = {}  # Each function's index in `Trace.functions`.
         self._limit = _SizeLimit(MAX_CALLS_BYTES)
         paths = [{line for step in activity.steps for line in step.lines} for activity in activities]
         distinct_paths = set(map(frozenset, filter(None, paths)))
         counts = Counter(line for path in distinct_paths for line in path)
         self._rarity = {line: log((len(distinct_paths) + 1) / count) for line, count in counts.items()}
-        """Nearly zero for the lines of a dispatch loop, which every activity executes."""
+        """A line's inverse document frequency. It is lowest for a dispatch loop, which every activity executes."""
 
     def annotated(self, event: Event, executed: Executed, *, is_repeated: bool) -> Event:
         """Add the executed functions to the event, most relevant first, unless that exceeds the size limit."""
@@ -78,12 +82,13 @@ class _Annotator:
 
         ranked = sorted(lines, key=lambda function: self._relevance(function, lines[function]), reverse=True)
         # If the last line led directly to the event, as for a file write, its function comes first.
-        if executed.ends_at_event and (last := self._index.function_at(executed.lines[-1])):
-            ranked.sort(key=lambda function: function is not last)
-            entry = executed.lines[-1]
+        if executed.ends_at_event and (last_function := self._index.function_at(executed.lines[-1])):
+            ranked.sort(key=lambda function: function is not last_function)
+            highlighted_line = executed.lines[-1]
         else:
-            entry = max(lines[ranked[0]], key=self._rarity.__getitem__)
+            highlighted_line = max(lines[ranked[0]], key=self._rarity.__getitem__)
 
+        # Number the new functions. The numbers are kept only if the calls fit within the size limit.
         unnumbered = [function for function in ranked[:MAX_CALLS] if function not in self._numbers]
         numbers = self._numbers | {function: number for number, function in enumerate(unnumbered, len(self._numbers))}
         calls = tuple(
@@ -91,7 +96,7 @@ class _Annotator:
                 function=numbers[function],
                 lines=tuple(sorted(line.number for line in lines[function])),
                 depth=min(rank, 1),  # Call stacks are not recorded, so all functions appear below the first.
-                entry=entry.number if rank == 0 else 0,
+                entry=highlighted_line.number if rank == 0 else 0,
                 is_minor=rank >= UNFOLDED_CALLS,
             )
             for rank, function in enumerate(ranked[:MAX_CALLS])
@@ -132,6 +137,7 @@ class _Annotator:
         return lines
 
     def _relevance(self, function: SourceFunction, lines: Sequence[Line]) -> tuple[bool, float]:
+        """Return a sort key. Top-level code and very short functions rank lowest, however rare their lines are."""
         is_small = function.last - function.first < SMALL_FUNCTION_LINES
         return not is_small and function.name != TOP_LEVEL, sum(self._rarity[line] for line in lines)
 
@@ -175,15 +181,18 @@ def _labeled(event: Event, executed: Executed, omitted: int) -> Event:
 
 
 def _senders(
-    events: Mapping[int, Event], timeline: Sequence[Ref], attribution: Attribution, main_events: Mapping[Activity, int]
+    events: Mapping[int, Event],
+    timeline: Sequence[Ref],
+    attribution: Attribution,
+    activity_event_ids: Mapping[Activity, int],
 ) -> Iterator[tuple[int, int]]:
     """Pair each message with the wake-up that sent it. Its own event shows only the receiver's code."""
     for event in events.values():
         subject = timeline[event.id].subject
         if event.cause is None and isinstance(subject, Transfer):
             sender = attribution.sender_of(subject)
-            if sender is not None and sender in main_events and len(sender.reads) <= 1:
-                yield event.id, main_events[sender]
+            if sender is not None and sender in activity_event_ids and len(sender.reads) <= 1:
+                yield event.id, activity_event_ids[sender]
 
 
 def _look_at(key_events: Sequence[Event]) -> tuple[int, ...]:

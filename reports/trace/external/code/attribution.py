@@ -1,7 +1,11 @@
-"""Finds the executed lines that belong to each event. Reads are matched to messages by connection and byte offset.
+"""Finds the source lines that an external server executed for each event of a trace.
 
-A *step* is one recorded action of a *task* (a thread or goroutine): executed lines, a read, a send or a file call. An
-*activity* has a server's steps from a wake-up until it is idle. A message may arrive in several transfers, and is
+Lines and network traffic are recorded separately, and this module joins them. For example, a message occupies bytes 100
+to 140 of connection 3. Its delivery gets the lines that followed the server's read of those bytes. A send or a file
+call gets the lines that preceded it. `Attribution.executed` has the rule for each kind of event.
+
+An *activity* is a server's work from a wake-up until it is idle. Each of its *steps* is one action of a *task* (a
+thread or goroutine): executed lines, a read, a send or a file call. A message may arrive in several transfers, and is
 represented by the last. `control` transfers carry no message. Connection 0 stands for UDP and the loopback.
 """
 
@@ -50,6 +54,8 @@ class Executed:
 
 
 class _Position(NamedTuple):
+    """A step, identified by its index in `activity.steps`."""
+
     activity: Activity
     offset: int
 
@@ -83,7 +89,7 @@ class Attribution:
             key: list(accumulate(piece.size for piece in stream)) for key, stream in self._streams.items()
         }
 
-        self._readers: dict[Transfer, list[Activity]] = {}
+        self._readers: dict[Transfer, list[Activity]] = {}  # The activities that read each message.
         self._sends: dict[tuple[str, int, int], _Position] = {}  # By server, connection and time.
         self._file_calls: dict[tuple[str, int], _Position] = {}  # By server and call number.
         self._positions: defaultdict[tuple[str, str], list[_Position]] = defaultdict(list)  # By server and step kind.
@@ -164,6 +170,7 @@ class Attribution:
         return set(map(self._messages.last_piece, pieces)) - self._messages.control
 
     def _message_count(self, server: str, reads: Sequence[Step]) -> int:
+        """Count the messages that these reads received. A read on connection 0 counts as one."""
         unidentified = sum(not read.connection for read in reads)
         return unidentified + sum(map(self._messages.count, self._messages_of(server, reads)))
 
@@ -174,14 +181,16 @@ class Attribution:
         server = message.dst
         activities = self._readers[message]
         reads = [read for activity in activities for read in activity.reads]
-        readers = {read.task for read in reads if message in self._messages_of(server, [read])}
-        other_readers = {read.task for read in reads if self._message_count(server, [read])} - readers
+        own_tasks = {read.task for read in reads if message in self._messages_of(server, [read])}
+        unrelated_tasks = {read.task for read in reads if self._message_count(server, [read])} - own_tasks
         steps = []
         for activity in activities:
             after_read = activity.steps[activity.steps.index(activity.reads[0]) :]
-            steps += [step for step in (*after_read, *activity.continued) if step.task not in other_readers]
-        if all(step.task in readers for step in steps if step.lines):
-            own_reads = [read for read in reads if read.task in readers]
+            steps += [step for step in (*after_read, *activity.continued) if step.task not in unrelated_tasks]
+
+        # If only the reading tasks ran, only their messages share the lines. Otherwise, all read messages do.
+        if all(step.task in own_tasks for step in steps if step.lines):
+            own_reads = [read for read in reads if read.task in own_tasks]
             return Executed(activities[-1], _lines(steps), self._message_count(server, own_reads))
         return Executed(activities[-1], _lines(steps), self._message_count(server, reads), "all threads after the read")
 
@@ -193,12 +202,16 @@ class Attribution:
         activity, task = send.activity, send.step.task
         steps = activity.steps[: send.offset]
         if any(read.task == task and read.connection == message.connection for read in activity.reads):
-            other_readers = {read.task for read in activity.reads} - {task}
-            steps = [step for step in steps if not (step.lines and step.task in other_readers)]
+            unrelated_tasks = {read.task for read in activity.reads} - {task}
+            steps = [step for step in steps if not (step.lines and step.task in unrelated_tasks)]
+
+        # Find the reads that may have led to the send. If the sender ran alone, prefer its own.
         has_other_tasks = any(step.lines and step.task != task for step in steps)
         reads = [step for step in steps if step.kind == "read"]
         if not has_other_tasks:
             reads = [read for read in reads if read.task == task] or reads
+
+        # If the request was read in an earlier activity, `handlers` has the task's steps since then.
         lines = _lines((*activity.handlers.get(send.step, ()), *steps))
         scope = "all threads before the send" if has_other_tasks else ""
         return Executed(activity, lines, self._message_count(activity.server, reads), scope)
