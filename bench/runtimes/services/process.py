@@ -1,10 +1,13 @@
-"""The program that runs a server as a real process. Its argument is a `Server` in JSON.
+"""The program that runs one server of a Python service as a real process. Its argument is a `Server` in JSON.
 
-All servers share this machine and one port, and each has its own address. So a socket that binds all addresses gets
-only that one, and the names of servers resolve as in the simulator.
+All servers share this machine, but each has its own IP address. This program patches `socket`, so that the service's
+code works as in the simulator. On s1:
 
-Servers that were written for one machine have a port each instead, and address each other as `localhost:5002`. Such an
-address is translated to that of the port's owner.
+    bind(("0.0.0.0", 5000))        binds only s1's address, so that all servers can use this port
+    connect(("s2", 5000))          connects to s2's address
+    connect(("localhost", 5002))   connects to the owner of port 5002, if each server has its own port
+
+It reports its state to the adapter (processes.py) through *marker* files next to its data directory.
 """
 
 import asyncio
@@ -81,7 +84,7 @@ def assume_identity(server: Server) -> None:
     """Give this process the name and the address of the server, by patching the `socket` module."""
     own_address = server.addresses[server.name]
     addresses: dict[Any, str] = {**server.addresses, **dict.fromkeys((None, *WILDCARD_HOSTS), own_address)}
-    port_owners = dict(zip(server.ports, server.addresses.values(), strict=False))
+    port_owners = dict(zip(server.ports, server.addresses.values(), strict=False))  # port -> IP address
 
     def translate(sock: socket.socket, address: Any, *, is_bind: bool) -> Any:
         """Replace a server name, a wildcard, or localhost with a per-server port by the server's IP address."""

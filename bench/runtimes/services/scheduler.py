@@ -1,10 +1,16 @@
 """Runs the threads of a simulated process until all are blocked, then returns control to the simulator.
 
-Code takes no simulated time, so each request would finish before the next one arrives. To make requests overlap,
-threads are stalled at seeded random points, as on a busy machine. The order of asyncio's callbacks is never changed.
+For example, a program calls `time.sleep(1)`. The patched function calls `wait`, which suspends the thread with a
+deadline. `run` sets the node's timer and returns. One simulated second later, `expire` resumes the thread. Each call of
+`run` is one *handler*: the node's reaction to a packet, timer or operation.
 
-A *handler* is the node's reaction to one packet, timer or operation. `PowerCut` is the exception that unwinds the
-threads of a killed node.
+Code takes no simulated time, which has two consequences:
+
+- Each request would finish before the next one arrives. So `turn` *stalls* threads briefly at seeded random points, as
+  on a busy machine. The order of asyncio's callbacks is never changed.
+- A busy wait would never end. So `poll` counts clock reads and similar calls, and eventually lets time pass.
+
+`PowerCut` is the exception that unwinds the threads of a killed node.
 """
 
 import asyncio
@@ -31,7 +37,7 @@ MEAN_TURNS_BETWEEN_STALLS: Final = 12
 MIN_STALL_SECONDS, MAX_STALL_SECONDS = 0.000_1, 0.01
 
 MAX_BUSY_MICROSECONDS: Final = 10_000
-"""After this many microseconds of polling in one handler, that time passes. Otherwise a busy wait would never end."""
+"""After this many microseconds of polling in one handler, the thread sleeps for that long."""
 TURN_MICROSECONDS: Final = 10
 """The microseconds of polling that each turn counts as."""
 MAX_EOF_READS: Final = 100_000
@@ -63,7 +69,7 @@ class Scheduler:
         """The turns until the next stall. At 0 or less, there are no stalls."""
         self._busy = self._empty_reads = 0
         """The microseconds of polling, and the reads at EOF, in the current handler."""
-        self._blocked_since: int | None = None
+        self._blocked_since: int | None = None  # when the main thread blocked its event loop without a timeout
         self._power_cuts = 0
         """How many more waits raise PowerCut. It is 0 until `end`."""
 
@@ -79,16 +85,20 @@ class Scheduler:
         here.machine = machine  # From now on, patched functions act on this node.
         try:
             machine.interpreter.activate()  # Swap in its copies of the program's modules.
-            if machine.folder is not None:
+            if machine.folder is not None:  # It has its own working directory.
                 machine.enter_folder()
             if machine.files is not None and machine.files.is_new:
                 machine.files.sync_initial_writes()
             self._busy = self._empty_reads = 0
             if first is not None:
                 first()
+
+            # Run the threads. `due` is the earliest deadline that one of them then waits for.
             if main.condition() or (main.due is not None and main.due <= clock):
                 main.resume()
             due = self._run_threads() if self.started else main.due
+
+            # Pass their writes, packets and deadline to the simulator.
             if not machine.dead:
                 if self.after_handler is not None:
                     self.after_handler()
@@ -179,12 +189,12 @@ class Scheduler:
             thread.due = due
             thread.condition = condition
             thread.suspend()
-        if self._power_cuts:
+        if self._power_cuts:  # `end` may have been called while the thread was suspended.
             self._power_cuts -= 1
             raise PowerCut
 
     def turn(self) -> None:
-        """Count a turn, and stall the thread if a stall is due."""
+        """Count a selector call or thread wake-up. Stall the thread if that is due, or else let the others run."""
         self._turns -= 1
         self._busy += TURN_MICROSECONDS
         if not self._turns and self._stall_random is not None:

@@ -1,4 +1,12 @@
-"""Records the lines of the system's own code that each handler runs, and the exceptions that arise there."""
+"""Records the lines of the system's own code that each handler runs, and the exceptions that arise there.
+
+    with tracer.tracing("s1", None):
+        ...  # run one of s1's handlers
+    tracer.take("s1")  # its functions and lines, and errors such as "KeyError (x) at store.py:25"
+
+It uses `sys.settrace`: Python calls `_on_call` for each new frame, and the function that this returns for each line,
+exception and return in that frame.
+"""
 
 import sys
 from asyncio import CancelledError
@@ -38,7 +46,7 @@ class _Handler:
     at_line: Callable[[str], None] | None
     entries: dict[CodeType, tuple[str, int, int]] = field(default_factory=dict)
     lines: dict[CodeType, set[int]] = field(default_factory=dict)
-    errors: dict[tuple[type, int], str] = field(default_factory=dict)
+    errors: dict[tuple[type, int], str] = field(default_factory=dict)  # descriptions by the exception's class and id
     last_error: str = ""
     uncaught: str = ""
 
@@ -104,13 +112,14 @@ class LineTracer:
     def _depth(self, frame: FrameType, handler: _Handler) -> int:
         caller = self._caller(frame)
         entry = None if caller is None else handler.entries.get(caller.f_code)
-        return 0 if entry is None else entry[2] + 1
+        return 0 if entry is None else entry[2] + 1  # the caller's depth plus one
 
     def _ends_task(self, frame: FrameType) -> bool:
         """Return whether an exception is leaving the outermost frame of the system's own code."""
         return opname[frame.f_code.co_code[frame.f_lasti]] not in _NORMAL_EXIT_OPCODES and self._caller(frame) is None
 
     def _caller(self, frame: FrameType) -> FrameType | None:
+        """Return the nearest calling frame in the system's own code, skipping libraries."""
         caller = frame.f_back
         while caller is not None and not self._is_own(caller.f_code.co_filename):
             caller = caller.f_back

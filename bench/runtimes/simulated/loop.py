@@ -1,21 +1,22 @@
-"""The loop of the simulator, which takes events from a heap in virtual time and calls their handlers.
+"""The simulator's event loop, which takes events from a heap in virtual time and calls the nodes' handlers.
+
+A handler does not act directly. It appends *outputs* (messages, timers and completed operations) to its `Host`, the
+object that holds the node's state (../nodes/host.py). For example, a server stores a value, syncs, and responds:
+
+1. `run` pops the request's MESSAGE event, and `_deliver` calls the handler.
+2. `_settle` follows every handler. This one requested a sync, so `_hold` keeps the response and pushes a SYNC event.
+3. At that event, `_synced` makes the value durable, and `_emit` pushes the response as a new MESSAGE event.
+
+Along the way, `_fire` starts any fault that waits for such an event (its *trigger*). That may kill or pause the host,
+so the code checks it again afterwards: `host.parts` (the node and its nested nodes) is empty while it is down, and
+`host.blocked` is true while it is down or paused.
 
 For speed, events are plain tuples:
 
-    (time, sequence, MESSAGE, link, message, path, sent)
-    (time, sequence, TIMER, host, name, ticket)
-    (time, sequence, SYNC, host, epoch, mark)
+    (time, sequence, MESSAGE, link, message, path, sent)   `path` selects a nested node; `sent` is the send time
+    (time, sequence, TIMER, host, name, ticket)            `ticket` tells it from older timers of that name
+    (time, sequence, SYNC, host, epoch, mark)              `epoch` counts restarts; `mark` identifies the writes
     (time, sequence, CALL, function, arguments)
-
-`path` selects a nested node, `ticket` distinguishes a timer from earlier ones of the same name, and `mark` identifies
-the writes that a sync covers.
-
-A handler does not act directly. It appends *outputs* to its host: messages, timers and completed operations. `_settle`
-then emits them, or holds them until the handler's sync is done.
-
-A `Host` (../nodes/host.py) holds one node's state. Its `parts` are the node and its nested nodes, and are empty while
-it is down. It is `blocked` while down or paused. Its `mark` is None unless the current handler has requested a sync,
-and its `epoch` counts restarts. A *trigger* starts a fault at an event, so any `_fire` may kill or pause the host.
 """
 
 import heapq
@@ -149,7 +150,7 @@ class Loop:
             kind = event[2]
             if kind == MESSAGE:
                 _, sequence, _, link, message, path, sent = event
-                if link.cuts:
+                if link.cuts:  # the faults that block the link
                     self._cut(sequence, link, message, path, sent)
                 else:
                     deliver(hosts[link.dst], link.src, message, path, sent)
@@ -222,9 +223,9 @@ class Loop:
             return
         if self._watched or self._armed or self._hooks:
             self._watch(host, event)
-        if host.mark is not None or host.held or host.blocked:
+        if host.mark is not None or host.held or host.blocked:  # `mark` is set if the handler requested a sync.
             self._hold(host, event)
-        elif not self._triggers.isdisjoint(OUTPUT_TRIGGERS):
+        elif not self._triggers.isdisjoint(OUTPUT_TRIGGERS):  # A fault may start between two outputs.
             self._release(host, host.outputs)
         elif host.outputs:
             self._emit(host, host.outputs)
@@ -254,16 +255,16 @@ class Loop:
             kind = output[0]
             if kind == SEND:
                 _, link, message, path, key = output
-                identity, n = key  # a hash of the link and the message class, and the number of such messages so far
-                key[1] = n + 1
+                identity, sent_count = key  # `identity` is a hash of the link and the message class.
+                key[1] = sent_count + 1
                 # A keyed draw: removing a fault does not change the delays of the remaining messages.
-                draw = hash((identity, n, root))
+                draw = hash((identity, sent_count, root))
                 # The low 12 bits select one of 4,096 delays. The next bits add up to a microsecond, to avoid ties.
                 due = now + delays[draw & QUANTILE_MASK] + (draw >> 12 & JITTER_MASK)
                 if self.codec is not None:
                     message = self._copied(host, message)
                 if link.faulty or link.ordered:
-                    self._send_on_link(link, message, path, identity, n, due)
+                    self._send_on_link(link, message, path, identity, sent_count, due)
                 else:
                     self._sequence += 1
                     self._heappush(self._heap, (due, self._sequence, MESSAGE, link, message, path, now))
@@ -281,14 +282,15 @@ class Loop:
         """Send a message on a faulty or FIFO link."""
         if link.faulty:
             parcel = (self._sequence + 1, message, path, self.now)
-            extras = link.copies(parcel, _type_of(message), identity, n, self._root)
-            if isinstance(extras, str):  # The message was dropped or held. Otherwise, each copy has an extra delay.
+            fate = link.copies(parcel, _type_of(message), identity, n, self._root)
+            # `fate` is "drop", "hold", or a list of extra delays: the message's own, then each duplicate's.
+            if isinstance(fate, str):
                 self._sequence += 1
-                self._pending.append((self.now, extras, link.dst, link.src, message, self.now))
+                self._pending.append((self.now, fate, link.dst, link.src, message, self.now))
                 return
-            due += extras[0]
-            for extra in extras[1:]:
-                self._push(link, message, path, due + extra, self.now)
+            due += fate[0]
+            for duplicate_delay in fate[1:]:
+                self._push(link, message, path, due + duplicate_delay, self.now)
         self._push(link, message, path, due, self.now)
 
     def _push(self, link: Link, message: Message, path: str, due: int, sent: int) -> None:
@@ -313,10 +315,10 @@ class Loop:
         if mark is None:
             return
 
-        done = self.now + pick(self._syncs, host.key, host.syncs, self._root)
+        done_at = self.now + pick(self._syncs, host.key, host.syncs, self._root)
         host.syncs += 1
-        if done > host.last_sync:
-            host.last_sync = done
+        if done_at > host.last_sync:  # A sync never finishes before an earlier one.
+            host.last_sync = done_at
         self._sequence += 1
         self._heappush(self._heap, (host.last_sync, self._sequence, SYNC, host, host.epoch, mark))
         if self._armed:
@@ -383,6 +385,7 @@ class Loop:
             self._faults.fire(trigger, _type_of(event), host)
 
     def _log_event(self, kind: str, host: Host, subject: object) -> None:
+        """Log (time, kind, node, sender, subject, send time). Only messages have a sender."""
         self._pending.append((self.now, kind, host.name, None, subject, self.now))
 
     def _flush(self) -> None:

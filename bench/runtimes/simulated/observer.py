@@ -1,11 +1,15 @@
-"""Records the state changes, messages and timers of each handler in a simulated run.
+"""Records what each handler of a simulated run did, for the trace of a failure.
+
+For example, the event log says only that s2 received a Vote. The `Observation` at that event's *position*, its index in
+the log, adds that s2 changed `term` from 1 to 2, synced and replied, and which lines it ran. `_steps_of` joins the two.
 
 This takes time and memory, so only the rerun that explains a failure is observed. The observer does not change the run
 or the hash of its event log.
 
-The overrides hook into loop.py: `_deliver` and `_handle` run a handler, and `_settle` follows it. A node is either a
-state machine with key-value storage or, if `_programs` is set, a whole *program* (a service), whose storage is a log of
-file operations. A program calls `let_go` before each sync, so one handler may reach `_settle` several times.
+The overrides hook into loop.py: `_deliver` and `_handle` run a handler with line tracing, and `_settle` then compares
+the node's state with the previous one. A node is either a state machine with key-value storage or, if `_programs` is
+set, a whole *program* (a service), whose storage is a log of file operations. A program calls `let_go` to send its
+messages before each sync, so one handler may reach `_settle` several times.
 """
 
 from collections import defaultdict
@@ -38,7 +42,7 @@ from .records import Record
 from .simulator import Simulator
 from .write_lines import WriteLines
 
-Window = tuple[float, float]
+Window = tuple[float, float]  # start and end, in nanoseconds
 
 
 class Observation(msgspec.Struct, frozen=True, gc=False):
@@ -93,8 +97,8 @@ class ObservedSimulator(Simulator):
 
     def limit_to(self, windows: Sequence[Window]) -> None:
         """Observe only these disjoint windows. The nodes have booted by now, which was observed in any case."""
-        booting = [last for first, last in windows if first <= self.now]
-        initial = (0, max([self.now, *booting]))
+        open_window_ends = [end for start, end in windows if start <= self.now]
+        initial = (0, max([self.now, *open_window_ends]))
         self._windows = (initial, *(window for window in windows if window[0] > self.now))
         self._snapshots = {initial: self._snapshots[_WHOLE_RUN]}
 
@@ -107,36 +111,39 @@ class ObservedSimulator(Simulator):
         host = self._hosts[name]
         if not host.up:
             return FinalState(name, is_up=False)
-        coming = sum(event[2] == MESSAGE and event[3].dst == name for event in self._heap) + len(host.backlog)
+        # Count the messages in flight (`event[3]` is their link), and the events queued during a pause.
+        incoming = sum(event[2] == MESSAGE and event[3].dst == name for event in self._heap) + len(host.backlog)
         waits = () if self._programs is None else tuple(self._programs.waits(host.node))
-        return FinalState(name, True, tuple(host.timers), coming, waits)
+        return FinalState(name, True, tuple(host.timers), incoming, waits)
 
     def start(self, name: str) -> None:
-        self._is_in_window()  # A window's snapshot must not see the new memory.
+        self._is_in_window()  # Take any due snapshot now, before the node gets its new memory.
         super().start(name)
 
     def kill(self, name: str, family: Family = "kill") -> None:
         """Kill a node, and record the writes that its disk loses."""
         host = self._hosts[name]
-        is_watching = self._is_in_window()
-        disk = self._disk(host)
+        is_in_window = self._is_in_window()
+        disk_before = self._disk(host)
         operations = self._histories[name].operations | self._files[name]
-        written = dict(host.disk.visible)
+        storage_before = dict(host.disk.visible)
 
         super().kill(name, family)
         self._histories[name] = FileHistory()
         disk_after = self._disk(host)
-        if is_watching:
-            disk = self._last_states[name].disk
+        if is_in_window:
+            disk_before = self._last_states[name].disk
             self._last_states[name] = replace(self._last_states[name], disk=disk_after)
 
         # The file operations that were neither lost nor torn.
         intact = {
-            key for key in self._histories[name].operations if host.disk.visible[str(key)] == written.get(str(key))
+            key
+            for key in self._histories[name].operations
+            if host.disk.visible[str(key)] == storage_before.get(str(key))
         }
         self._files[name] = {key: file for key, file in self._files[name].items() if key in intact}
         self.observations[len(self._log) - 1] = Observation(
-            changes=tuple(self._write_lines[name].added_to(differences((), disk, disk_after, stored=True))),
+            changes=tuple(self._write_lines[name].added_to(differences((), disk_before, disk_after, stored=True))),
             files=tuple(file for key, file in operations.items() if key not in intact),
         )
 
@@ -172,7 +179,7 @@ class ObservedSimulator(Simulator):
             super()._settle(host, event)
         for report in self.reports:
             if isinstance(report, InvariantBroken):
-                self._positions.setdefault(("invariant", report.monitor), position + 1)
+                self._positions.setdefault(("invariant", report.monitor), position + 1)  # just after this handler
 
     def _failed(self, host: Host, function: Callable[..., object], error: Exception) -> ContractError:
         """Record the handler's changes up to its exception. Its buffered messages are never sent."""
@@ -211,36 +218,37 @@ class ObservedSimulator(Simulator):
 
     def _observe(self, host: Host, position: int, role: str) -> None:
         """Add the handler's effects to its observation. A service's handler is observed again after each sync."""
-        before = self.observations.get(position, NOTHING)
-        is_watching = self._is_in_window()
-        files = self._new_files(host) if is_watching else ()
-        changes = self._changes(host, has_new_files=bool(files)) if is_watching else ()
-        logged = host.lines[self._log_line_counts[host.name] :] if is_watching else []
+        so_far = self.observations.get(position, NOTHING)
+        is_in_window = self._is_in_window()
+        files = self._new_files(host) if is_in_window else ()
+        changes = self._changes(host, has_new_files=bool(files)) if is_in_window else ()
+        logged = host.lines[self._log_line_counts[host.name] :] if is_in_window else []
         self._log_line_counts[host.name] = len(host.lines)
         has_synced = host.mark is not None and self._programs is None  # `mark` is set by a request to sync.
         self.observations[position] = Observation(
             role=role,
-            changes=before.changes + changes,
-            outputs=before.outputs + tuple(host.outputs),
-            synced=before.synced or has_synced,
-            after_sync=host.disk.written_after(host.mark or 0) if has_synced else before.after_sync,
-            syncs=before.syncs + tuple(self._synced_files(host)),
-            files=before.files + files,
-            output_lines=before.output_lines + self._write_lines[host.name].take_outputs(len(host.outputs)),
-            logged=before.logged + tuple(line.partition(" ")[2] for line in logged),  # without their times
+            changes=so_far.changes + changes,
+            outputs=so_far.outputs + tuple(host.outputs),
+            synced=so_far.synced or has_synced,
+            after_sync=host.disk.written_after(host.mark or 0) if has_synced else so_far.after_sync,
+            syncs=so_far.syncs + tuple(self._synced_files(host)),
+            files=so_far.files + files,
+            output_lines=so_far.output_lines + self._write_lines[host.name].take_outputs(len(host.outputs)),
+            logged=so_far.logged + tuple(line.partition(" ")[2] for line in logged),  # without their times
         )
 
     def _changes(self, host: Host, *, has_new_files: bool) -> tuple[Change, ...]:
         """Return the changes to memory and disk since the node's previous handler."""
-        known = self._last_states[host.name]
+        previous = self._last_states[host.name]
         # In the middle of a handler a program's variables cannot be seen, because its coroutines are running.
-        memory = known.memory if self._is_mid_handler and self._programs else self._frozen_memory(host)
-        disk = self._disk(host) if self._programs is None or has_new_files else known.disk
+        memory = previous.memory if self._is_mid_handler and self._programs else self._frozen_memory(host)
+        disk = self._disk(host) if self._programs is None or has_new_files else previous.disk
         self._last_states[host.name] = State(memory, disk)
-        stored = self._write_lines[host.name].added_to(differences((), known.disk, disk, stored=True))
-        return (*differences((), known.memory, memory), *stored)
+        disk_changes = self._write_lines[host.name].added_to(differences((), previous.disk, disk, stored=True))
+        return (*differences((), previous.memory, memory), *disk_changes)
 
     def _disk(self, host: Host) -> Mapping[str, object]:
+        """Return the disk as reports show it: a state machine's keys and values, or a program's files."""
         if self._programs is None:
             return dict(host.disk.visible)
         history = self._histories[host.name]
@@ -260,6 +268,7 @@ class ObservedSimulator(Simulator):
         return tuple(new.values())
 
     def _synced_files(self, host: Host) -> Iterator[FileWrite]:
+        """Yield the file operations that the handler's sync covers, and flag them so that each is yielded once."""
         files = self._files[host.name]
         if host.mark is None or not files:
             return
@@ -269,6 +278,7 @@ class ObservedSimulator(Simulator):
                 files[key] = replace(files[key], syncing=True)
 
     def _frozen_memory(self, host: Host) -> dict[str, object]:
+        """Copy the variables of the node and its nested nodes, under names such as `term` and `raft/term`."""
         seen = {id(part.instance) for part in host.parts.values()}
         return {
             f"{path}/{name}" if path else name: snapshot_of(value, seen)
@@ -303,25 +313,27 @@ class ObservedInjector(FaultInjector):
 
 def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]) -> tuple[Step, ...]:
     """Combine each logged event with its handler's effects and the step that caused it."""
-    senders: defaultdict[tuple[int, str, str], list[int]] = defaultdict(list)
-    setters: dict[tuple[str, str], int] = {}
+    send_positions: defaultdict[tuple[int, str, str], list[int]] = defaultdict(list)  # by (message id, src, dst)
+    timer_positions: dict[tuple[str, str], int] = {}  # by (node, timer name)
     steps: list[Step] = []
-    for position, (time, kind, node, src, subject, sent) in enumerate(records):
+    for position, (time, kind, node, src, subject, sent_at) in enumerate(records):
         observation = observations.get(position, NOTHING)
         cause = None
         if isinstance(subject, Message) and src is not None:
             # One message object may be sent repeatedly, so take the last step that is not after its send time.
-            sending = senders.get((id(subject), src, node), ())
-            cause = next((index for index in reversed(sending) if steps[index].time <= sent), None)
+            candidates = send_positions.get((id(subject), src, node), ())
+            cause = next((index for index in reversed(candidates) if steps[index].time <= sent_at), None)
         elif kind == "timer":
-            cause = setters.get((node, str(subject)))
+            cause = timer_positions.get((node, str(subject)))
+
+        # Remember this step as the cause of its outputs: (SEND, link, message, …) or (SET_TIMER, name, …).
         outputs = observation.outputs
         for output in outputs:
             if output[0] == SEND:
                 _, link, message, _, _ = output
-                senders[id(message), node, link.dst].append(position)
+                send_positions[id(message), node, link.dst].append(position)
             elif output[0] == SET_TIMER:
-                setters[node, output[1]] = position
+                timer_positions[node, output[1]] = position
         with_lines = zip(outputs, observation.output_lines, strict=True)
         steps.append(
             Step(
@@ -331,7 +343,7 @@ def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]
                 node=node,
                 src=src or "",
                 subject=subject,
-                sent=sent,
+                sent=sent_at,
                 caused_by=cause,
                 role=observation.role,
                 changes=observation.changes,

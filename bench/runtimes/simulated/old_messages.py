@@ -1,9 +1,11 @@
 """The `old-messages` fault: when a server sends a rare message, messages that it received earlier arrive again.
 
-A server that has just requested votes or promises is vulnerable to stale responses. `messages.duplicate` uses a short
-delay, so it rarely hits that window. Sometimes the rare message is dropped, so that only stale responses arrive.
+For example, s1 requests votes for term 5, and at once receives the votes of term 2 again. If it does not check their
+term, it becomes leader. Sometimes its request is dropped too, so that only stale responses arrive. `messages.duplicate`
+uses a short delay, so it rarely hits that window.
 
-The simulator calls `after` following each server handler, with the seed `root`. `chance` hashes its arguments to a
+The simulator calls `after` following each server handler, with the seed `root`, and carries out the returned `Replay`.
+`host.outputs` has the handler's messages as `(SEND, link, message, path, key)`. `chance` hashes its arguments to a
 fraction in [0, 1), and `effect.count` tells the report how many messages were redelivered.
 """
 
@@ -68,6 +70,7 @@ class OldMessages:
             if output[0] != SEND:
                 continue
             _, link, message, _, (identity, sent_count) = output  # both are per link and message class
+            # The fault must cover the reverse link, on which the response would arrive.
             if sent_count < RARE_THRESHOLD and (link.dst, host.name) in self.links:
                 self._pending_requests[host.name, link.dst] = type(message)
                 return self._choose(host, output, partial(chance, identity, sent_count, root, self._fault.unit))
@@ -87,25 +90,25 @@ class OldMessages:
 
     def _choose(self, host: Host, output: tuple[Any, ...], draw: Callable[..., float]) -> Replay | None:
         """Choose old messages of one class: half the time the rare message's response class, otherwise any."""
-        classes = self._received[host.name]
-        if not classes or draw(0) >= self._fault.rate:
+        by_class = self._received[host.name]
+        if not by_class or draw(0) >= self._fault.rate:
             return None
 
         # `draw(i)` is a fixed random fraction for each i, so one choice does not shift the others.
         _, link, request, _, _ = output
         response = self._response_classes.get(type(request))
-        kind = response if response in classes and draw(1) < 0.5 else [*classes][int(draw(2) * len(classes))]
+        kind = response if response in by_class and draw(1) < 0.5 else [*by_class][int(draw(2) * len(by_class))]
         paths = [path for path, part in host.parts.items() if kind in part.handlers]
         # The receiving nested node must be unambiguous. The fault's `type` may limit it to one message class.
         if len(paths) != 1 or self._fault.type not in ("", kind.__name__):
             return None
 
-        first = int(draw(3) * len(classes[kind]))
-        old = classes[kind][first : first + MAX_BURST]
-        self._effect.count += len(old)
-        loses = kind is response and (host.name, link.dst) in self.links and draw(4) < 0.5
+        first = int(draw(3) * len(by_class[kind]))
+        burst = by_class[kind][first : first + MAX_BURST]
+        self._effect.count += len(burst)
+        drops_request = kind is response and (host.name, link.dst) in self.links and draw(4) < 0.5
         delays = (int(draw(5, number) * MAX_DELAY_NS) for number in range(MAX_BURST))
-        return Replay(paths[0], [*zip(old, delays, strict=False)], output if loses else None)
+        return Replay(paths[0], [*zip(burst, delays, strict=False)], output if drops_request else None)
 
 
 class OldDatagrams:

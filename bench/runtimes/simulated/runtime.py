@@ -98,8 +98,10 @@ class Simulation(BaseRuntime[FaultInjector]):
         self._collections = rare_collections()  # a context in which the garbage collector runs less often
 
         self._hosts: dict[str, Host] = {}
-        kinds = (SteeredSimulator, _ObservedSteering) if moves else (Simulator, ObservedSimulator)
-        self._simulator = simulator = kinds[observed](
+
+        # Create the event loop. `observed` selects the second class of a pair.
+        simulator_classes = (SteeredSimulator, _ObservedSteering) if moves else (Simulator, ObservedSimulator)
+        self._simulator = simulator = simulator_classes[observed](
             self._hosts,
             derive(seed, "network"),
             network=network,
@@ -113,15 +115,17 @@ class Simulation(BaseRuntime[FaultInjector]):
             self._platform.report_to(self._assertions)
         simulator.loses_unsent = model.sockets  # `sockets` is set for services.
 
+        # Create the servers, the workload's clients, and the client for the injector's own operations.
         factories: dict[str, Callable[[], Node]] = dict(deployment.servers)
-        threads = [f"c{thread}" for thread in range(clients)]
-        factories |= dict.fromkeys(threads, deployment.client)
+        client_names = [f"c{thread}" for thread in range(clients)]
+        factories |= dict.fromkeys(client_names, deployment.client)
         if deployment.admin is not None:
             factories[ADMIN] = deployment.admin
         self._create_hosts(factories, deployment, seed, model)
         callers = {name: SimulatedClient(simulator, host) for name, host in self._hosts.items() if host.is_client}
-        self._clients = [callers[name] for name in threads]
+        self._clients = [callers[name] for name in client_names]
 
+        # Connect the fault injector.
         primitives = FaultPrimitives(
             time=simulator,
             servers=simulator,
@@ -151,7 +155,8 @@ class Simulation(BaseRuntime[FaultInjector]):
 
         nodes = [part.instance for host in self._hosts.values() for part in host.parts.values()]
         self._shared = SharedState(factories.values(), nodes, trusted=[_SPLITBRAIN_PACKAGE])
-        # The more shared objects a check must compare, the more calls of `advance` pass between checks.
+        # Checks of shared state skip 4 to 50 calls of `advance`. The numbers trade early detection for speed:
+        # the more objects it must compare, the less often it runs.
         self._check_every = min(4 + self._shared.size // 16, 50)
         self._steps_since_check = 0
 
@@ -160,7 +165,7 @@ class Simulation(BaseRuntime[FaultInjector]):
         self._collections.__enter__()
         if isinstance(self._guard, Guard):
             hold(self)
-            self._guard.lasting = True
+            self._guard.lasting = True  # `with self._guard` need not install it again.
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -340,7 +345,7 @@ class Simulation(BaseRuntime[FaultInjector]):
             try:
                 for name in self._hosts:
                     simulator.start(name)
-                while platform is not None and platform.starting:
+                while platform is not None and platform.starting:  # Run until the servers are ready.
                     later = simulator.now + MILLISECOND
                     simulator.run(later)
                     simulator.now = later

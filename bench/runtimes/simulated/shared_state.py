@@ -3,6 +3,9 @@
 In the simulator all nodes live in one process. A dict in their class or module would be shared by all servers, and
 would survive kills and runs. Constants may be shared, though. So this module records all objects that the nodes' code
 can reach, and ends a run with an error if one of them changes.
+
+For example, a handler runs `VOTES[term] = src` on a global dict. At the start, the scan went from the node's class to
+that method, found `VOTES` in its bytecode, and recorded the dict as empty. The next `check` sees the new item.
 """
 
 import builtins
@@ -31,7 +34,7 @@ _STATEFUL: Final = (Node, Collection, ContextVar, random.Random, types.SimpleNam
 
 _WRAPPERS: Final = (staticmethod, classmethod, property, functools.cached_property, functools.partial, types.MethodType)
 _WRAPPED: Final = ("__func__", "__self__", "fget", "fset", "func", "args", "keywords")
-_CACHED: Final = type(functools.cache(len))
+_CACHED: Final = type(functools.cache(len))  # the type of functions with `@cache` or `@lru_cache`
 _CODE: Final = (types.FunctionType, type, _CACHED, *_WRAPPERS)
 
 
@@ -57,6 +60,7 @@ class SharedState:
 
     def check(self) -> None:
         """Raise a ContractError that names the shared state, if any has changed."""
+        # A cache may grow, but all nodes get the same result objects, so those must not change.
         for name, cache in self._caches:
             self._queue += [(f"the cache of {name}", result) for result in _cached_results(cache)]
         self._scan()
@@ -68,7 +72,7 @@ class SharedState:
                 )
 
     def _scan(self) -> None:
-        """Snapshot the mutable state of all queued objects, and of everything reachable from them."""
+        """Search depth-first from the queued (description, object) pairs, and snapshot all mutable state found."""
         while self._queue:
             name, value = self._queue.pop()
             if isinstance(value, _IMMUTABLE) or id(value) in self._seen:
@@ -98,6 +102,7 @@ class SharedState:
         self._queue += [(name, item) for item in snapshot]
 
     def _scan_function(self, function: types.FunctionType) -> None:
+        """Track the globals that a function uses, and its defaults, attributes and closure."""
         name = function.__qualname__
         namespace = function.__globals__
         if namespace.get("__name__") in sys.stdlib_module_names and hasattr(function, "__wrapped__"):
@@ -113,12 +118,12 @@ class SharedState:
         for variable, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
             self._snapshot(f"{variable} (captured by {name})", functools.partial(_in_cell, cell))
 
-    def _scan_class(self, kind: type) -> None:
-        self._queue += [(base.__qualname__, base) for base in kind.__bases__]
-        if self._is_user_code(kind.__module__) and not issubclass(kind, Enum):
-            self._snapshot(f"an attribute of {kind.__qualname__}", functools.partial(_declared, kind))
-            for attribute in vars(kind):
-                self._track_variable(f"{kind.__qualname__}.{attribute}", vars(kind), attribute)
+    def _scan_class(self, cls: type) -> None:
+        self._queue += [(base.__qualname__, base) for base in cls.__bases__]
+        if self._is_user_code(cls.__module__) and not issubclass(cls, Enum):
+            self._snapshot(f"an attribute of {cls.__qualname__}", functools.partial(_declared, cls))
+            for attribute in vars(cls):
+                self._track_variable(f"{cls.__qualname__}.{attribute}", vars(cls), attribute)
 
     def _follow(self, namespace: dict[str, Any], dotted: tuple[str, ...]) -> None:
         """Resolve a dotted name through the user's modules, and track the first part that is not a module."""
@@ -165,11 +170,11 @@ def _in_cell(cell: types.CellType) -> Contents:
 
 def _cached_results(function: Any) -> Iterator[object]:
     """Yield a function's cached results. Only `gc.get_referents` exposes them: LRU entries, then the cache dict."""
-    parts = [part for part in gc.get_referents(function) if part is not vars(function)]
-    last = max(index for index, part in enumerate(parts) if type(part) is dict)
-    keys = {id(key) for key in parts[last]}
-    yield from (part for part in parts[:last] if id(part) not in keys)
-    yield from parts[last].values()
+    referents = [part for part in gc.get_referents(function) if part is not vars(function)]
+    cache_index = max(index for index, part in enumerate(referents) if type(part) is dict)
+    key_ids = {id(key) for key in referents[cache_index]}
+    yield from (part for part in referents[:cache_index] if id(part) not in key_ids)
+    yield from referents[cache_index].values()
 
 
 @functools.cache

@@ -1,8 +1,13 @@
 """The actions that clients and faults apply to simulated nodes, such as invoke, kill and pause.
 
-Read loop.py first, which defines the inherited state. In short, `_heap` has events as (time, sequence, kind, host or
-link, …), `_hooks` run after each server handler, and `_pending[-1]` is the latest log entry. `_platform` is set only
-for services. `unit` is a fault id, and `chance` and `pick` hash their arguments to a random value.
+For example, the fault injector blocks the messages from s1 to s2 with `cut("s1", "s2", effect)`. It ends that with
+`restore("s1", "s2", unit)`, where `unit` is the fault's id. `Simulator` inherits its state from loop.py:
+
+    _heap       future events: (time, sequence, kind, a timer's host or a message's link, …)
+    _pending    the latest log entries: (time, kind, node, sender, subject, send time)
+    _hooks      functions that run after each server handler, before its messages are sent
+    _platform   set only if the nodes are services: whole programs with sockets and files
+    _root       the seed, which `chance` and `pick` hash with their other arguments to get a random value
 """
 
 from collections.abc import Callable, Mapping
@@ -73,7 +78,7 @@ class Simulator(Loop):
 
     def invoke(self, host: Host, op: Invocation) -> None:
         """Hand an operation to a client."""
-        host.open = op.operation
+        host.open = op.operation  # the id of its pending operation
         if self._armed and op.operation >= 0:  # The injector's own operations have negative ids, and trigger nothing.
             self._faults.fire("invoke", op.f, host)
         self._log_event("invoke", host, op)
@@ -144,7 +149,7 @@ class Simulator(Loop):
         if fault.family != "old-messages":
             self._hosts[src].links[dst].disturb(fault, effect)
             return
-        if fault.delay and self._platform is None:
+        if fault.delay and self._platform is None:  # the periodic form
             self._start_redelivery(self._hosts[src].links[dst], fault, effect)
             return
         if not self._old_message_faults:
@@ -165,12 +170,12 @@ class Simulator(Loop):
         link = self._hosts[src].links[dst]
         if link.ordered and unit in link.held and link.latest >= self.now:  # a FIFO link with messages in flight
             self._recall_overtakers(link, link.held[unit])
-        if not (parcels := link.restore(unit)):
+        if not (held_messages := link.restore(unit)):
             return
 
         is_in_order = self._faults.effects[unit].family == "links.hold"
         due = self.now
-        for number, (sequence, message, path, sent) in enumerate(parcels):
+        for number, (sequence, message, path, sent) in enumerate(held_messages):
             if link.cuts and link.reliable:
                 link.drop((sequence, message, path, sent))  # Another fault still cuts the link.
                 continue
@@ -215,11 +220,11 @@ class Simulator(Loop):
 
     def _recall_overtakers(self, link: Link, held: list[Parcel]) -> None:
         """Move in-flight messages into `held` if they were sent after a held message and would overtake it."""
-        first = min(map(send_order, held))
+        first_held = min(map(send_order, held))
         events = [*self._heap]
         self._heap.clear()
         for event in events:
-            if event[2] == MESSAGE and event[3] is link and send_order(parcel := (event[1], *event[4:])) > first:
+            if event[2] == MESSAGE and event[3] is link and send_order(parcel := (event[1], *event[4:])) > first_held:
                 held.append(parcel)
             else:
                 self._heappush(self._heap, event)
@@ -243,19 +248,21 @@ class Simulator(Loop):
             self._writes = None
 
     def _count_message(self, count: PacketCount, host: Host, event: object) -> None:
-        sends = {output[1].dst: output[2] for output in host.outputs if output[0] == SEND}
-        if not sends.keys() <= count.servers.keys():  # It sends to a client.
+        """The hook of `listen`. It notifies the runner when `count` reaches its target."""
+        sends_by_receiver = {output[1].dst: output[2] for output in host.outputs if output[0] == SEND}
+        if not sends_by_receiver.keys() <= count.servers.keys():  # It sends to a client.
             count.responder = host.name
         _, _, _, src, subject, sent = self._pending[-1]
         # Count only handlers of a message from another server.
         if subject is not event or src is None or src == host.name or src not in count.servers:
             return
-        if sends.keys() == {src} and (reply := type(sends[src]).__name__) not in count.replies:
+        if sends_by_receiver.keys() == {src} and (reply := type(sends_by_receiver[src]).__name__) not in count.replies:
             count.replies.append(reply)
-        if count.record_delivery(src, host.name, sent, sends):
+        if count.record_delivery(src, host.name, sent, sends_by_receiver):
             self.reports.append(PacketArrived())
 
     def _replay_old_messages(self, host: Host, event: object) -> None:
+        """The hook of reactive `old-messages` faults: resend old messages to the host, and perhaps drop a new one."""
         _, _, _, src, subject, sent = self._pending[-1]
         received = Received(src, event, sent) if subject is event and src and isinstance(event, Message) else None
         for fault in self._old_message_faults.values():
@@ -274,9 +281,10 @@ class Simulator(Loop):
             redelivery = self._redeliveries[fault.unit] = Redelivery(fault, effect, self._hosts)
             self._hooks.insert(0, redelivery.note_responses)
             self.call(fault.delay, self._redeliver, fault)
-        link.tap(fault.unit)
+        link.tap(fault.unit)  # Its messages now pass through `_send_on_link`.
 
     def _redeliver(self, fault: Fault) -> None:
+        """Run one round of a periodic `old-messages` fault and schedule the next, unless the fault has ended."""
         if (redelivery := self._redeliveries.get(fault.unit)) is None:
             return
         self.call(fault.delay, self._redeliver, fault)
@@ -287,6 +295,7 @@ class Simulator(Loop):
         self._deliver(self._hosts[sent.link.dst], sent.link.src, sent.message, sent.path, sent.time)
 
     def _send_on_link(self, link: Link, message: Message, path: str, identity: int, n: int, due: int) -> None:
+        """Also store the message for redelivery. A response to a redelivered message crosses any partition."""
         for unit, redelivery in self._redeliveries.items():
             if unit not in link.taps:
                 continue

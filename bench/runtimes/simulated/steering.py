@@ -1,7 +1,12 @@
-"""A simulator in which a trace, or a search, decides which message arrives and which timer fires next.
+"""A simulator for model checking: the caller, not virtual time, decides which message or timer comes next.
 
-A trace is a list of *moves*, such as `s2 receives Vote from s1`. Each move is one *step*, and runs one handler. If it
-`stalls`, that handler's sync stays unfinished, so that a restart can lose its writes.
+Each decision is a `Move`, which runs one handler. A *trace* is a list of moves, and a *step* is a move's number in it:
+
+    step 1   s1 fires election                  the handler sends a Vote, which waits in an `Envelope`
+    step 2   s2 receives Vote from s1 sent=1    delivers the Vote that was sent in step 1
+
+A move also fixes the clock and the random draws that its handler sees. If it `stalls`, the handler's sync stays
+unfinished, so that a restart can lose its writes.
 
 The search (bench/model_checking/) calls `take_over`, then `begin` and `receive` or `fire` for each step. A replay calls
 `follow`, and continues as an ordinary simulation after the last move.
@@ -100,13 +105,13 @@ class SteeredSimulator(Simulator):
         self.step = 0
         self.sent: list[Envelope] = []
         self.skipped: list[int] = []
-        self.stalled: set[str] = set()
+        self.stalled: set[str] = set()  # the nodes with an unfinished sync
         self.alarms: dict[tuple[str, str], tuple[int, int]] = {}
         """The delay and the deadline of each timer, by node and name."""
         self._by_origin: defaultdict[tuple[int, str, str, str], list[Envelope]] = defaultdict(list)
         """The sent messages by (step, sender, receiver, class name), which is how a move refers to them."""
         self._move = Move("", "invokes")  # a placeholder for step 0, in which the nodes start
-        self._steered = True
+        self._steered = True  # until the trace ends
 
     def take_over(self) -> None:
         """Take control of the clocks and random generators. The nodes must have started."""
@@ -140,21 +145,23 @@ class SteeredSimulator(Simulator):
 
     def envelope_of(self, move: Move) -> Envelope | None:
         """Return the message that the move names, if it was sent and its link can deliver it now."""
-        sent = self._by_origin.get((move.sent, move.src, move.node, move.subject), [])
-        return sent[move.nth] if move.nth < len(sent) and self.may_arrive(sent[move.nth]) else None
+        envelopes = self._by_origin.get((move.sent, move.src, move.node, move.subject), [])
+        return envelopes[move.nth] if move.nth < len(envelopes) and self.may_arrive(envelopes[move.nth]) else None
 
     def may_arrive(self, envelope: Envelope) -> bool:
         """Return whether delivering the message now respects the link's guarantees (order, no loss, no duplicates)."""
         link = envelope.link
         if not link.ordered:
-            return not (link.reliable and envelope.delivered)
+            return not (link.reliable and envelope.delivered)  # Only an unreliable link duplicates messages.
+
+        # A FIFO link never repeats a message or goes back to an earlier one. If it is reliable, it also skips none.
         queue = [other for other in self.sent if other.link is link]
         index = queue.index(envelope)
-        overtakes = link.reliable and index > 0 and not queue[index - 1].delivered
-        return not overtakes and not any(other.delivered for other in queue[index:])
+        skips_previous = link.reliable and index > 0 and not queue[index - 1].delivered
+        return not skips_previous and not any(other.delivered for other in queue[index:])
 
     def may_fire(self, host: Host) -> list[str]:
-        """Return the timers that may fire next. A timer cannot overtake an earlier one with the same or less delay."""
+        """Return the timers that may fire next: those with a shorter delay than all that were set before them."""
         names: list[str] = []
         for name in sorted(host.timers, key=lambda name: host.timers[name][0]):  # in the order in which they were set
             if not names or self.alarms[host.name, name][0] < self.alarms[host.name, names[-1]][0]:
@@ -176,7 +183,7 @@ class SteeredSimulator(Simulator):
 
     def _damage_disk(self, host: Host, family: Family) -> None:
         if self._steered:
-            host.disk.crash(self._move.keeps)
+            host.disk.crash(self._move.keeps)  # the number of unsynced writes that survive
         else:
             super()._damage_disk(host, family)
 
@@ -187,6 +194,7 @@ class SteeredSimulator(Simulator):
         super()._handle(host, function, *others, last)
 
     def _emit(self, host: Host, outputs: Outputs) -> None:
+        """Store a handler's messages and timers for later moves, instead of scheduling them."""
         if not self._steered:
             super()._emit(host, outputs)
             return
@@ -204,6 +212,7 @@ class SteeredSimulator(Simulator):
         outputs.clear()
 
     def _hold(self, host: Host, event: object) -> None:
+        """Finish a requested sync (`host.mark`) at once, unless the move stalls."""
         if not self._steered or host.mark is None:
             super()._hold(host, event)
         elif self._move.stalls:

@@ -77,6 +77,7 @@ def decode(records: bytes) -> list[Change]:
     changes: list[Change] = []
     end = 0
     while end < len(records):
+        # `size` bytes follow the header. `first` to `third` are the remaining integer fields of the kind's class.
         number, kind, time, inode, first, second, third, size = _RECORD.unpack_from(records, end)
         start = end + _RECORD.size
         end = start + size

@@ -1,8 +1,13 @@
 """Records a traced machine's file changes and syncs for the failure report.
 
-A machine runs in *slices*, and one ends whenever a sync starts or finishes. So a sync is reported three times: `add`
-gets its path, `end_slice("sync_start")` replaces that entry by one with the start time, and `end_slice("sync_done")`
-adds the duration. A call `is_stopped` if a fault began just before it; such an entry is never replaced.
+A write or rename takes one call of `add`. A sync takes three calls, because the machine's *slice* (a stretch of
+execution) ends when the sync starts, and again when it finishes:
+
+    add(details, 10, …)           appends a provisional entry with the path
+    end_slice("sync_start", 12)   replaces it by an entry at time 12
+    end_slice("sync_done", 15)    sets that entry's duration, `takes`, to 3
+
+A call `is_stopped` if a fault began just before it. Such an entry stays, and the sync gets a second one.
 """
 
 from itertools import count
@@ -31,7 +36,7 @@ class FileCalls:
         """The index in `calls` of the sync in progress, unless another sync has overlapped it."""
 
     def add(self, details: bytes, time: int, *, is_stopped: bool) -> None:
-        """Record a call that the machine is about to make."""
+        """Record a call that the machine is about to make. `details` is the tracer's encoding of it."""
         step, extent = step_of(details)
         start = extent.start
         size = extent.size
@@ -45,7 +50,7 @@ class FileCalls:
         if event == "sync_start":
             pending, self._pending_sync = self._pending_sync, None
             if pending is not None and not pending.is_stopped:
-                self.calls.pop()
+                self.calls.pop()  # the provisional entry
             self._sole_sync_index = None if self._active_syncs else len(self.calls)
             self._active_syncs += 1
             path, number = (pending.path, pending.number) if pending else ("", 0)
@@ -53,10 +58,12 @@ class FileCalls:
         elif event == "sync_done":
             self._active_syncs -= 1
             self._end_sync(ended=time)
-        if self._pending_sync is not None and not self._pending_sync.is_stopped:  # It has failed, or is asynchronous.
+        # A sync that did not start by the end of its slice has failed, or is asynchronous.
+        if self._pending_sync is not None and not self._pending_sync.is_stopped:
             self._pending_sync = None
 
     def kill(self) -> None:
+        """Record that the machine was killed, which cuts short a sync in progress."""
         self._active_syncs = 0
         self._pending_sync = None
         self._end_sync(is_cut_short=True)

@@ -1,11 +1,14 @@
 """Delays or drops individual requests and responses between traced programs, without affecting other connections.
 
+For example, a `requests.delay` fault has the `type` "POST /orders". The simulated network calls `passes`, which parses
+each data packet. One message has the *kind* `POST /orders/#`, so the fault *catches* it, and holds it for
+`fault.delay`. Meanwhile, requests on other connections overtake it.
+
 It only does what a network can do to TCP: later bytes queue behind a delayed request, and a dropped request resets its
 connection.
 
-The relay calls `passes` for each data packet. A *wire* is one direction of a link, and an *end* is the number of one
-side of a connection. A message's *kind* is its request type, which a fault selects by the prefix `fault.type`. A *plain
-delay* delays a single message, on any link, by a fixed time.
+A `Wire` is one direction between two nodes, an *end* is the number of one side of a connection, and `unit` is a fault
+id. A *plain delay* is a fault that delays a single message, on any link, by a fixed time.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -50,6 +53,7 @@ class _ActiveFault:
     held: dict[int, Wire] = field(default_factory=dict)
 
     def catches(self, call: Call, kinds: Collection[str], *, is_response: bool) -> bool:
+        """Decide whether to hit a packet with these kinds of message. A fault targets requests or responses."""
         fault = self.fault
         if is_response != (fault.shape == "replies") or (call.caller, call.callee) not in self.links:
             return False
@@ -64,7 +68,7 @@ class Interceptor:
     """Implements `RequestPrimitives`. `groups` maps each server to its group."""
 
     def __init__(self, simulation: Simulation, groups: Mapping[str, str]) -> None:
-        self.kinds = RequestKinds()
+        self.kinds = RequestKinds()  # the kinds of request seen so far
         self.on_caught: Callable[[int, str], None] = lambda unit, server: None
         """Called when a fault catches a message, with the fault id and the caller (or the callee, for a client)."""
         self.on_finished: Callable[[int], None] = lambda unit: None
@@ -76,7 +80,7 @@ class Interceptor:
         self._ends: dict[int, tuple[Call, bool]] = {}
         """For each end, its connection and whether it receives the responses."""
         self._faults: dict[int, _ActiveFault] = {}
-        self._next_delay_time = 0
+        self._next_delay_time = 0  # No plain delay starts before this time.
 
     def begin(self, fault: Fault, links: Collection[tuple[str, str]], effect: Effect) -> None:
         rng = stream(self._simulation.seed, "requests", str(fault.unit))
@@ -97,20 +101,21 @@ class Interceptor:
         end = packet.receiver
         if end not in self._ends:
             return True
-        call, is_response = self._ends[end]
-        messages = call.reader.read(packet.data, from_client=not is_response)
-        if self.interrupts is not None:
-            if is_response and any(self.interrupts(call, message) for message in messages):
+        connection, is_response = self._ends[end]
+        messages = connection.reader.read(packet.data, from_client=not is_response)
+        if self.interrupts is not None:  # During the first startup, request faults do not apply.
+            if is_response and any(self.interrupts(connection, message) for message in messages):
                 wire.hold(end)
                 self._simulation.timers.call(HOLD_BEFORE_KILL_NS, wire.end_hold, end)
             return True
         if not is_response:
             for message in messages:
-                self.kinds.record(message, (call.caller, call.callee))
+                self.kinds.record(message, (connection.caller, connection.callee))
         return self._apply_faults(wire, end, messages)
 
     def _apply_faults(self, wire: Wire, end: int, messages: Collection[InFlightMessage]) -> bool:
-        call, is_response = self._ends[end]
+        """Let the first fault that catches the packet drop or hold it. Return False if it is dropped."""
+        connection, is_response = self._ends[end]
         # Data that queues behind a held message cannot be caught again.
         kinds = [] if wire.is_holding(end) else [message.kind for message in messages]
         now = self._simulation.now
@@ -119,12 +124,14 @@ class Interceptor:
             for active in self._faults.values()
             if now >= self._next_delay_time or not active.fault.is_plain_delay
         )
-        active = next((active for active in eligible if active.catches(call, kinds, is_response=is_response)), None)
+        active = next(
+            (active for active in eligible if active.catches(connection, kinds, is_response=is_response)), None
+        )
         if active is None:
             return True
 
         active.effect.count += 1
-        self.on_caught(active.fault.unit, call.caller if call.caller in self._groups else call.callee)
+        self.on_caught(active.fault.unit, connection.caller if connection.caller in self._groups else connection.callee)
         if active.fault.family == "requests.loss":
             self._finish(active)
             return False
@@ -143,5 +150,6 @@ class Interceptor:
             self._finish(active)
 
     def _finish(self, active: _ActiveFault) -> None:
+        """Report the end of a one-shot fault, which is one without a rate."""
         if not active.fault.rate:
             self.on_finished(active.fault.unit)

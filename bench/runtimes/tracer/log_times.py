@@ -31,9 +31,11 @@ class LogTimes:
     def lines(self, since: int = 0) -> Iterator[tuple[int, str]]:
         """Yield (time, text) for each non-blank line written at or after `since`."""
         with suppress(OSError), open(self._path, "rb") as file:
-            start = file.seek(self._sizes[max(0, bisect_left(self._times, since) - 1)])
+            # Skip the bytes that the log had before `since`.
+            line_start = file.seek(self._sizes[max(0, bisect_left(self._times, since) - 1)])
             for line in file:
-                index = bisect_left(self._sizes, start + 1)
-                start += len(line)
-                if line.strip() and index < len(self._times):
-                    yield self._times[index], line.decode(errors="replace").rstrip()
+                # the first size that includes the line's first byte
+                slice_index = bisect_left(self._sizes, line_start + 1)
+                line_start += len(line)
+                if line.strip() and slice_index < len(self._times):
+                    yield self._times[slice_index], line.decode(errors="replace").rstrip()

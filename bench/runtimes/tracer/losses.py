@@ -1,4 +1,8 @@
-"""Describes each file's loss in a fault, including its age and whether ext4 would have prevented it.
+"""Describes for the report what each file lost in a disk fault.
+
+For example, a server creates `wal` and does not sync its directory. If a power failure removes the file 10 s later, the
+`Loss` says "its name", with an age of 10 s. It also has `ext4_keeps`: POSIX allows this loss, but ext4 would have
+prevented it.
 
 An `Overwrite` changes a file's data. A `Relink` points a directory entry from inode `before` to `after`, where 0 means
 none. Changes are numbered in order. `survivors` has the tree after the fault, and the lost data of each inode.
@@ -28,29 +32,32 @@ def losses(server: str, visible: Tree, changes: Sequence[Change], survivors: Sur
             relinks[change.before].append(change)
             relinks[change.after].append(change)
 
-    before, after = dict(visible.walk()), dict(survivors.tree.walk())
-    for path in sorted(before | after):
+    old_inodes, new_inodes = dict(visible.walk()), dict(survivors.tree.walk())  # by path, before and after the fault
+    for path in sorted(old_inodes | new_inodes):
         descriptions: list[str] = []
         lost_changes: list[int] = []
         ext4_keeps = is_torn = has_zeros = False
 
-        if before.get(path) != after.get(path):
+        # A lost directory change: the path has vanished, has reappeared, or names another file.
+        if old_inodes.get(path) != new_inodes.get(path):
             descriptions.append("its name")
             # The lost change either unlinked the file that is now restored, or linked the one that is now missing.
-            file_relinks = relinks[after.get(path) or before[path]]
+            file_relinks = relinks[new_inodes.get(path) or old_inodes[path]]
             name = path.rpartition("/")[2]
             lost_changes += [relink.number for relink in file_relinks if relink.name == name][-1:]
             # ext4 commits directory changes in order. If the file's last one is old enough, it has them all.
-            newest = relinks[before.get(path) or after[path]][-1:]
+            newest = relinks[old_inodes.get(path) or new_inodes[path]][-1:]
             ext4_keeps = any(ages[relink.number] > EXT4_COMMIT_NS for relink in newest)
 
-        if path in after and (data := survivors.lost.get(after[path])):
-            descriptions.append(data.description)
-            lost_changes += data.changes
-            is_torn = data.is_torn and before.get(path) == after[path]
-            has_zeros = data.has_zeros
+        # Lost data in the file that now has this path.
+        if path in new_inodes and (lost_data := survivors.lost.get(new_inodes[path])):
+            descriptions.append(lost_data.description)
+            lost_changes += lost_data.changes
+            is_torn = lost_data.is_torn and old_inodes.get(path) == new_inodes[path]
+            has_zeros = lost_data.has_zeros
             ext4_keeps |= any(
-                _ext4_flushes(relink, after[path], data, survivors.tree) for relink in relinks[after[path]]
+                _ext4_flushes(relink, new_inodes[path], lost_data, survivors.tree)
+                for relink in relinks[new_inodes[path]]
             )
 
         if descriptions:

@@ -1,13 +1,17 @@
 """Puts a real directory into a state that a power failure could leave.
 
-1. Undo the unsynced changes, newest first. This recovers the durable state and the bytes of each write.
-2. Choose which changes survive (surviving_writes.py).
-3. Reapply the surviving changes.
+The directory holds all of a server's writes, synced or not. The tracer has recorded how to undo each unsynced one. For
+example, a file held `a` at its last sync, and the server then appended `b` and `c`:
+
+1. Undo the unsynced changes, newest first. This leaves `a`, and recovers the bytes `c` and `b`.
+2. Choose which changes survive (surviving_writes.py), perhaps only the first append.
+3. Reapply the surviving changes, which gives `ab`.
 
 Only the affected bytes and directory entries are touched, so the cost does not depend on file sizes.
 
-An `Overwrite` changes a file's data, and a `Relink` a directory entry. A `Tree` models the entries, by inode. `naming`
-says which entries a sync makes durable.
+Files are identified by inode. An `Overwrite` changes a file's data, and a `Relink` points a directory entry from inode
+`before` to `after`. A `Tree` is an in-memory copy of the entries, and `Names` a batch of updates to it. `naming` says
+which entries a sync makes durable.
 """
 
 import os
@@ -46,10 +50,11 @@ def cut_power(
     current = Tree()
     current.apply(Names(tuple(_entries(directory, ROOT))))
     relinks = [change for change in changes if isinstance(change, Relink)]
-    files = {inode: directory / path for path, inode in current.walk() if inode not in current.directories}
+    # Find a real path for each file's inode, even if the file has been unlinked.
+    paths = {inode: directory / path for path, inode in current.walk() if inode not in current.directories}
     for relink in relinks:
         if _is_link(removed / str(relink.number), relink.before):
-            files.setdefault(relink.before, removed / str(relink.number))
+            paths.setdefault(relink.before, removed / str(relink.number))
 
     # 1. Undo.
     durable = _before_relinks(current, relinks)
@@ -58,24 +63,24 @@ def cut_power(
     overwrites = [change for change in changes if isinstance(change, Overwrite)]
     written = {}
     for overwrite in reversed(overwrites):
-        if _can_edit(files, overwrite.file):
-            written[overwrite.number] = _undo(overwrite, files[overwrite.file])
+        if _can_edit(paths, overwrite.file):
+            written[overwrite.number] = _undo(overwrite, paths[overwrite.file])
 
     # 2. Choose.
     survivors = choose(Unsynced(durable, changes, written, naming))
 
     # 3. Reapply.
-    unwritten = [page for page in changes if isinstance(page, UnwrittenPage) and _can_edit(files, page.file)]
-    reverted = _revert_unwritten_pages(unwritten, survivors.writes, files)
+    unwritten = [page for page in changes if isinstance(page, UnwrittenPage) and _can_edit(paths, page.file)]
+    reverted = _revert_unwritten_pages(unwritten, survivors.writes, paths)
     failed = dict.fromkeys(reverted, LostData("a sync of it had failed", ()))
     for file, writes in groupby(survivors.writes, lambda write: write.file):
-        _redo(writes, files[file])
-    _rearrange_entries(directory, current, survivors.tree, files)
+        _redo(writes, paths[file])
+    _rearrange_entries(directory, current, survivors.tree, paths)
     return [*losses(directory.name, current, changes, survivors._replace(lost={**survivors.lost, **failed}), now)]
 
 
 def _revert_unwritten_pages(
-    unwritten: Sequence[UnwrittenPage], surviving_writes: Sequence[Write], files: dict[int, Path]
+    unwritten: Sequence[UnwrittenPage], surviving_writes: Sequence[Write], paths: dict[int, Path]
 ) -> set[int]:
     """Revert the pages whose sync failed to their on-disk content. Return the inodes of the files that changed.
 
@@ -84,7 +89,7 @@ def _revert_unwritten_pages(
     rewritten = {(write.file, write.start // SECTOR_BYTES) for write in surviving_writes if write.data}
     changed = set()
     for page in unwritten:
-        with files[page.file].open("r+b", buffering=0) as file:
+        with paths[page.file].open("r+b", buffering=0) as file:
             for start in range(page.start, page.start + len(page.on_disk), SECTOR_BYTES):
                 cached = os.pread(file.fileno(), SECTOR_BYTES, start)
                 on_disk = page.on_disk[start - page.start :][: len(cached)]
@@ -116,8 +121,8 @@ def _is_link(path: Path, inode: int) -> bool:
     return os.path.lexists(path) and path.lstat().st_ino == inode
 
 
-def _can_edit(files: dict[int, Path], file: int) -> bool:
-    return file in files and os.access(files[file], os.R_OK | os.W_OK)
+def _can_edit(paths: dict[int, Path], inode: int) -> bool:
+    return inode in paths and os.access(paths[inode], os.R_OK | os.W_OK)
 
 
 def _before_relinks(current: Tree, relinks: Sequence[Relink]) -> Tree | None:
@@ -156,7 +161,7 @@ def _redo(writes: Iterable[Write], path: Path) -> None:
             file.truncate(min(end, write.size))
 
 
-def _rearrange_entries(root: Path, current: Tree, target: Tree, files: dict[int, Path]) -> None:
+def _rearrange_entries(root: Path, current: Tree, target: Tree, paths: dict[int, Path]) -> None:
     """Change the directory entries under `root` from the `current` tree to the `target` tree.
 
     Files and directories pass through a temporary folder, so that they keep their inodes, modes and owners.
@@ -164,16 +169,17 @@ def _rearrange_entries(root: Path, current: Tree, target: Tree, files: dict[int,
     extra = [*_differences(current, target)]
     missing = [*_differences(target, current)]
     with TemporaryDirectory(dir=root.parent) as folder:
-        spare = Path(folder)
-        for inode in {inode for _, inode in missing if inode in files}:
-            os.link(files[inode], spare / str(inode), follow_symlinks=False)
+        staging = Path(folder)
+        # Save the files that need a new name, remove the extra entries (children first), then add the missing ones.
+        for inode in {inode for _, inode in missing if inode in paths}:
+            os.link(paths[inode], staging / str(inode), follow_symlinks=False)
         for path, inode in reversed(extra):
             if inode in current.directories:
-                (root / path).rename(spare / str(inode))
+                (root / path).rename(staging / str(inode))
             else:
                 (root / path).unlink()
         for path, inode in missing:
-            _put_back(root / path, spare / str(inode), is_directory=inode in target.directories)
+            _put_back(root / path, staging / str(inode), is_directory=inode in target.directories)
 
 
 def _differences(tree: Tree, other: Tree) -> Iterator[tuple[str, int]]:

@@ -1,8 +1,14 @@
-"""The simulated network, which routes the connections and datagrams that the tracer hands over.
+"""The simulated network between traced programs. It sets up TCP connections, delivers datagrams and applies faults.
 
-When a program connects, the tracer sends a *handover* with two sockets. The native loop then copies data between them
-in virtual time. These *ends* are numbered: `near` is the caller's, and `far` the listener's. A `Wire` is one direction
-between two nodes, and applies latency and faults. `unit` is a fault id.
+For example, when a program on n1 connects to n2:
+
+1. The tracer intercepts the call, and sends a *handover* message with two sockets (`_take_handover`). They are the
+   connection's numbered *ends*: `near` leads to the caller, and `far` to the listener.
+2. `_connect` finds the `Wire` for each direction between n1 and n2. A wire applies latency and faults.
+3. The native event loop copies data between the ends, over those wires, in virtual time.
+
+A *node* has a name and an address. A *machine* is a numbered group of programs; a server's and a client worker's may
+share an address. `unit` is a fault id.
 """
 
 import hashlib
@@ -84,7 +90,7 @@ class Relay:
         self._senders: dict[tuple[bytes, bytes], int] = {}
         """The machine of each socket that has sent a datagram. A worker may have the address of a server."""
         self._without_power: set[str] = set()
-        self._localhost_owners: dict[bytes, str] = {}
+        self._localhost_owners: dict[bytes, str] = {}  # nodes by packed port
 
         self.contacts = Contacts(
             self._loop, {name: int.from_bytes(address) for name, address in self._addresses.items()}
@@ -183,6 +189,7 @@ class Relay:
         self._loop.close_network()
 
     def _wire(self, src: str, dst: str) -> Wire:
+        """Return the wire from `src` to `dst`, creating it on first use."""
         if (src, dst) not in self._wires:
             latencies = None if src == dst else stream(self._seed, "latency", src, dst)
             traffic = self._traffic if self._trace and src != dst else None
@@ -194,18 +201,21 @@ class Relay:
                 self._wires[src, dst].set_power(False)
         return self._wires[src, dst]
 
-    def _take_handover(self, machine: int, sent: int) -> None:
+    def _take_handover(self, machine: int, sent_at: int) -> None:
+        """Receive and handle one message that the tracer has sent for this machine."""
         message, descriptors, _, _ = socket.recv_fds(self._handover_socket, _HANDOVER.size, 2)
         handover = _Handover(*_HANDOVER.unpack(message))
         if handover.kind == _CONNECTION:
-            self._connect(handover, descriptors, machine, sent)
+            self._connect(handover, descriptors, machine, sent_at)
         elif handover.kind == _PORT_QUERY:  # Does a connection still use `own_port`? Any byte means yes.
             if self._loop.is_in_use(int.from_bytes(handover.host), int.from_bytes(handover.own_port)):
                 os.write(descriptors[0], b"!")
             os.close(descriptors[0])
             self._loop.wake(machine)
         elif handover.kind == _DATAGRAM:
-            self._send_datagram(handover, self._handover_socket.recv(handover.size, socket.MSG_WAITALL), machine, sent)
+            self._send_datagram(
+                handover, self._handover_socket.recv(handover.size, socket.MSG_WAITALL), machine, sent_at
+            )
         else:
             self._loop.set_options(self._handover_socket.recv(handover.size, socket.MSG_WAITALL))
 
@@ -216,7 +226,7 @@ class Relay:
             return src, self._localhost_owners.get(handover.port, src)
         return src, self._names.get(handover.address, "")
 
-    def _connect(self, handover: _Handover, descriptors: list[int], machine: int, sent: int) -> None:
+    def _connect(self, handover: _Handover, descriptors: list[int], machine: int, sent_at: int) -> None:
         """Register a connection and start its handshake. Connections to addresses outside the run are refused."""
         src, dst = self._nodes_of(handover)
         near, far = handover.end, handover.end + 1
@@ -233,45 +243,48 @@ class Relay:
             source = handover.host if handover.address[0] != _LOOPBACK_OCTET else socket.inet_aton("127.0.0.1")
             self._capture.connect((near, source, src_port), (far, handover.address, dst_port))
 
-        host = int.from_bytes(handover.host)
+        near_host = int.from_bytes(handover.host)
         far_host = int.from_bytes(self._addresses.get(dst, b""))
-        listener = self._machines[dst].number if dst in self._machines else None
+        far_machine = self._machines[dst].number if dst in self._machines else None
+        # Each end is (number, address, port, descriptor, outgoing wire, machine).
         self._loop.dial(
-            (near, host, src_port, descriptors[0], self._wire(src, dst).number, machine),
-            (far, far_host, dst_port, descriptors[1], self._wire(dst, src).number, listener),
+            (near, near_host, src_port, descriptors[0], self._wire(src, dst).number, machine),
+            (far, far_host, dst_port, descriptors[1], self._wire(dst, src).number, far_machine),
             handover.size,
-            sent,
+            sent_at,
         )
 
-    def _send_datagram(self, handover: _Handover, packet: bytes, machine: int, sent: int) -> None:
+    def _send_datagram(self, handover: _Handover, packet: bytes, machine: int, sent_at: int) -> None:
         """Schedule a datagram's delivery. If no socket accepts it, send back an ICMP error."""
         src, dst = self._nodes_of(handover)
         self._senders[handover.host, handover.own_port] = machine
         route = Route(machine, dst, socket.inet_ntoa(handover.address), int.from_bytes(handover.port))
         self.contacts.record_attempt(src, route)
         is_traced = self._trace and dst not in ("", src)
-        number = self._traffic.datagram_sent(src, dst, packet, sent) if is_traced else None
+        log_number = self._traffic.datagram_sent(src, dst, packet, sent_at) if is_traced else None
 
         def deliver() -> None:
             if self._capture is not None:
                 self._capture.datagram(packet)
             if self._tracer.deliver(self._addresses[dst], packet):
-                if number is not None:
-                    self._traffic.datagram_delivered(number)
+                if log_number is not None:
+                    self._traffic.datagram_delivered(log_number)
                 self.contacts.record_datagram(src, route)
                 self._machines[dst].wake()
+                # The receiving socket may belong to a worker at the server's address.
                 self._loop.wake(self._senders.get((self._addresses[dst], handover.port), machine))
             else:
                 error = port_unreachable(packet)
                 self._wire(dst, src).send_datagram(error, self._timers.now, partial(report, error))
 
         def report(response: bytes) -> None:
+            """Deliver an ICMP error or a DNS response to the sender."""
             if self._capture is not None:
                 self._capture.datagram(response)
             self._tracer.deliver(handover.host, response)
             self._loop.wake(machine)
 
         if self.name_server is not None and (handover.address, handover.port) == DNS_ENDPOINT:
-            self._wire(src, src).send_datagram(packet, sent, partial(report, self.name_server.respond(src, packet)))
+            self._wire(src, src).send_datagram(packet, sent_at, partial(report, self.name_server.respond(src, packet)))
         elif dst:
-            self._wire(src, dst).send_datagram(packet, sent, deliver)
+            self._wire(src, dst).send_datagram(packet, sent_at, deliver)

@@ -1,10 +1,18 @@
-"""Randomly chooses which of a disk's unsynced changes survive a fault, without performing I/O.
+"""Randomly chooses which of a disk's unsynced changes survive a fault. power_cut.py applies the choice to real files.
+
+For example, a server writes `state.tmp` and renames it to `state`, without a sync. That is one data change
+(`Overwrite`) and several directory changes (`Relink`). If only the directory changes survive, `state` is empty.
+
+To reach such cases quickly, a disk's power failures cycle through loss patterns. `turn` is the position in the cycle:
+
+    turn                     0     1     2     3     4     …
+    directory changes kept   none  all   some  none  all   (period 3)
+    data kept                none  some  some  some  none  (period 4)
+
+A `Relink` points a directory entry (a *name*) from inode `before` to `after`, where 0 means none. A *piece* is the part
+of a write within one sector (sectors.py).
 
 tests/bench/runtimes/tracer/test_real_file_systems.py compares the results with ext4, XFS and Btrfs.
-
-An `Overwrite` changes a file's data. A `Relink` points a directory entry (a *name*) from inode `before` to `after`,
-where 0 means none. `turn` counts power failures, and selects a pattern: `turn % 3` keeps none, all or some of the
-directory changes, and a multiple of 4 loses all data.
 """
 
 from collections import defaultdict
@@ -44,6 +52,8 @@ class LostData(NamedTuple):
 
 
 class Survivors(NamedTuple):
+    """The disk after the fault: its directory tree, the writes to reapply, and the lost data."""
+
     tree: Tree
     writes: Sequence[Write]
     lost: Mapping[int, LostData]
@@ -57,7 +67,7 @@ class Unsynced:
     durable: Tree
     changes: Sequence[Change]
     written: Mapping[int, Write]
-    naming: SyncScope
+    naming: SyncScope  # which directory changes a sync makes durable
 
     def after_kill(self, family: Family, draw: Callable[..., float]) -> Survivors:
         """Keep or lose whole writes, using the same disk model as services."""
@@ -74,18 +84,20 @@ class Unsynced:
     ) -> Survivors:
         """Choose the surviving directory changes and sectors separately, because data bypasses the journal.
 
-        Successive values of `turn` select different loss patterns, so that a few power failures cover them all.
         `is_legacy` reproduces the choices of earlier releases.
         """
+        # 1. Choose the directory changes.
         reorders = self.naming == SyncScope.FILE  # like Btrfs, where changes may persist out of order
         tree, has_lost_names = self._surviving_tree(random, turn, reorders=reorders and not is_legacy)
 
+        # 2. Choose the pieces of data.
         files = self._pieces(holes=reorders and random.random() < HOLE_PROBABILITY)
         survivors: list[SectorChange] = []
         if turn % TOTAL_LOSS_PERIOD != 0:
             survivors = choose_survivors([*files.values()], random, may_keep_all=has_lost_names and not is_legacy)
         survivors_by_file = {file: [*group] for file, group in groupby(survivors, lambda piece: piece.write.file)}
 
+        # 3. For each file, perhaps add zeros, and describe its loss.
         writes = []
         lost = {}
         for file, (size, pieces) in files.items():
@@ -105,8 +117,8 @@ class Unsynced:
     def _surviving_tree(self, random: Random, turn: int, *, reorders: bool) -> tuple[Tree, bool]:
         """Keep none, all or some of the directory changes. Return the tree, and whether a change was dropped."""
         disk = self._model_disk({}, splits_moves=reorders)
-        count = (0, disk.unsynced, random.randint(0, disk.unsynced))[turn % 3]
-        survives = [index < count for index in range(disk.unsynced)]
+        kept_count = (0, disk.unsynced, random.randint(0, disk.unsynced))[turn % 3]
+        survives = [index < kept_count for index in range(disk.unsynced)]
         if reorders:
             random.shuffle(survives)
         disk.crash_keeping(survives)
@@ -122,13 +134,15 @@ class Unsynced:
         return files
 
     def _removed_files(self) -> set[int]:
-        """Return the inodes of unlinked files. Btrfs drops them from its log, undoing their syncs' effect on names."""
+        """Return the inodes of unlinked files. Btrfs drops them from its log, so their syncs made no name durable."""
         relinks = [change for change in self.changes if isinstance(change, Relink)]
-        renames = {change.number for change in relinks if change.after}
-        return {change.before for change in relinks if change.number not in renames and not change.was_directory}
+        linking_changes = {change.number for change in relinks if change.after}
+        return {
+            change.before for change in relinks if change.number not in linking_changes and not change.was_directory
+        }
 
     def _model_disk(self, written: Mapping[int, Write], *, splits_moves: bool = False) -> Disk:
-        """Build a model disk from the durable tree, and apply the directory changes, the syncs and `written`.
+        """Replay the directory changes, the syncs and `written` on an in-memory disk, which tracks what is durable.
 
         With `splits_moves`, a file moved to another directory may also remain in the old one, as on Btrfs.
         """
@@ -138,19 +152,19 @@ class Unsynced:
         log.synced_all()
         disk.finish(disk.mark())  # `mark` starts a sync, and `finish` completes it.
 
-        forgotten = self._removed_files() if self.naming == SyncScope.FILE else ()
+        unlinked = self._removed_files() if self.naming == SyncScope.FILE else ()
         for number, group in groupby(self.changes, lambda change: change.number):
-            change, *others = group
+            change, *others = group  # The `Relink`s of a rename share one number.
             if isinstance(change, Relink):
                 relinks = [item for item in (change, *others) if isinstance(item, Relink)]
                 entries = [Entry(it.directory, it.name, it.after, self.durable.kind_of(it.after)) for it in relinks]
                 is_move = change.directory != relinks[-1].directory and not change.after and not change.was_directory
                 if splits_moves and is_move:
                     source, target = entries
-                    log.name(source, after=log.name(target))
+                    log.name(source, after=log.name(target))  # The removal survives only if the new name does.
                 else:
                     log.name(*entries)
-            elif isinstance(change, Sync) and change.inode not in forgotten:
+            elif isinstance(change, Sync) and change.inode not in unlinked:
                 disk.finish(disk.mark(log.to_sync(change.inode, with_path=self.naming == SyncScope.FILE)))
             elif number in written:
                 log.write(*written[number])
@@ -158,6 +172,7 @@ class Unsynced:
 
 
 def _log_of(disk: Disk) -> FileLog:
+    """Return a file system view of the disk. Its `name` method changes directory entries atomically."""
     return FileLog(NodeStorage(disk, "", sync=lambda: None))
 
 

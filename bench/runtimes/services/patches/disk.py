@@ -1,13 +1,15 @@
 """Replaces file functions, to record changes in the node's directory and reject changes elsewhere.
 
-Calls act on real files. `machine.files`, which clients lack, also logs each change, so that a kill can lose the
-unsynced ones. It identifies a file by an inode-like *file number*. install.py installs the tables at the end.
+Calls act on real files, and are also logged, so that a kill can lose the unsynced changes. Most replacements take the
+same three steps. For `os.remove("wal")`:
 
-- `require_writable` returns the absolute path of a *tracked* file, one in the node's directory. It returns "" for a
-  temporary file or /dev/null, and raises for other paths.
-- Descriptors above `DESCRIPTOR_BASE` are simulated, such as those of sockets.
-- `machine.raw_descriptors` are closed at a kill. A descriptor leaves that set once a file object owns it.
-- `machine.assertions` is the file to which the Antithesis SDK writes.
+1. `require_writable` returns the absolute path, because the file is *tracked*: it is in the node's directory. It would
+   return "" for a temporary file or /dev/null, and raise for any other path.
+2. The real function removes the file.
+3. `machine.files`, which clients lack, logs the removal. It identifies a file by an inode-like *file number*.
+
+Descriptors above `DESCRIPTOR_BASE` are simulated, such as those of sockets. `machine.raw_descriptors` has the real ones
+that no file object owns, to close them at a kill. install.py installs the tables at the end.
 """
 
 import builtins
@@ -46,27 +48,28 @@ def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: An
     """As `open`."""
     if isinstance(file, int) and file > DESCRIPTOR_BASE:
         return buffered(partial(RawFile, machine.network, file), mode, *args, **kwargs)
-    if machine.assertions is not None and machine.assertions.is_named(file):
+    if machine.assertions is not None and machine.assertions.is_named(file):  # the Antithesis SDK's output file
         return machine.assertions.hold(REAL_OPEN(machine.assertions.real_path(), mode, *args, **kwargs))
-    if not isinstance(mode, str) or not set(mode) & set("wax+"):
+    if not isinstance(mode, str) or not set(mode) & set("wax+"):  # read-only, or invalid
         opened = REAL_OPEN(redirect_proc(machine, file), mode, *args, **kwargs)
         machine.raw_descriptors.discard(opened.fileno())
         return opened
     if file in (1, 2, "/dev/stdout", "/dev/stderr"):
         return buffered(lambda *_: ReopenedOutput(machine), mode, *args, **kwargs)
 
-    path = "" if isinstance(file, int) else require_writable(machine, file)
+    # A real file is opened for writing. Watch it if its path or descriptor is one of the node's.
+    tracked = "" if isinstance(file, int) else require_writable(machine, file)
     opened = REAL_OPEN(file, mode, *args, **kwargs)
     machine.raw_descriptors.discard(opened.fileno())
     files = machine.files
-    if files is not None and (path or files.number_of(opened.fileno()) is not None):
+    if files is not None and (tracked or files.number_of(opened.fileno()) is not None):
         opener = args[5] if len(args) > 5 else kwargs.get("opener")
-        if path and opener is None:  # Otherwise, `os.open` has created the descriptor and set its flag.
+        if tracked and opener is None:  # Otherwise, `os.open` has created the descriptor and set its flag.
             files.clear_sync_flag(opened.fileno())
         file = files.synchronous(opened.fileno())  # its file number, if it was opened with O_SYNC or O_DSYNC
         if file is not None:
             opened = buffered(partial(synchronous, machine, file, opened), mode, *args, **kwargs)
-        files.opened(path, opened.fileno(), opened)
+        files.opened(tracked, opened.fileno(), opened)
     return opened
 
 
@@ -101,14 +104,14 @@ def _duplicate(machine: Machine, fd: int) -> int:
     """As `os.dup`."""
     if fd > DESCRIPTOR_BASE:
         return int(machine.network.new_descriptor(machine.network.endpoint_of(fd)))
-    number = REAL_DUP(fd)
-    machine.raw_descriptors.add(number)
+    new_fd = REAL_DUP(fd)
+    machine.raw_descriptors.add(new_fd)
     if machine.files is not None and machine.files.number_of(fd) in machine.files.open:
-        machine.files.clear_sync_flag(number)
-        machine.files.opened("", number, None)
+        machine.files.clear_sync_flag(new_fd)
+        machine.files.opened("", new_fd, None)
         if machine.files.synchronous(fd) is not None:
-            machine.files.make_synchronous(number)
-    return number
+            machine.files.make_synchronous(new_fd)
+    return new_fd
 
 
 def _flock(machine: Machine, fd: Any, operation: int) -> None:
@@ -145,9 +148,9 @@ def _wrap_write(real: Callable[..., Any]) -> Callable[..., Any]:
         files = machine.files
         if files is not None:
             has_sync_flag = len(args) > 1 and args[1] & SYNC_WRITE_FLAGS  # pwritev(fd, buffers, offset, flags)
-            file = files.number_of(fd) if has_sync_flag else files.synchronous(fd)
-            if file is not None:
-                machine.sync(file)
+            number_to_sync = files.number_of(fd) if has_sync_flag else files.synchronous(fd)
+            if number_to_sync is not None:
+                machine.sync(number_to_sync)
         return result
 
     return replacement
@@ -158,30 +161,32 @@ SYNC_WRITE_FLAGS: Final = getattr(os, "RWF_DSYNC", 0) | getattr(os, "RWF_SYNC", 
 
 def _sync(machine: Machine, fd: Any) -> None:
     """As `os.fsync`."""
-    number = fd if isinstance(fd, int) else fd.fileno()
+    descriptor = fd if isinstance(fd, int) else fd.fileno()
     if machine.files is not None:  # a client has only temporary files
-        if S_ISREG(REAL_FSTAT(number).st_mode):
-            machine.files.changed(f"/proc/self/fd/{number}")  # It may have been opened by unpatched code.
-        machine.sync(machine.files.number_of(number))
+        if S_ISREG(REAL_FSTAT(descriptor).st_mode):
+            machine.files.changed(f"/proc/self/fd/{descriptor}")  # It may have been opened by unpatched code.
+        machine.sync(machine.files.number_of(descriptor))
 
 
-# Names
+# Directory entries and metadata
 
 
-def _wrap_path_change(real: Callable[..., Any], note: Callable[..., None], paths: int = 1) -> Callable[..., Any]:
-    """Build the replacement for a function that changes its first `paths` arguments. `note` records the change."""
+def _wrap_path_change(real: Callable[..., Any], record: Callable[..., None], path_count: int = 1) -> Callable[..., Any]:
+    """Build the replacement for a function that changes `path_count` paths. `record` logs the change."""
 
     def replacement(machine: Machine, *args: Any, **kwargs: Any) -> Any:
         args += tuple(kwargs.pop(name) for name in ("path", "src", "dst") if name in kwargs)
-        folders = (kwargs.get("src_dir_fd", kwargs.get("dir_fd")), kwargs.get("dst_dir_fd"))
-        if not os.path.lexists(absolute_path(args[0], folders[0])):
+        dir_fds = (kwargs.get("src_dir_fd", kwargs.get("dir_fd")), kwargs.get("dst_dir_fd"))
+        if not os.path.lexists(absolute_path(args[0], dir_fds[0])):
             return real(*args, **kwargs)  # an error that changes nothing
-        changed = [require_writable(machine, path, folder) for path, folder in zip(args[:paths], folders, strict=False)]
+        tracked = [
+            require_writable(machine, path, dir_fd) for path, dir_fd in zip(args[:path_count], dir_fds, strict=False)
+        ]
         result = real(*args, **kwargs)
-        if machine.files and all(changed):
-            note(machine.files, *changed)
-        elif machine.files and paths == 2:
-            _moved_across(machine, machine.files, *changed)
+        if machine.files and all(tracked):
+            record(machine.files, *tracked)
+        elif machine.files and path_count == 2:
+            _moved_across(machine, machine.files, *tracked)
         return result
 
     return replacement

@@ -62,12 +62,12 @@ class Patches:
         self._attributes: list[tuple[Any, str, Any, Any]] = []
         """(object, attribute name, real value, wrapper) for each patch. `_dict_entries` has the same form."""
         self._dict_entries: list[tuple[dict[str, Any], str, Any, Function]] = []
-        self._searched: set[str] = set()
-        for table in PATCH_MODULES:
-            for module, functions in getattr(table, "FUNCTIONS", {}).items():
+        self._searched: set[str] = set()  # module names
+        for patch_module in PATCH_MODULES:
+            for module, functions in getattr(patch_module, "FUNCTIONS", {}).items():
                 self._add_functions(module, functions)
-            for (kind, name), replacement in getattr(table, "METHODS", {}).items():
-                self._add_method(kind, name, replacement)
+            for (cls, name), replacement in getattr(patch_module, "METHODS", {}).items():
+                self._add_method(cls, name, replacement)
         self._add_method(SourceFileLoader, "exec_module", self._execute)
         # Code such as `shutil` tests `os.stat in os.supports_fd`, which must hold for the wrapper too.
         for functions in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks):
@@ -94,6 +94,7 @@ class Patches:
             set_attribute(holder, name, wrapper)
 
     def _add_functions(self, module: ModuleType, functions: dict[str, Replacement]) -> None:
+        """Create the wrappers. `_search` later finds where to put them, including in `module` itself."""
         for path, simulated in functions.items():
             name, _, method = path.partition(".")  # "run", or "Loop.__init__"
             real = vars(module).get(name)
@@ -103,14 +104,14 @@ class Patches:
                 wrapper = _wrap(real, simulated)
                 self._wrappers_by_id[id(real)] = wrapper if isinstance(real, FunctionType) else _Builtin(wrapper)
 
-    def _add_method(self, kind: type, name: str, simulated: Replacement) -> None:
-        real = next(vars(base)[name] for base in kind.__mro__ if name in vars(base))
-        make = _wrap_class_method if isinstance(real, ClassMethodDescriptorType) else _wrap
+    def _add_method(self, cls: type, name: str, simulated: Replacement) -> None:
+        real = next(vars(base)[name] for base in cls.__mro__ if name in vars(base))
+        wrap = _wrap_class_method if isinstance(real, ClassMethodDescriptorType) else _wrap
         # For an inherited method, the real value is None, which makes `remove` delete the wrapper.
-        self._attributes.append((kind, name, vars(kind).get(name), make(real, simulated)))
+        self._attributes.append((cls, name, vars(cls).get(name), wrap(real, simulated)))
 
     def _search(self, names: set[str]) -> None:
-        """Find the real functions in these modules."""
+        """Record each reference to a real function in these modules, except in the program's and Splitbrain's own."""
         self._searched |= names
         for name in names & libraries.LIBRARIES.keys():
             self._add_functions(sys.modules[name], libraries.LIBRARIES[name])
@@ -181,6 +182,7 @@ class _Builtin(staticmethod):  # type: ignore[type-arg]
 def _new_socket(kind: type, *args: Any, **kwargs: Any) -> Any:
     """Allocate a simulated socket inside a node, and a real one elsewhere."""
     if here.machine is not None and not issubclass(kind, Socket):
+        # A subclass of `socket.socket` keeps its own methods, with the simulated socket as a further base.
         kind = Socket if kind is socket.socket else type(kind.__name__, (kind, Socket), {})
     return REAL_SOCKET.__new__(kind)
 

@@ -1,8 +1,11 @@
-"""Replacements for imports, and for installed libraries whose native code would use the real network.
+"""Makes a simulated node's imports deterministic, and patches libraries whose native code would use the real network.
 
-Each node has its own copy of the program's modules and of the Antithesis SDK, which keeps per-process state. All nodes
-share the other libraries. To *number* a module is to give its objects sequential hashes instead of address-based ones,
-so that the order of sets is deterministic (machine/hashes.py).
+If three servers run `import store, aiohttp`, each gets its own copy of `store`, the user's module, as separate
+processes would. All share the library `aiohttp`. The Antithesis SDK is an exception: it keeps per-process state, so
+each node has a copy.
+
+After an import, `number_objects` and `number_library` give the module's objects sequential hashes instead of
+address-based ones, so that the order of sets is deterministic (machine/hashes.py).
 """
 
 import asyncio
@@ -43,6 +46,7 @@ def _import(
 ) -> Any:
     if not level:  # an absolute import
         machine.imports.add(name)
+    # A shared library imports the SDK. It must not get this node's copy.
     if (
         machine.is_importing_library
         and _is_sdk_module(name)
@@ -72,7 +76,7 @@ def _import_as_bench(machine: Machine, name: str, fromlist: Any) -> Any:
 def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
     """Run the code of a module that a node imports."""
     is_sdk = _is_sdk_module(module.__name__)
-    if not is_shared(module) and not is_sdk:
+    if not is_shared(module) and not is_sdk:  # one of the program's own modules
         vars(module)[PROGRAM_MARKER] = True
         REAL_EXEC_MODULE(loader, module)
         number_objects(module)
@@ -81,8 +85,9 @@ def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
         import_module("_sqlite3")
         SQLITE.install()
 
-    # Only the first run of a process imports a library, and that run must not differ from later ones.
-    before = machine.random, machine.generator, machine.hash_counts, machine.imports, machine.is_importing_library
+    # Only the first run of a process imports a library, and that run must not differ from later ones. So the import
+    # gets temporary random generators, hash counters and import records, and leaves the node's untouched.
+    saved = machine.random, machine.generator, machine.hash_counts, machine.imports, machine.is_importing_library
     machine.random = machine.generator = Random(module.__name__)
     machine.hash_counts = {}
     machine.imports = set()
@@ -90,8 +95,8 @@ def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
     try:
         REAL_EXEC_MODULE(loader, module)
     finally:
-        machine.random, machine.generator, machine.hash_counts, machine.imports, machine.is_importing_library = before
-    if not machine.is_importing_library and not is_sdk:
+        machine.random, machine.generator, machine.hash_counts, machine.imports, machine.is_importing_library = saved
+    if not machine.is_importing_library and not is_sdk:  # The outermost library import has finished.
         number_library(module.__name__, grown=True)
 
 

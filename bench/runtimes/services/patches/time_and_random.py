@@ -55,8 +55,9 @@ def _clock_ns(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> int:
     machine.scheduler.poll()  # A loop that only reads the clock must eventually let time pass.
     if clock not in (time.CLOCK_REALTIME, CLOCK_REALTIME_COARSE, PERF_COUNTER):
         return machine.clock
-    value = machine.last_clock_value = max(machine.last_clock_value + 1000, machine.clock)
-    return value if clock == PERF_COUNTER else machine.date + value - machine.clock
+    # Stay at least a microsecond ahead of the previous reading. The wall clock gets the same lead.
+    unique_ns = machine.last_clock_value = max(machine.last_clock_value + 1000, machine.clock)
+    return unique_ns if clock == PERF_COUNTER else machine.date + unique_ns - machine.clock
 
 
 def _seconds(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> float:

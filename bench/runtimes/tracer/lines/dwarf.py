@@ -1,4 +1,10 @@
-"""Reads the addresses of statements from DWARF debug information (versions 2 to 5)."""
+"""Finds the address of each source statement in a program, so that a breakpoint there can show that the line ran.
+
+It reads DWARF debug information (versions 2 to 5), and yields results such as `Statement(0x1139, "/src/kv.c", 41)`.
+
+DWARF describes each compilation unit (CU) by a tree of entries (DIEs) and a *line program*: bytecode that outputs the
+rows of an address-to-line table. A *sequence* is the rows of one contiguous range of code.
+"""
 
 import os
 from collections.abc import Callable, Iterator, Mapping
@@ -9,6 +15,7 @@ from elftools.elf.elffile import ELFFile
 
 from ..suspension.names import GO_LIBRARY
 
+# The opcodes of a line program (DW_LNS_*), and the operations that follow `_EXTENDED` (DW_LNE_*).
 _EXTENDED, _COPY, _ADVANCE_PC, _ADVANCE_LINE, _SET_FILE = range(5)
 _NEGATE_STMT, _CONST_ADD_PC, _FIXED_ADVANCE_PC = 6, 8, 9
 _END_SEQUENCE, _SET_ADDRESS = 1, 2
@@ -34,20 +41,22 @@ def statements(path: str, includes_file: Callable[[str], bool], check_time: Call
         attributes = _attributes(unit.get_top_DIE())
         language = attributes.get("DW_AT_language")
         is_go_library = language in _GO and GO_LIBRARY.match(os.fsdecode(attributes["DW_AT_name"]) + ".")
-        program = None if is_go_library else dwarf.line_program_for_CU(unit)
-        if program is None:
+        line_program = None if is_go_library else dwarf.line_program_for_CU(unit)
+        if line_program is None:
             continue
-        paths = _file_paths(program, attributes.get("DW_AT_comp_dir", b""))
+        paths = _file_paths(line_program, attributes.get("DW_AT_comp_dir", b""))
         files = {number: file for number, file in paths if includes_file(file)}
         if not files:
             continue
-        rows = list(_rows(program.header, section[program.program_start_offset : program.program_end_offset]))
+        rows = list(
+            _rows(line_program.header, section[line_program.program_start_offset : line_program.program_end_offset])
+        )
         for address, file, line, is_statement in rows:
             if is_statement and line and file in files:
                 yield Statement(address, files[file], line)
         if language not in _GO | _C:  # mainly C++ and Rust
-            instructions = {address for address, *_ in rows}
-            yield from (call for call in _inlined_calls(unit, files, check_time) if call.address in instructions)
+            row_addresses = {address for address, *_ in rows}
+            yield from (call for call in _inlined_calls(unit, files, check_time) if call.address in row_addresses)
 
 
 def _attributes(entry: Any) -> dict[str, Any]:
@@ -55,6 +64,7 @@ def _attributes(entry: Any) -> dict[str, Any]:
 
 
 def _file_paths(program: Any, build_directory: bytes) -> Iterator[tuple[int, str]]:
+    """Yield each file's number and path. Before DWARF 5, the lists of files and directories omit entry 0."""
     first_number = 1 if program["version"] < 5 else 0
     directories = [b""] * first_number + list(program["include_directory"])
     for number, entry in enumerate(program["file_entry"], first_number):
@@ -98,7 +108,7 @@ def _rows(header: Any, code: bytes) -> Iterator[tuple[int, int, int, bool]]:
             elif operation == _END_SEQUENCE:
                 # A function that the linker has discarded starts at 0, and may overlap real code.
                 if sequence and sequence[0][0] != 0:
-                    yield from [row for row in sequence if row[0] < address]
+                    yield from [row for row in sequence if row[0] < address]  # `address` is now the sequence's end.
                 address, file, line, is_statement = initial
                 sequence = []
         else:
@@ -107,6 +117,7 @@ def _rows(header: Any, code: bytes) -> Iterator[tuple[int, int, int, bool]]:
 
 
 def _leb128(stream: Iterator[int], *, is_signed: bool = False) -> int:
+    """Read an integer with seven bits per byte, lowest first. A set top bit means that more bytes follow."""
     number = shift = 0
     for byte in stream:
         number |= (byte & 127) << shift
@@ -141,6 +152,7 @@ def _is_destructor(entry: Any) -> bool:
 
 
 def _first_range(unit: Any, call: Mapping[str, Any]) -> int:
+    """Return the start of an inlined call's first address range, or 0 if it has none."""
     if "DW_AT_ranges" not in call:
         return 0
     base = _attributes(unit.get_top_DIE()).get("DW_AT_low_pc", 0)

@@ -1,7 +1,10 @@
-"""Tells the tracer where and when to record lines (_native/lines/), and converts its records to steps.
+"""Records which source lines an external server runs, so that a failure's report can show the code behind each event.
 
-Breakpoints are slow, so a failure's replay records only within time *windows*: around key events, around their context,
-and after restarts. A server runs in *slices*, and the tracer sends these queries:
+The result is a list of `Step`s per server, such as: read a request, ran kv.c:41, changed a file, sent data, went idle.
+
+The tracer (_native/lines/) observes lines with breakpoints, which are slow. So a failure's replay records only within
+time *windows*: around key events, around their context, and after restarts. A server runs in *slices*, each until all
+its threads wait, and the tracer sends these queries to `Recorder.on_query`:
 
     lines.table  a program was loaded   returns a table number and the file offsets for breakpoints
     lines.hook   Python is starting     returns the source of python_hook.py
@@ -32,7 +35,7 @@ MAX_KEY_HITS: Final = 200_000
 RESTART_WINDOW_NS: Final = 200 * MILLISECOND
 
 _RECORD: Final = struct.Struct("<iiqQ")
-"""Kind, subject, value and task. LINE has a table number and an offset; READ has a connection end and a byte count."""
+"""(kind, subject, value, thread or goroutine). The subject and the value depend on the kind (see `_parse`)."""
 
 
 class _RecordKind(IntEnum):
@@ -68,7 +71,10 @@ class LineRecording:
 
 
 class Recorder:
-    """Records one server. `locate` maps the paths that it sees to this machine's. Arguments are in simulated time."""
+    """Records one server. Its public methods take simulation times, and its steps have times since `origin`.
+
+    `locate` maps the server's paths to this machine's. `connection_of` maps a connection end to its connection.
+    """
 
     def __init__(
         self, recording: LineRecording, server: str, locate: Callable[[Path], Path], connection_of: Callable[[int], int]
@@ -80,13 +86,13 @@ class Recorder:
         self._steps = recording.steps[server] = []
         self._tables: list[LineTable] = []
         self._located: dict[str, str] = {}
-        self._bytes_read: Counter[int] = Counter()
+        self._bytes_read: Counter[int] = Counter()  # by connection end
         self._file_times: deque[int] = deque()
         """The times of the file calls whose FILE records have not been parsed yet."""
         self._file_numbers = count(1)
         self._slice_start = 0
-        self._restarted: int | None = None
-        self._window = ""
+        self._restarted: int | None = None  # when the latest restart window opened
+        self._window = ""  # the type of the open window, if any
         self._is_idle = True
 
     def note_start(self, time: int) -> None:
@@ -142,6 +148,7 @@ class Recorder:
         self._is_idle = steps[-1].kind == "idle"
         if self._window:
             self._recording.hits_left[self._window] -= len(steps)
+            # Omit "lines" steps that have none of the project's lines.
             self._steps += (step for step in steps if step.lines or step.kind != "lines")
 
     def _parse(self, records: bytes, slice_end: int) -> Iterator[Step]:
@@ -149,12 +156,12 @@ class Recorder:
         time = self._slice_start
         while stream.tell() < len(records):
             kind, subject, value, task = _RECORD.unpack(stream.read(_RECORD.size))
-            if kind == _RecordKind.LINE:
+            if kind == _RecordKind.LINE:  # a breakpoint at file offset `value` of table `subject`
                 table = self._tables[subject]
                 yield Step(table.scheduler.get(value, "lines"), time, task, table.lines.get(value, ()))
-            elif kind == _RecordKind.PYTHON_LINES:
+            elif kind == _RecordKind.PYTHON_LINES:  # followed by `value` bytes of `file:line` entries
                 yield Step("lines", time, task, list(self._python_lines(stream.read(value))))
-            elif kind == _RecordKind.READ:
+            elif kind == _RecordKind.READ:  # `value` bytes from the connection end `subject`
                 offsets = range(self._bytes_read[subject], self._bytes_read[subject] + value)
                 self._bytes_read[subject] = offsets.stop
                 yield Step("read", time, task, connection=self._connection_of(subject), offsets=offsets)

@@ -1,4 +1,11 @@
-"""Handles the tracer's suspension queries (_native/suspension/): where to set breakpoints, and when to suspend."""
+"""Tells the tracer (_native/suspension/) where and when to suspend a thread, to expose a race.
+
+The tracer sends two binary queries:
+
+1. `breakpoints`, when a server maps an executable file. The reply assigns the file a number, and lists its suspension
+   points (code.py). An empty reply means that it has none.
+2. `visit`, when a thread reaches such a point or a system call. `decide(server, point, time)` supplies the reply.
+"""
 
 import os
 import struct
@@ -18,8 +25,8 @@ _HEADER = struct.Struct("<7q")
 """The file's number, whether it is an interpreter, and the five values of `_go_runtime`."""
 _BREAKPOINT = struct.Struct("<Ic?xx")
 """The file offset, the original byte, and whether it is a spin loop's `pause` instruction."""
-_QUERY = struct.Struct("<qii")
-_DECISION = struct.Struct("<4q")
+_QUERY = struct.Struct("<qii")  # the time, the file's number, and the point's id (its index in that file)
+_DECISION = struct.Struct("<4q")  # the fields of `SuspensionDecision`
 _WITHOUT_GO: Final = (0,) * 5
 _SYSCALL_POINT: Final = -1
 """Replaces the file number in a query about a system call."""
@@ -51,7 +58,7 @@ class SuspensionHandlers:
         is_removed = path.name.endswith(" (deleted)")  # as the tracer's copy of libstdc++ is
         if is_removed or names.INTERPRETER.match(program.name) or names.SYSTEM_LIBRARY.match(path.name):
             return b""
-        if names.RUNTIME.match(path.name):
+        if names.RUNTIME.match(path.name):  # an interpreter in a library, such as libpython
             return _HEADER.pack(0, True, *_WITHOUT_GO)
 
         try:
@@ -92,10 +99,10 @@ def _go_runtime(code: Code) -> tuple[int, ...]:
     These are three function offsets, whether arguments are passed in registers, and the offset of a thread's `locks`.
     """
     symbols = ("runtime.debugCallV1", "runtime.debugCallV2", "time.Sleep", "syscall.Syscall")
-    old_call, call, sleep, system_call = map(code.offset_of, symbols)
-    if not ((old_call or call) and (sleep or system_call)):
+    debug_call_v1, debug_call_v2, sleep, system_call = map(code.offset_of, symbols)
+    if not ((debug_call_v1 or debug_call_v2) and (sleep or system_call)):
         raise LookupError("no goroutine of this program can be made to sleep")
-    return call or old_call, sleep, system_call, bool(call), code.go_locks_offset()
+    return debug_call_v2 or debug_call_v1, sleep, system_call, bool(debug_call_v2), code.go_locks_offset()
 
 
 @cache
@@ -116,11 +123,11 @@ def _code_point(code: Code, index: int) -> SuspensionPoint:
 
 
 @cache
-def _syscall_point(number: int) -> SuspensionPoint:
+def _syscall_point(point_id: int) -> SuspensionPoint:
     """Decode a point id, which is `earlier_call << 16 | call << 1 | is_after`."""
-    earlier = _SYSCALL_NAMES[number >> 16]
-    call = _SYSCALL_NAMES[number >> 1 & 0x7FFF]
-    when = "after" if number & 1 else "before"
+    earlier = _SYSCALL_NAMES[point_id >> 16]
+    call = _SYSCALL_NAMES[point_id >> 1 & 0x7FFF]
+    when = "after" if point_id & 1 else "before"
     return SuspensionPoint(
         symbol="",
         step=f"{when} the {call} that follows {earlier}",

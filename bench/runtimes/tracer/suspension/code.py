@@ -1,12 +1,15 @@
-"""Finds the suspension points of a program or library. They are instructions, because compilers inline locks.
+"""Finds the instructions of a program or library at which the tracer may suspend a thread, to expose a race.
 
-Points are placed:
+It reads machine code, because compilers inline locks. A *step* is a call, an atomic instruction or a `pause`. Its
+suspension points depend on what it does:
 
-- before and after an atomic instruction, or a call to a lock, channel or file operation;
-- before a call to a function that contains one of these, because programs wrap their locks;
-- before any other call, in a small program. Such a point is *plain*, and is tried less often.
+    call pthread_mutex_lock   before and after   a lock, channel or file operation
+    lock xadd [rdi], eax      before and after   an atomic instruction
+    call lock_table           before             a *wrapper*: a function that contains one of the above
+    call strlen               before             any other call, but only in a small program
 
-The tracer may suspend a thread at a point, to expose a race. A *step* is a call, an atomic instruction or a `pause`.
+The last type of point is *plain*, and is tried less often.
+
 names.py classifies symbols: `STANDARD` is the C++ or Rust standard library, and `PRIMITIVE` its locks and atomics.
 """
 
@@ -47,7 +50,7 @@ class _Step(NamedTuple):
     end: int
     """The address of the next instruction, or 0 for a tail call."""
     name: str
-    callee: int = 0
+    callee: int = 0  # the address that it calls, or 0
 
 
 class Code:
@@ -60,13 +63,17 @@ class Code:
         self._functions = {
             function.start: function for function in (self.go.functions if self.go else self.elf.functions())
         }
-        self._slots = {} if self.go else self.elf.slots()
-        self._callees: dict[int, tuple[str, int]] = {}
+        self._slots = {} if self.go else self.elf.slots()  # the GOT: slot address -> target address or symbol
+        self._callees: dict[int, tuple[str, int]] = {}  # caches `_callee` by call target
+
+        # 1. Disassemble the functions.
         steps = {
             function: self._steps(function)
             for function in self._functions.values()
             if self._is_application_code(function)
         }
+
+        # 2. Classify the steps. `_locks` has the names of all that get a point before and after, including I/O.
         called = {step.name for function_steps in steps.values() for step in function_steps}
         self._locks = {ATOMIC, *filter(names.SYNCHRONIZES.match, called), *filter(names.INPUT_OUTPUT.match, called)}
         self._wrappers = self._find_wrappers(steps)
@@ -74,6 +81,8 @@ class Code:
             sum(len(steps[function]) for function in steps if not names.STANDARD.match(function.name))
             <= MAX_STEPS_FOR_PLAIN_POINTS
         )
+
+        # 3. Place at most one point per address, and none on an existing breakpoint instruction.
         by_address = {point.address: point for function in steps for point in self._points(function, steps[function])}
         self.points: Sequence[CodePoint] = sorted(
             point for point in by_address.values() if self.byte_at(point) != _INT3
@@ -149,29 +158,31 @@ class Code:
         wrappers = {function.start for function in steps if any(step.name in self._locks for step in steps[function])}
         standard = {function.start for function in steps if names.STANDARD.match(function.name)}
         callees = {function.start: {step.callee for step in steps[function]} & standard for function in steps}
-        for _ in range(MAX_WRAPPER_DEPTH):
+        for _ in range(MAX_WRAPPER_DEPTH):  # Each pass adds the callers of standard library wrappers.
             wrappers |= {start for start, called in callees.items() if not wrappers.isdisjoint(called)}
         return wrappers
 
     def _points(self, function: Function, steps: Sequence[_Step]) -> list[CodePoint]:
-        """Filter the candidates. A primitive's callers get its points, and Go cannot suspend in its unsafe ranges."""
+        """Return the function's candidate points, without the redundant and the unusable ones."""
         points = list(self._candidates(function, steps))
         if names.STANDARD.match(function.name) and names.PRIMITIVE.search(function.name[: names.NAME_PREFIX_LENGTH]):
-            return [point for point in points if point.step == PAUSE]
-        unsafe = self.go.unsafe_ranges(function) if self.go and points else ()
+            return [point for point in points if point.step == PAUSE]  # Its callers get the other points.
+        unsafe = self.go.unsafe_ranges(function) if self.go and points else ()  # Go cannot suspend a goroutine there.
         return [point for point in points if not any(point.address in addresses for addresses in unsafe)]
 
     def _candidates(self, function: Function, steps: Sequence[_Step]) -> Iterator[CodePoint]:
-        seen: Counter[str] = Counter()
-        for address, end, symbol, callee in steps:
+        """Yield the points in the module's table. A standard library wrapper also gets a point after it."""
+        counts: Counter[str] = Counter()
+        for address, next_address, symbol, callee in steps:
             is_lock = symbol in self._locks
             is_plain = not is_lock and callee not in self._wrappers
             if is_plain and not self._is_small and symbol != PAUSE:
                 continue
             name = names.without_hash(symbol)
-            seen[name] += 1
+            counts[name] += 1
             if not names.GO_INTERNAL.match(name):
-                yield CodePoint(address, function, name, seen[name], is_after=False, is_plain=is_plain)
+                yield CodePoint(address, function, name, counts[name], is_after=False, is_plain=is_plain)
             synchronizes = is_lock or (not is_plain and names.STANDARD.match(name))
-            if synchronizes and 0 < end < function.end:  # Nothing follows a tail call, or the last instruction.
-                yield CodePoint(end, function, name, seen[name], is_after=True, is_plain=False)
+            # Nothing follows a tail call, or the last instruction.
+            if synchronizes and 0 < next_address < function.end:
+                yield CodePoint(next_address, function, name, counts[name], is_after=True, is_plain=False)

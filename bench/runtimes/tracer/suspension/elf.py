@@ -10,8 +10,8 @@ from elftools.elf.constants import P_FLAGS
 from elftools.elf.elffile import ELFFile
 from elftools.elf.sections import Section
 
-_SYMBOL: Final = struct.Struct("<IBxxxQQ")
-_RELOCATION: Final = struct.Struct("<QIIq")
+_SYMBOL: Final = struct.Struct("<IBxxxQQ")  # Elf64_Sym: name offset, info, address, size
+_RELOCATION: Final = struct.Struct("<QIIq")  # Elf64_Rela: address, type, symbol index, addend
 """Large tables are unpacked directly, because pyelftools takes seconds on a database executable."""
 _STT_FUNC: Final = 2
 _R_X86_64_RELATIVE: Final = 8
@@ -51,26 +51,28 @@ class Elf:
         return self._bytes[offset : offset + size]
 
     def functions(self) -> list[Function]:
+        """Return the functions in address order, with bounds from the unwind table and names from the symbols."""
         by_start = {start: Function(start, start + size, "") for start, size in self._unwind_entries()}
         symbol_tables = [section for section in self._sections if section["sh_type"] in ("SHT_DYNSYM", "SHT_SYMTAB")]
         for table in symbol_tables:
-            for name, kind, start, size in _SYMBOL.iter_unpack(table.data()):
-                if kind & 15 == _STT_FUNC and start and size:  # The low four bits of `st_info` are the type.
+            for name_offset, info, start, size in _SYMBOL.iter_unpack(table.data()):
+                if info & 15 == _STT_FUNC and start and size:  # The low four bits of `st_info` are the type.
                     end = by_start[start].end if start in by_start else start + size
-                    by_start[start] = Function(start, end, self._name(table, name))
+                    by_start[start] = Function(start, end, self._name(table, name_offset))
         return sorted(by_start.values())
 
     def slots(self) -> dict[int, str | int]:
-        """Map each dynamically relocated slot to an address in this file, or to the name of an external symbol."""
+        """Map each pointer that the dynamic linker fills in, by address, to its target: an address or a symbol."""
         targets: dict[int, str | int] = {}
         relocations = [section for section in self._sections if section.name in (".rela.dyn", ".rela.plt")]
         for section in relocations:
-            table = self._sections[section["sh_link"]]
-            symbols = table.data()
-            for slot, kind, symbol, addend in _RELOCATION.iter_unpack(section.data()):
-                if symbol:
-                    name, _, address, size = _SYMBOL.unpack_from(symbols, symbol * _SYMBOL.size)
-                    targets[slot] = address if size else self._name(table, name)  # An undefined symbol has no size.
+            symbol_table = self._sections[section["sh_link"]]
+            symbols = symbol_table.data()
+            for slot, kind, symbol_index, addend in _RELOCATION.iter_unpack(section.data()):
+                if symbol_index:
+                    name_offset, _, address, size = _SYMBOL.unpack_from(symbols, symbol_index * _SYMBOL.size)
+                    # An undefined symbol has no size.
+                    targets[slot] = address if size else self._name(symbol_table, name_offset)
                 elif kind == _R_X86_64_RELATIVE:
                     targets[slot] = addend
         return targets
@@ -84,10 +86,10 @@ class Elf:
         data = table.data()
         offset = 0
         while offset + _FRAME.size <= len(data):
-            length, parent, distance, size = _FRAME.unpack_from(data, offset)
+            length, cie_pointer, distance, size = _FRAME.unpack_from(data, offset)
             start = table["sh_addr"] + offset + 8 + distance  # relative to its own field, at byte 8
-            # An entry without a length ends the table, and one without a parent is a CIE, not a function.
-            if length and parent and text["sh_addr"] <= start <= text["sh_addr"] + text["sh_size"] - size:
+            # Length 0 ends the table. An entry without a CIE pointer is itself a CIE: data that functions share.
+            if length and cie_pointer and text["sh_addr"] <= start <= text["sh_addr"] + text["sh_size"] - size:
                 yield start, size
             offset += 4 + length
 

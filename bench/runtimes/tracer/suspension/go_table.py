@@ -1,4 +1,9 @@
-"""Reads Go's function and line table, which survives `strip`. Go's runtime/symtab.go defines the layout."""
+"""Reads the names, addresses and source lines of a Go program's functions from `.gopclntab`, which survives `strip`.
+
+Each function has a *record*. Some of its fields point to *value tables*, which map address ranges to a number: a file,
+a line, or whether the goroutine may be interrupted. For example, `_ranges(function, _LINES)` might yield `(0x1000,
+0x1008, 41)`: those eight bytes of code belong to line 41. Go's runtime/symtab.go defines the layout.
+"""
 
 import struct
 from collections.abc import Iterator
@@ -9,7 +14,7 @@ from .elf import Elf, Function
 _VERSIONS: Final = {0xFFFFFFFA: 16, 0xFFFFFFF0: 18, 0xFFFFFFF1: 20}
 """Maps each layout's magic number to the Go version 1.N that introduced it."""
 _FILES, _LINES, _PCDATA_COUNT, _UNIT = 16, 20, 24, 28
-"""Field offsets in a function record, relative to its name field."""
+"""Offsets in a record, from its name field: file table, line table, number of further tables, compilation unit."""
 _MODULE_TEXT_OFFSET: Final = 176
 """The offset of `text` in Go's `moduledata`."""
 _SAFE_POINT: Final = -1
@@ -28,30 +33,33 @@ class GoTable:
         self._version = _VERSIONS[self._uint32(0)]
         # The header has the numbers of functions and files, the address of the code (since 1.18), and five offsets: of
         # function names, each compilation unit's files, file names, per-address values and the function index.
-        count, _, *parts = struct.unpack_from("<8Q", self._data, 8)
-        origin = 0 if self._version == 16 else parts.pop(0) or _start_of_text(elf, section["sh_addr"])
-        names, self._units, self._files, self._values, index = parts[:5]
-        word = "Q" if self._version == 16 else "I"
+        function_count, _, *header = struct.unpack_from("<8Q", self._data, 8)
+        base = 0 if self._version == 16 else header.pop(0) or _start_of_text(elf, section["sh_addr"])
+        names, self._units, self._files, self._values, index = header[:5]
+        word_format = "Q" if self._version == 16 else "I"
         # The index alternates function starts and record offsets, and ends with the last function's end.
-        entries = struct.unpack_from(f"<{2 * count + 1}{word}", self._data, index)
-        self._records: dict[Function, int] = {}
+        entries = struct.unpack_from(f"<{2 * function_count + 1}{word_format}", self._data, index)
+        self._records: dict[Function, int] = {}  # the offset of each record's name field
         for start, offset, end in zip(entries[::2], entries[1::2], entries[2::2], strict=False):
-            record = index + offset + struct.calcsize(word)
-            self._records[Function(origin + start, origin + end, self._string(names + self._uint32(record)))] = record
+            record = index + offset + struct.calcsize(word_format)
+            self._records[Function(base + start, base + end, self._string(names + self._uint32(record)))] = record
         self.functions = list(self._records)
 
     def file_of(self, function: Function) -> str:
-        file = self._value(function, _FILES, function.start)
-        if file < 0:
+        file_number = self._value(function, _FILES, function.start)
+        if file_number < 0:
             return ""
-        unit = self._uint32(self._records[function] + _UNIT)
-        return self._string(self._files + self._uint32(self._units + 4 * (unit + file)))
+        # File numbers are per compilation unit. `_units` is an array of four-byte offsets of the files' names.
+        unit_start = self._uint32(self._records[function] + _UNIT)
+        return self._string(self._files + self._uint32(self._units + 4 * (unit_start + file_number)))
 
     def line_of(self, function: Function, address: int) -> int:
         """Return the last line at or before `address` in the function's own file, skipping inlined code like locks."""
-        own = self._value(function, _FILES, function.start)
-        last = max(end for start, end, file in self._ranges(function, _FILES) if file == own and start <= address)
-        return self._value(function, _LINES, min(address, last - 1))
+        own_file = self._value(function, _FILES, function.start)
+        own_code_end = max(
+            end for start, end, file in self._ranges(function, _FILES) if file == own_file and start <= address
+        )
+        return self._value(function, _LINES, min(address, own_code_end - 1))
 
     def unsafe_ranges(self, function: Function) -> list[range]:
         """Return the address ranges in which the runtime refuses a debugger call. It checks the preceding byte."""
@@ -64,14 +72,15 @@ class GoTable:
         ]
 
     def _value(self, function: Function, field: int, address: int) -> int:
+        """Look up an address in the value table that `field` points to. Return -1 if it is not covered."""
         return next((value for _, end, value in self._ranges(function, field) if address < end), -1)
 
     def _ranges(self, function: Function, field: int) -> Iterator[tuple[int, int, int]]:
         """Yield (start, end, value) for each address range. The table encodes (value delta, length) pairs."""
-        table = self._uint32(self._records[function] + field)
-        if not table:
+        table_offset = self._uint32(self._records[function] + field)
+        if not table_offset:
             return
-        numbers = self._varints(self._values + table)
+        numbers = self._varints(self._values + table_offset)
         start = function.start
         value = -1
         # A zero delta ends the table, except in its first pair.
