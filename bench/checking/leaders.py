@@ -1,7 +1,13 @@
 """Counts a run's leader changes, and finds the faults that made a leader unavailable.
 
-A `RoleSpan` is an interval in which a server reported one role. `groups` maps each server to its group. A *term* is the
-span of one leader, not a Raft term. Times are in nanoseconds.
+The input is a list of `RoleSpan`s: the intervals, in nanoseconds, in which each server reported a role. For example:
+
+    n1  leader    0-5 s, then paused
+    n2  leader    6-20 s               one failover
+    n1  leader    9-10 s               no failover: n1 has resumed, and does not know yet that it was replaced
+    n1  follower  10-20 s
+
+A *term* is a span that counts as leadership (here the first two), not a Raft term. *Primary* is a synonym of leader.
 """
 
 from collections import Counter
@@ -18,10 +24,12 @@ LINK_FAULTS: Final = ("partition", "links.hold")
 
 
 class Leaders:
-    """The leaders of a run, by the roles that servers reported. Each group of several servers has its own leader.
+    """The leaders of a run. `groups` maps each server to its group, and `first_fault` is a time.
 
-    A group is *sharded* if several of its servers are primaries from their start until the `first_fault`, as in a Redis
-    cluster. They do not succeed each other, so only the promotion of a replica is a failover there.
+    A group of several servers normally has one leader at a time. There are two exceptions:
+    - Leaderless: all its servers are always primaries. The group is ignored.
+    - Sharded: several are primaries from their start until the first fault, as in a Redis cluster. They do not succeed
+      each other, so only the promotion of a replica is a failover.
     """
 
     def __init__(self, roles: Sequence[RoleSpan], groups: Mapping[str, str], first_fault: int = 0) -> None:
@@ -30,7 +38,7 @@ class Leaders:
 
         leaderless = {group for group in groups.values() if _all_are_primaries(group, roles, groups)}
         sharded = _groups_with_several_primaries(roles, groups, first_fault) - leaderless
-        # A server that is alone has no successor, and a group of nothing but primaries has no leader.
+        # The servers of the normal groups. A server without peers cannot have a successor.
         candidates = {
             name: group for name, group in groups.items() if self._peers[name] and group not in leaderless | sharded
         }
@@ -47,10 +55,10 @@ class Leaders:
 
     def at(self, time: int) -> Sequence[str]:
         """The latest leader of each group at this time, and all primaries of a sharded group."""
-        begun = ([term.server for term in terms if term.start <= time] for terms in self._terms.values())
+        successions = ([term.server for term in terms if term.start <= time] for terms in self._terms.values())
         latest_roles = {span.server: span.role for span in self._sharded_roles if span.start <= time}
         primaries = [server for server, role in latest_roles.items() if role in PRIMARY_ROLES]
-        return [servers[-1] for servers in begun if servers] + primaries
+        return [servers[-1] for servers in successions if servers] + primaries
 
     def made_unavailable(self, unit: Unit, effect: Effect) -> bool:
         """Whether a fault stopped a leader, or left it without a majority of its group."""
@@ -78,22 +86,22 @@ class Leaders:
     def _is_cut_off(self, leader: str, cut: set[tuple[str, str]]) -> bool:
         peers = self._peers[leader]
         reached = sum((leader, peer) not in cut for peer in peers)
-        # The leader counts on both sides: it and the peers that it reaches are at most half of the group.
+        # The leader (+ 1) and the peers that it reaches are at most half of the group.
         return 2 * (reached + 1) <= len(peers) + 1
 
 
 def _leader_terms(roles: Sequence[RoleSpan], groups: Mapping[str, str]) -> dict[str, list[RoleSpan]]:
     """Return the spans of each group's successive leaders. `roles` is sorted, and only servers in `groups` count."""
     terms_by_group: dict[str, list[RoleSpan]] = {}
-    has_followers = any(span.role not in PRIMARY_ROLES for span in roles)
+    followers_report = any(span.role not in PRIMARY_ROLES for span in roles)
     previous_roles: dict[str, str] = {}
     for span in roles:
         if span.role in PRIMARY_ROLES and span.server in groups:
             terms = terms_by_group.setdefault(groups[span.server], [])
-            # A leader that comes back from a pause or a kill may not know yet that it was replaced.
+            # Stale: the server claims to lead again, with no other role in between, during the latest term.
             is_stale = previous_roles.get(span.server) in PRIMARY_ROLES and terms[-1].end > span.start
-            # If followers report no role, it may have been one meanwhile. Then it outlasts the other leader.
-            if not is_stale or (not has_followers and span.end > terms[-1].end):
+            # If followers report no role, a re-election looks the same. Accept it if it outlasts the latest term.
+            if not is_stale or (not followers_report and span.end > terms[-1].end):
                 terms.append(span)
         previous_roles[span.server] = span.role
     return terms_by_group
@@ -113,9 +121,9 @@ def _all_are_primaries(group: str, roles: Sequence[RoleSpan], groups: Mapping[st
     That each has led at some time is not enough, because followers need not report a role.
     """
     spans = sorted((span for span in roles if groups.get(span.server) == group), key=lambda span: span.start)
-    first = {span.server: span for span in reversed(spans)}
+    first_spans = {span.server: span for span in reversed(spans)}
     group_size = list(groups.values()).count(group)
-    if len(first) < group_size or any(span.role not in PRIMARY_ROLES for span in spans):
+    if len(first_spans) < group_size or any(span.role not in PRIMARY_ROLES for span in spans):
         return False
     # The servers' first spans must all overlap.
-    return max(span.start for span in first.values()) < min(span.end for span in first.values())
+    return max(span.start for span in first_spans.values()) < min(span.end for span in first_spans.values())

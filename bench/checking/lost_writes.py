@@ -1,11 +1,14 @@
 """Distinguishes lost writes from stale reads, using a run's faults and the server of each operation.
 
 Suppose that the write of x = 2 is acknowledged, and a later read returns 1. A checker sees only the history, so it
-reports "stale read" or "stale read or lost write" (`MAYBE_STALE`). If every server still returns 1 after recovery, the
-write is `LOST`. This changes the anomaly's name and perhaps its counterexample, but never the validity.
+reports "stale read" or "stale read or lost write" (the two names in `MAYBE_STALE`). This module renames the anomaly to
+`LOST` if 2 is never seen again, and either:
+- the only server restarted between the write and the read (`reclassify_for_single_server`), or
+- every server still returns 1 after recovery (`reclassify_by_final_reads`).
+The history stays invalid in any case.
 
 `a.precedes(b)` means that a completed before b was invoked. `mentions(result, value)` means that the result equals or
-contains the value, as a list contains an appended element.
+contains the value, as a list contains an appended element. `refused(op)` means that op reportedly had no effect.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
@@ -35,7 +38,10 @@ from .stages import Verdicts
 
 
 def reclassify_for_single_server(checked: Verdicts, history: History, *, is_stopped: bool = False) -> Verdicts:
-    """Reclassify a stale read after a restart as a lost write. A single server has no replica that could lag."""
+    """Reclassify a stale read after a restart as a lost write. A single server has no replica that could lag.
+
+    `is_stopped` means that the run was stopped at its first violation, so it has no later reads.
+    """
 
     def lost(evidence: Evidence) -> Evidence:
         is_lost = evidence.anomaly in MAYBE_STALE and _is_gone_since_restart(evidence, history, is_stopped)
@@ -83,7 +89,7 @@ def reclassify_by_final_reads(
 
 
 def reclassify_as(checked: Verdicts, anomaly: str) -> Verdicts:
-    """Give a shrunk run's stale read the name that it has in the original run, which may have the only witness."""
+    """Switch between the `MAYBE_STALE` names. Shrinking may remove the read that decided the original `anomaly`."""
 
     def renamed(evidence: Evidence) -> Evidence:
         return replace(evidence, anomaly=anomaly) if {evidence.anomaly, anomaly} <= {*MAYBE_STALE} else evidence
@@ -92,17 +98,17 @@ def reclassify_as(checked: Verdicts, anomaly: str) -> Verdicts:
 
 
 def _missed_writes(reads: Sequence[Operation], operations: Sequence[Operation]) -> dict[Operation, list[Operation]]:
-    """Return the acknowledged writes that are newer than the state that a read found, each with those reads."""
+    """Map each acknowledged write to the `reads` that should have seen it but did not. All are on one key."""
     writes = [op for op in operations if op.f not in READS and not refused(op) and written(op) is not None]
     missed: dict[Operation, list[Operation]] = {}
     for read in reads:
-        found = {write for write in writes if mentions(read.output, written(write))}
-        # A write is missed only if none of these can have replaced it. An append replaces nothing.
-        overwrites = [write for write in found if write.f != "append"]
-        if read.output and not found:  # The value is corrupt, or has an unknown format.
+        visible = {write for write in writes if mentions(read.output, written(write))}
+        # A visible write may have replaced an invisible one, unless it came first or is an append.
+        overwrites = [write for write in visible if write.f != "append"]
+        if read.output and not visible:  # The value is corrupt, or has an unknown format.
             continue
         for write in reversed(writes):
-            if write not in found and write.precedes(read) and all(op.precedes(write) for op in overwrites):
+            if write not in visible and write.precedes(read) and all(op.precedes(write) for op in overwrites):
                 missed.setdefault(write, []).append(read)
     return missed
 
@@ -113,20 +119,21 @@ def _is_gone_since_restart(evidence: Evidence, history: History, is_stopped: boo
     If the run was stopped at the read, the server may still have been loading its data. Then only storage faults and
     power failures count.
     """
-    # The culprit is the operation with the wrong response.
+    # 1. Find the stale read (`culprit`), and the latest operation that it contradicts: a write, or a newer read.
     read = next(op for op in evidence.operations if op.index == evidence.culprit)
     stale = observed_value(read)
     preceding = [op for op in evidence.operations if op.outcome == "ok" and op.precedes(read)]
     if stale is None or not preceding:
         return False
-    # The latest operation that the read contradicts: a write, or a read of a newer value.
     missed = max(preceding, key=lambda op: op.invoked)
 
+    # 2. Find a restart between the two.
     families = (*STORAGE, "power") if is_stopped else KILLS
     restarted_at = _last_restart(history, families, missed.completed or 0, read.completed or 0)
     if restarted_at is None:
         return False
 
+    # 3. Collect the newer values from before the restart that the read lacks. None of them may reappear after it.
     operations = on_keys(history, (read.key,))[read.key]
     before_restart = [op for op in operations if op.invoked < restarted_at and not op.precedes(missed)]
     newer_values = [written(op) for op in before_restart if not refused(op)]

@@ -1,7 +1,10 @@
 """Finds the faults that the user requested, and that the run did not inject as requested.
 
-The user either writes each fault (`test.schedule`), or names the types of random faults (`test.faults`). A *pattern* is
-a named combination of faults, such as `leaders`. Each fault has an `Effect`, which records its outcome.
+For example, a run with `--faults kill,partition` ends before its first kill. It gets the caveat "--faults kill never
+fired", so that a pass is not mistaken for a test of kills.
+
+The user either writes each fault (`test.schedule`), or names the types of random faults (`test.faults`). Each fault has
+an `Effect`, which records its outcome: `started` is None if it never fired.
 """
 
 from collections.abc import Iterator
@@ -53,7 +56,11 @@ def _unfired_types(run: RunMetrics) -> str:
 
 
 def _names_of(fault: Fault, effect: Effect) -> list[str]:
-    """Return the fault's type, and the patterns that generate faults of its form. Faults do not record a pattern."""
+    """Return the --faults names that this fault satisfies: its type, and any matching patterns.
+
+    A pattern is a named combination of faults (see `splitbrain list faults`). Faults do not record their pattern, so it
+    is recognized by a typical feature. For example, `leaders` generates faults that wait for an event on a primary.
+    """
     trigger = fault.at if isinstance(fault.at, Trigger) else None
     patterns = {
         "moving": fault.family == "partition",
@@ -69,7 +76,7 @@ def _names_of(fault: Fault, effect: Effect) -> list[str]:
 
 
 def _weakened_in_schedule(run: RunMetrics) -> str:
-    """The schedule of a shrunk run is skipped, because the user did not write it."""
+    """Describe the user's faults that were weakened. Skip shrunk runs, whose schedule the user did not write."""
     if not run.test.schedule or run.has_fixed_requests:
         return ""
     # `downgraded` describes how a fault was weakened to stay within the system's fault model.

@@ -42,11 +42,13 @@ class RunMetrics:
         """The operations after the warm-up."""
         self.writes = acknowledged_writes(self.operations, workload.checkers)
         """The acknowledged writes among them, or None if writes cannot be identified."""
-        disturbed = {fault.unit for fault in disturbing_faults(finished.faults)}
+        fault_phase_ids = {fault.unit for fault in disturbing_faults(finished.faults)}
         self.effective_faults = [
-            effect for effect in effects if effect.count and effect.started is not None and effect.unit in disturbed
+            effect
+            for effect in effects
+            if effect.count and effect.started is not None and effect.unit in fault_phase_ids
         ]
-        """The faults that had an effect."""
+        """The faults of the fault phase that started and affected something."""
         # These faults test the recovered system, for example its availability while a server is down.
         self.after_heal = [effect for effect in effects if effect.started and effect.started > self.faults_end]
         # The time during which any of the effective faults was active.
@@ -70,7 +72,7 @@ class RunMetrics:
 
     @cached_property
     def leaders(self) -> Leaders:
-        """The leaders until the first fault after the heal."""
+        """The run's leaders. Elections that the `after_heal` faults cause are left out."""
         runtime = self.finished.runtime
         roles = runtime.roles if runtime.servers is None else runtime.servers.roles
         until = min((effect.started or 0 for effect in self.after_heal), default=inf)
@@ -80,6 +82,7 @@ class RunMetrics:
     @cached_property
     def leader_faults(self) -> list[Effect]:
         """The faults that stopped a leader or cut it off from its majority."""
+        # Each fault as it was injected, with the links that it cut, by fault id.
         units = {unit.fault.unit: unit for unit in self.finished.summary.units}
         return [
             effect
@@ -118,7 +121,10 @@ class RunMetrics:
 
 
 class ActiveTime:
-    """The union of the intervals in which the faults were active, up to `end`."""
+    """The time during which any fault was active, up to `end`.
+
+    Overlapping faults are merged: 1-4, 3-6 and 8-9 give `_starts = [1, 8]` and `_stops = [6, 9]`.
+    """
 
     def __init__(self, effects: Iterable[Effect], end: int) -> None:
         self._starts: list[int] = []

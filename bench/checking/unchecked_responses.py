@@ -1,8 +1,13 @@
-"""Finds the responses in a file that its model does not check, and detects passes that checked no response.
+"""Finds what a pass of `splitbrain check` did not verify, because the model ignores some responses.
 
-A `FieldMapping` records how a third-party file was read. `names` maps the file's operation names (`f`) to the model's
-(`kind`), as in `SET` → `write`. `answers` and `outcomes` hold the meaning of each response and status by `f`, as in
-`{"SET": {"NOT_STORED": "fail"}}`. `doubted` lists the operations whose names are ambiguous.
+For example, a file records `SET x 2 → 1`. The register model ignores the response of a write. If that 1 is the previous
+value, a wrong one would go unnoticed, so the pass gets a caveat (`caveats_of`). If the file has nothing but such
+writes, no response was checked at all (`has_only_writes`).
+
+A `FieldMapping` records how a third-party file was read:
+- `names` maps each operation name in the file (`f`) to the model's (`kind`): `{"SET": "write"}`.
+- `answers` and `outcomes` hold the meanings of responses and of statuses: `{"SET": {"NOT_STORED": "fail"}}`.
+- `doubted` lists the operation names that could stand for several kinds.
 """
 
 from collections.abc import Iterator
@@ -28,6 +33,7 @@ _ALWAYS_POSSIBLE: Final = frozenset(
     ("write", "put", "delete", "append", "add", "remove", "inc", "decr", "enqueue", "push")
 )
 """Operations that are legal in any state, unless they return a value."""
+# Models in which a write is not always legal, so that writes alone can show a violation.
 _MAY_REFUSE: Final = ("versioned", "versioned-register", "multi-register", "transactions")
 _NO_LOCK: Final = frozenset(("false", "no", "null", "nil", "0"))
 """Responses, besides `busy`, to a client that fails to acquire a lock or does not hold it."""
@@ -49,10 +55,10 @@ def caveats_of(history: History, choice: CheckerChoice, mapping: FieldMapping | 
     caveats = []
     if refusals := sorted({*_refusals(mapping)}):
         caveats.append(f"these rejections were not checked: {', '.join(refusals)}")
-    if changes := [f for f in mapping.names if _may_return_old_values(f, history, choice, mapping)]:
-        option = ",".join(f"{option_token(f)}=exchange" for f in changes)
+    if writes := [f for f in mapping.names if _may_return_old_values(f, history, choice, mapping)]:
+        option = ",".join(f"{option_token(f)}=exchange" for f in writes)
         caveats.append(
-            f"the results of {' and '.join(changes)} were not checked: if they are previous values, pass --f {option}"
+            f"the results of {' and '.join(writes)} were not checked: if they are previous values, pass --f {option}"
         )
     return caveats
 
@@ -78,9 +84,9 @@ def accepts_anything(choice: CheckerChoice) -> bool:
 
 
 def _refusals(mapping: FieldMapping) -> Iterator[str]:
-    """Yield unchecked rejections, such as `append → NOT_STORED`.
+    """Yield the rejections that reveal the state but are not checked, such as `append → NOT_STORED`.
 
-    A model allows a failure in any state. For example, a lock may reject a client while it is free.
+    A model allows a failed operation in any state. So it would not notice a lock that responds `busy` while it is free.
     """
     from splitbrain.histories.formats.vocabulary import (
         CONDITIONAL,
@@ -93,13 +99,17 @@ def _refusals(mapping: FieldMapping) -> Iterator[str]:
     for f, meanings in (*mapping.outcomes.items(), *mapping.answers.items()):
         kind = mapping.names.get(f)
         for response, meaning in meanings.items():
+            # Consider only updates whose response means a failure or a missing key.
             if kind not in MUTATING_OPS - {"exchange", "compare-exchange"} or meaning not in ("fail", "null", "absent"):
                 continue
+
+            # Unlike a generic error, these rejections say whether the lock is held, or whether the key exists.
             name = normalize_name(response)[0]
             is_lock_rejection = (
                 kind in ("acquire", "release") and meaning == "fail" and name in LOCK_HELD_TOKENS | _NO_LOCK
             )
             is_key_rejection = name in ("notstored", "exists") or known_meaning(response.strip('"')) == "absent"
+            # A conditional write or a delete that reports a missing key has a result, which the model does check.
             is_checked = meaning != "fail" and (kind in CONDITIONAL | {"delete"} or f in mapping.doubted)
             if is_lock_rejection or (is_key_rejection and not is_checked):
                 yield f"{f} → {response}"
@@ -119,6 +129,7 @@ def _may_return_old_values(f: str, history: History, choice: CheckerChoice, mapp
     written = listed_inputs(history, {"write", "put"}) if nonempty else []
     # Responses of only 0 and 1 are taken as status codes, unless 1 was also written.
     is_code = {*responses} <= {0, 1} and 1 not in written
+    # The responses resemble written values if the two have a type in common.
     return not is_code and not {*map(type, nonempty)}.isdisjoint(map(type, written))
 
 

@@ -1,4 +1,8 @@
-"""Identifies the writes in a history."""
+"""Identifies the writes in a history, to measure how much a run has tested and which keys need a final read.
+
+Workloads may name their operations freely. If a model declares `peek` a read, its other operation `bump` counts as a
+write. Without such a model, only well-known names such as `put` count.
+"""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -25,10 +29,11 @@ def acknowledged_writes(operations: Sequence[Operation], checkers: Sequence[Chec
     A rejection, such as a `cas` that returns false, changes nothing.
     """
     succeeded = [op for op in operations if op.outcome == "ok"]
-    # Prefer a model that recognizes reads: its other operations are then writes, whatever their names.
+    # Prefer a model that recognizes some of the operations as reads.
     for model in filter(None, map(model_in, checkers)):
         if read_indices := _reads(model, succeeded):
             possible_write_names = set(model.functions) - {op.f for op in succeeded if op.index in read_indices}
+            # Some write was attempted, so an empty result means that none succeeded.
             if any(op.f in possible_write_names or is_write(op) for op in operations):
                 return [op for op in succeeded if op.index not in read_indices and _may_write(op, model)]
     # Without such a model, go by the names.

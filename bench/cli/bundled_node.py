@@ -1,10 +1,15 @@
-"""Runs a bundled system as a Maelstrom node. Each process hosts one server, and clients that execute requests.
+"""Runs a bundled system, such as Raft, as a program that Maelstrom can test.
 
-Internal messages are wrapped in Maelstrom bodies, so that the harness can record them and inject faults.
+Maelstrom starts several processes, with IDs such as `n0`, and exchanges JSON lines with them. Each process hosts
+several of our nodes: one server, and a pool of the system's own clients. A request is handled like this:
 
-Maelstrom sends JSON lines such as `{"src": "c1", "body": {"type": "read", "key": 1}}`. An idle client of the bundled
-system executes the request's operations in order, and their results become the reply. The error codes are Maelstrom's:
-10 not supported, 11 temporarily unavailable, 12 malformed request. The *epoch* counts the process's earlier starts.
+1. Maelstrom sends `{"src": "c1", "body": {"type": "read", "key": 1}}`, which is translated into operations.
+2. An idle client executes them in order. Messages to nodes in other processes are wrapped in Maelstrom messages, so
+   that Maelstrom can record them and inject faults.
+3. The results become the reply.
+
+The error codes are Maelstrom's: 10 not supported, 11 temporarily unavailable, 12 malformed request. The *epoch* is the
+number of times that this process has been restarted.
 """
 
 import asyncio
@@ -189,9 +194,11 @@ class _NodeProcess:
         index = ids.index(node_id)
         epoch = 0 if self._directory is None else _epoch(self._directory / f"{node_id}.epoch")
 
-        # Each node's name maps to the Maelstrom ID of the process that hosts it.
+        # Assign all nodes to processes, by name: one server each, and the clients round-robin.
         servers = dict(zip(deployment.servers, ids, strict=True))
         clients = {f"c{number}": ids[number % len(ids)] for number in range(CLIENTS_PER_PROCESS * len(ids))}
+
+        # Create this process's share of them.
         server = self._node(list(servers)[index], deployment.servers, epoch, {**servers, **clients})
         if self._directory is not None:
             server.host.disk = FileDisk(self._directory / f"{node_id}.disk")
@@ -204,11 +211,11 @@ class _NodeProcess:
             node.start()
 
     def _node(
-        self, name: str, makers: Mapping[str, Callable[[], Node]], epoch: int, others: Mapping[str, str]
+        self, name: str, factories: Mapping[str, Callable[[], Node]], epoch: int, peers: Mapping[str, str]
     ) -> LocalNode:
-        """Create a node in this process. `others` maps each peer's name to the Maelstrom ID of its process."""
+        """Create a node in this process. `peers` maps each node that it can contact to its process's Maelstrom ID."""
         # The server is created first, so every later node is a client.
-        host = _LoggingHost(name, makers[name], epoch, self._clock, is_client=len(self._nodes) > 0)
+        host = _LoggingHost(name, factories[name], epoch, self._clock, is_client=len(self._nodes) > 0)
         # Starting the node increments this.
         host.epoch = epoch - 1
         node = self._nodes[name] = LocalNode(
@@ -221,18 +228,18 @@ class _NodeProcess:
             on_error=_exit_with_error,
             on_completion=partial(self._on_response, name),
         )
-        for other, id_ in others.items():
-            node.add_peer(other, _Route(partial(self._send, name, other, id_)))
+        for peer, maelstrom_id in peers.items():
+            node.add_peer(peer, _Route(partial(self._send, name, peer, maelstrom_id)))
         return node
 
     # Messages
 
-    def _send(self, src: str, dst: str, id_: str, data: bytes) -> None:
+    def _send(self, src: str, dst: str, maelstrom_id: str, data: bytes) -> None:
         if dst in self._nodes:
             self._loop.call_soon(self._nodes[dst].deliver, src, data)
         else:
-            carried = base64.b64encode(data).decode()
-            self._write(id_, {"type": WRAPPER_TYPE, "from": src, "to": dst, "data": carried})
+            encoded = base64.b64encode(data).decode()
+            self._write(maelstrom_id, {"type": WRAPPER_TYPE, "from": src, "to": dst, "data": encoded})
 
     def _reply(self, dst: str, request: Body, reply: Body) -> None:
         self._write(dst, {**reply, "in_reply_to": request.get("msg_id")})

@@ -1,4 +1,11 @@
-"""Checks the histories passed to `splitbrain check`, and prints the results."""
+"""Checks the histories passed to `splitbrain check`, and prints the results.
+
+`splitbrain check a.edn logs/` makes one `_Check` per history file, or one for several files that form a single history.
+Each check has its own exit code, and the command returns the most severe one. Bad input ends only its own check.
+
+A check yields its result in *stages*, each more detailed than the last: the verdict, the counterexample, and the weaker
+guarantees that still hold. Stages are computed on demand, so the verdict can be printed before the slow ones.
+"""
 
 import os
 from collections.abc import Callable, Iterator, Sequence
@@ -57,6 +64,7 @@ def check_paths(
     report: str | None = None,
 ) -> int:
     """Check each history, print its result, and return the exit code. The options are described in check.py."""
+    # 1. Validate and parse the options.
     if report is not None and len(paths) > 1 and not join:
         raise UsageError(f"--report requires a single history, but got {len(paths)}")
     if report is not None and not os.path.isdir(os.path.dirname(report) or "."):
@@ -72,15 +80,16 @@ def check_paths(
 
     chosen_workload = None if workload is None else _workload(workload)
     budget = budget or Budget()
-    # Each file is a (display name, path) pair. `codes` collects exit codes, and the most severe one is returned.
-    files, codes = _find_histories(paths)
+
+    # 2. Find the histories, as (display name, path) pairs.
+    files, exit_codes = _find_histories(paths)
     if report is not None and len(files) > 1 and not join:
         raise UsageError(f"--report requires a single history, but {paths[0]} contains {len(files)}")
     if report is not None and os.path.realpath(report) in {os.path.realpath(file) for _, file in files}:
         raise UsageError(f"--report {report} would overwrite the history: choose a different file")
 
-    # For each history, the field mappings that had no effect. It is an error if one has no effect on any history.
-    unused: list[set[tuple[str, str]]] = []
+    # 3. Check each history. Collect the options, such as `--f put=write`, that matched nothing in it.
+    unused_options: list[set[tuple[str, str]]] = []
     needs_only_verdict = verbosity() == "quiet" and not as_json and report is None
 
     def options_for(name: str) -> CheckOptions:
@@ -99,9 +108,9 @@ def check_paths(
         )
 
     try:
-        checks = _checks(files, paths, join, options_for, budget, codes)
+        checks = _checks(files, paths, join, options_for, budget, exit_codes)
         for name, arguments, results in checks:
-            codes.append(NOT_A_PASS)  # This code applies if the check is interrupted.
+            exit_codes.append(NOT_A_PASS)  # This check's code, until a verdict replaces it.
             try:
                 options = options_for(name)
                 command = _rerun_command(arguments, options, models, level, workload)
@@ -109,26 +118,28 @@ def check_paths(
                 with memory_reserve(), _reporting_model_errors(options.own_model):
                     stages = islice(results(), 1) if needs_only_verdict and len(checks) == 1 else results()
                     for checked in _print_stages(stages, as_json, command, alone=len(checks) == 1):
-                        codes[-1] = exit_code_for(checked.grade)
+                        exit_codes[-1] = exit_code_for(checked.grade)
             except MemoryError:
                 code = _report_bad_input(name, HistoryError(OUT_OF_MEMORY))
-                codes[-1] = code if codes[-1] == NOT_A_PASS else codes[-1]  # A printed verdict stands.
+                exit_codes[-1] = code if exit_codes[-1] == NOT_A_PASS else exit_codes[-1]  # A printed verdict stands.
                 continue
             except SplitbrainError as error:
-                codes[-1] = _report_bad_input(name, error)  # Continue with the other histories.
+                exit_codes[-1] = _report_bad_input(name, error)  # Continue with the other histories.
                 continue
-            unused.append({*checked.field_mapping.unused} if checked.field_mapping else set())
-            if len(unused) == len(checks):
-                require_effect(sorted(set.intersection(*unused)), options.read_options)
+
+            unused_options.append({*checked.field_mapping.unused} if checked.field_mapping else set())
+            # After the last history, raise an error for any option that matched nothing in all of them.
+            if len(unused_options) == len(checks):
+                require_effect(sorted(set.intersection(*unused_options)), options.read_options)
             if report is not None and not _try_write_report(checked, report):
-                codes.append(BAD_INPUT)
+                exit_codes.append(BAD_INPUT)
             if checked.stage.interrupted:
                 break
     except KeyboardInterrupt:
-        if set(codes) <= {NOT_A_PASS}:  # No conclusive result yet. An empty list must not become exit code 0.
+        if set(exit_codes) <= {NOT_A_PASS}:  # No conclusive result yet. An empty list must not become exit code 0.
             raise
         echo("splitbrain: interrupted; the verdicts that were printed are final", err=True)
-    return worst(codes)
+    return worst(exit_codes)
 
 
 class _Check(NamedTuple):
@@ -166,7 +177,7 @@ def _checks(
     # Without --join or --no-join, compare both interpretations. If their verdicts differ, the user must choose.
     ambiguous = []
     compared = set()
-    replaced = set()
+    ambiguous_files = set()
     for group in groups_among(files, options_for(files[0]), budget):
         compared.update(group)
         options = options_for(group[0])
@@ -176,14 +187,16 @@ def _checks(
             note = "may be parts of one history: --join checks them together, with the same verdict"
             echo(printable(f"splitbrain: {name_of(group)} {note}"), err=True)
         else:
-            replaced.update(group)
+            ambiguous_files.update(group)
             # This check only yields the result that was just computed.
             ambiguous.append(_Check(group[0], paths if len(group) == len(files) else group, [ambiguity].__iter__))
+
+    # Other files may still be named like parts of one history, such as `client-1.log`.
     if client_files := per_client_files([file for file in files if file not in compared]):
         echo(printable(f"splitbrain: {checked_separately_warning(client_files)}"), err=True)
         if have_one_client_each(client_files):
             codes.append(NOT_A_PASS)
-    return [*ambiguous, *(check for file, check in checks if file not in replaced)]
+    return [*ambiguous, *(check for file, check in checks if file not in ambiguous_files)]
 
 
 @contextmanager
@@ -224,7 +237,11 @@ def _rerun_command(
 def _print_stages(
     stages: Iterator[CheckResult], as_json: bool, command: Sequence[str], *, alone: bool
 ) -> Iterator[CheckResult]:
-    """Print the results as the check progresses, starting with the verdict. Yield each result after printing it."""
+    """Print the results as the check progresses. Details are printed only if this history is checked `alone`.
+
+    Each printed result is yielded, and the caller records its exit code. Yielding while Ctrl-C is deferred keeps that
+    code consistent with the printed verdict.
+    """
     first = next(stages)
     if as_json:
         checked = [first, *stages][-1]

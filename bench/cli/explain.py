@@ -1,8 +1,12 @@
 """`splitbrain explain` prints a saved run, and shrinks it if it can. `run --until-failure` uses `explain_run` too.
 
-`results` describes the original run, and `smallest` its shrunk run, if there is one. A record's `event_log` is a hash
-of all events, so equal hashes mean identical runs. `catalogue.may_load()` is false if the run's code is outside the
-current project: then nothing is imported or rerun (foreign_runs.py).
+For example, a campaign has saved a failure with 200 operations. `explain` prints it immediately, reruns it to verify
+that it reproduces, shrinks it to 3 operations, and prints that run too. The shrunk run is saved in a subfolder, so the
+next `explain` prints only that.
+
+`Results` is the summary on disk, and `RunResult` a complete run in memory. A record's `event_log` is a hash of all
+events, so equal hashes mean identical runs. `catalogue.may_load()` is false if the run's code is outside the current
+project: then nothing is imported or rerun (foreign_runs.py).
 """
 
 import dataclasses
@@ -68,6 +72,7 @@ from .stale_read_hint import stale_read_hint
 from .terminal import display_path, reporter, show, table_width
 from .verbosity import verbosity, verbosity_options
 
+# The default filter, which selects only the events that explain the failure.
 KEY_EVENTS: Final = Filter()
 
 MIN_SHRINK_RUNS: Final = 1.5
@@ -137,7 +142,7 @@ def explain_run(
     test = load_stored_test(path).test
     use_recorded_isolation(path)
     results = with_current_command(_results(path, test), path)
-    smallest = _shrunk_results(path)
+    shrunk = _shrunk_results(path)
     remarks: list[Line] = []
     can_rerun = catalogue.may_load() and runtime_kind_for(test).is_deterministic
     # A test with explicit `requests` was already shrunk, or written by the user.
@@ -145,39 +150,42 @@ def explain_run(
     will_shrink = can_shrink and _is_worth_shrinking(path, shrink_seconds)
 
     def show_run(remarks: list[Line]) -> None:
-        files = [] if events else explain_hint((smallest or results).record, path)
+        pointers = [] if events else explain_hint((shrunk or results).record, path)
         hints: list[Line] = []
         if catalogue.may_load():
             hints += simulator_hint(test, results.record)
             remarks = [*remarks, *stale_read_hint(test, results.violation)]
         if (path / REPORT).exists():
-            files.append(Line(f"Report: {path / REPORT}", "dim"))
+            pointers.append(Line(f"Report: {path / REPORT}", "dim"))
         if verbosity() == "verbose" or (events and verbosity() == "normal"):
-            show([*_verbose_lines(path, results, smallest, event_filter if events else None), *hints, *files, *remarks])
+            show(
+                [*_verbose_lines(path, results, shrunk, event_filter if events else None), *hints, *pointers, *remarks]
+            )
         else:
-            show([*brief(results, smallest, remarks, path), *hints])
+            show([*brief(results, shrunk, remarks, path), *hints])
 
     # Shrinking takes a while, so `explain` prints the saved run first, and prints it again only if it got smaller.
     is_printed = will_shrink and events and verbosity() != "quiet"
     if is_printed:
         show_run([Line("")])
+
     if will_shrink:
         with VerdictGuard("shrinking") as guard:
-            remarks, differs = _shrink(path, test, results, shrink_seconds, result)
-            if differs:
+            remarks, rerun_differs = _shrink(path, test, results, shrink_seconds, result)
+            if rerun_differs:
                 # Stop claiming that the printed command replays the run exactly.
                 results = replace(results, record=replace(results.record, again=NO_PROMISE))
         remarks += (Line(f"note: {text}", "unsure") for text in guard.notes)
-        former, smallest = smallest, _shrunk_results(path)
-        is_printed = is_printed and smallest == former
+        shrunk_before, shrunk = shrunk, _shrunk_results(path)
+        is_printed = is_printed and shrunk == shrunk_before
     elif can_shrink and shrink_seconds and not _is_finished(path):
-        remarks.append(shrink_hint(test, path, is_begun=smallest is not None))
+        remarks.append(shrink_hint(test, path, is_begun=shrunk is not None))
     remarks += saved_secondary_failures(path)
     if is_printed:
         show(remarks)
     else:
         show_run(remarks)
-    return exit_code_for(results.record.grade), lambda: run_document(test, path, results, smallest)
+    return exit_code_for(results.record.grade), lambda: run_document(test, path, results, shrunk)
 
 
 def _shrunk_results(path: Path) -> Results | None:
@@ -260,16 +268,16 @@ def _how_it_differs(path: Path, rerun: RunResult) -> str:
     return " ".join((summary, *details, f"`{replay_command(path)}` shows more."))
 
 
-def _verbose_lines(
-    path: Path, results: Results, smallest: Results | None, event_filter: Filter | None
-) -> Iterator[Line]:
-    explained = smallest or results
+def _verbose_lines(path: Path, results: Results, shrunk: Results | None, event_filter: Filter | None) -> Iterator[Line]:
+    """Yield the full explanation. Without an `event_filter`, a table of key events replaces the event listing."""
+    explained = shrunk or results
     yield headline(explained.record)
     if explained.size != results.size:
         operations = pluralize(results.size.operations, "operation")
         yield Line(f"Original run: {operations}, including any warm-up, recovery checks and final reads", "strong")
     yield from (Line(f"  {name}: {value}", "dim") for name, value in display_facts(results.record.facts))
     yield from (Line(""),) if explained.size == results.size else shrunk_lines(explained.size, results.size)
+
     if exit_code_for(explained.record.grade) != INVALID:
         yield from _without_violation(path, explained.record, lists_events=event_filter != KEY_EVENTS)
         yield from (Line(f"warning: {text}", "unsure") for text in results.record.warnings)
@@ -288,7 +296,7 @@ def _verbose_lines(
         if event_filter is None:
             yield from key_event_lines(explained.record, table_width())
         else:
-            yield from _events(path / SHRUNK_DIR if smallest else path, explained.record, event_filter)
+            yield from _events(path / SHRUNK_DIR if shrunk else path, explained.record, event_filter)
     yield Line("")
     yield Line(f"{explained.record.command_label}:", "dim")
     yield Line(f"  {explained.record.command}", "command")

@@ -1,8 +1,13 @@
 """Reports a handler that does not return, such as an infinite loop, and eventually interrupts the run.
 
-The simulator cannot detect this itself, because it is blocked in the handler.
+A *handler* is a node's method for one event. The simulator is blocked while it runs, so a second thread samples the
+stack. It watches the frame that the simulator's loop has called, and reports a location in the user's code:
 
-A *handler* is a node's method for one event. A *service* is the user's asyncio or threaded code, run in the simulator.
+    kind of system    stack, from the outside in                                  watched       reported
+    Python nodes      loop → on_message → helper                                  on_message    on_message
+    service           loop → our wrapper → asyncio → user's coroutine → helper    our wrapper   helper
+
+A *service* is the user's ordinary asyncio or threaded code, run in the simulator.
 """
 
 import _thread
@@ -20,6 +25,7 @@ from splitbrain.support.debugger import is_at_breakpoint
 WARN_SECONDS: Final = 5
 INTERRUPT_SECONDS: Final = 60
 
+# Module names, or parts of them: the simulator's loop, the wrappers of services, and their threads.
 SIMULATOR: Final = "bench.runtimes.simulated.loop"
 SERVICES: Final = ".bench.runtimes.services."
 THREADS: Final = "splitbrain.bench.runtimes.services.threads"
@@ -34,17 +40,17 @@ def watch_handlers() -> None:
 
 
 def _watch(thread: int) -> None:
-    last, seconds = None, 0
+    previous_handler, seconds = None, 0
     while True:
         time.sleep(1)
         frame = sys._current_frames().get(thread)
         handler = None if is_at_breakpoint(frame) else handler_of(frame)
         # Each call has its own frame object, so the same object means that the call has not returned.
-        seconds = seconds + 1 if handler is not None and handler is last else 0
-        last = handler
+        seconds = seconds + 1 if handler is not None and handler is previous_handler else 0
+        previous_handler = handler
         if handler is not None and seconds in (WARN_SECONDS, INTERRUPT_SECONDS):
-            code = code_of(handler, frame)
-            location = f"{code.f_code.co_qualname} ({code.f_code.co_filename}:{code.f_lineno})"
+            reported = code_of(handler, frame)
+            location = f"{reported.f_code.co_qualname} ({reported.f_code.co_filename}:{reported.f_lineno})"
             action = "Ctrl-C ends the run" if seconds == WARN_SECONDS else "the run is interrupted"
             click.echo(printable(f"splitbrain: {location} has not returned for {seconds} s: {action}"), err=True)
             if seconds == INTERRUPT_SECONDS:
@@ -59,10 +65,10 @@ def handler_of(frame: types.FrameType | None) -> types.FrameType | None:
     """
     while frame is not None and (caller := _caller(frame)) is not None:
         caller_module = _module(caller)
-        name = _module(frame)
+        module = _module(frame)
         # Whether the frame is in the caller's top-level package, which for the simulator is `splitbrain`.
-        is_internal = name.startswith(caller_module.partition(".")[0])
-        if caller_module.endswith(SIMULATOR) and (not is_internal or SERVICES in name):
+        is_internal = module.startswith(caller_module.partition(".")[0])
+        if caller_module.endswith(SIMULATOR) and (not is_internal or SERVICES in module):
             return frame
         frame = caller
     return None
@@ -71,6 +77,7 @@ def handler_of(frame: types.FrameType | None) -> types.FrameType | None:
 def code_of(handler: types.FrameType, frame: types.FrameType | None) -> types.FrameType:
     """Return the frame to report: the handler, or for a service the innermost user code on the stack of `frame`."""
     if frame is not None and (threads := _threads()):
+        # If the simulator is waiting for one of the service's threads, inspect that thread's stack.
         frame = threads.innermost(frame)
     while SERVICES in _module(handler) and frame is not None and frame is not handler:
         if SERVICES not in _module(frame) and _module(frame).partition(".")[0] not in sys.stdlib_module_names:

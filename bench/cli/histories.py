@@ -1,7 +1,14 @@
-"""Finds the history files that the arguments of a command name.
+"""Finds the history files in the paths passed to `splitbrain check`, searching folders and archives recursively.
 
-Each history is a (name, path) pair. The two differ only for a folder with a `history.jsonl`, which is shown under the
-folder's name. `HISTORY`, `TEST` and `CAMPAIGN` are file names: the last two identify run and campaign directories.
+Each history is a (display name, path) pair. For example, the argument `out` may give:
+
+    name         path
+    out/a.edn    out/a.edn
+    out/run1     out/run1/history.jsonl    the only case in which the two differ
+    out/etcd     out/etcd                  an etcd robustness report: the whole folder is one history
+
+`HISTORY`, `TEST` and `CAMPAIGN` are file names. The last two identify run and campaign directories.
+`jepsen_store.histories(paths)` filters paths: it drops the logs and duplicate histories in Jepsen's test folders.
 """
 
 import os
@@ -36,25 +43,28 @@ def histories(path: str) -> HistoryFiles:
     if os.path.isfile(os.path.join(path, HISTORY)):
         return HistoryFiles(tuple(_history_and_siblings(path, {os.path.realpath(path)})))
     # None if the path is not an archive.
-    archived = archives.members(path)
-    if archived is None and (not os.path.isdir(path) or etcd_report.in_folder(path)):
+    members = archives.members(path)
+    if members is None and (not os.path.isdir(path) or etcd_report.in_folder(path)):
         return HistoryFiles(((path, path),))
-    entries = _walk(path, {os.path.realpath(path)}) if archived is None else _archived(archived)
-    names = {file: name for name, file in entries}
+
+    # List the candidates, and then separate the histories from the other files.
+    entries = _walk(path, {os.path.realpath(path)}) if members is None else _archived(members)
+    name_by_path = {file: name for name, file in entries}
     files: list[tuple[str, str]] = []
     others: list[str] = []
-    for file in jepsen_store.histories(names):
-        if inside := _histories_in(names[file], file):
-            files += inside
+    for file in jepsen_store.histories(name_by_path):
+        if found := _histories_in(name_by_path[file], file):
+            files += found
         else:
             others.append(file)
     if not files:
-        raise HistoryError(f"{'a folder' if archived is None else 'an archive'} without a history", path)
+        raise HistoryError(f"{'a folder' if members is None else 'an archive'} without a history", path)
     return HistoryFiles(tuple(files), tuple(others))
 
 
 def _histories_in(name: str, file: str) -> Sequence[tuple[str, str]]:
     """Return the histories in a folder entry: the entry itself, the members of an archive, or none."""
+    # If `name != file`, the entry is a `history.jsonl`, which needs no inspection.
     members = archives.members(file) if name == file and os.path.isfile(file) else None
     if members is None:
         return [(name, file)] if name != file or may_be_history(file) else []
@@ -75,7 +85,8 @@ def _archived(members: Sequence[str]) -> Iterator[tuple[str, str]]:
             yield folder, file
         elif folder in campaigns or file.endswith(".html"):
             continue
-        # Joining "" appends a slash, so that `run1` does not match `run10`.
+        # Any other file counts if it is outside all runs and reports. Joining "" appends a slash, so that `run1` does
+        # not match `run10`.
         elif not any(os.path.join(file, "").startswith(os.path.join(run, "")) for run in runs):
             yield file, file
 
@@ -113,11 +124,11 @@ def _history_and_siblings(folder: str, visited: set[str]) -> Iterator[tuple[str,
     """Yield a folder's `history.jsonl`, and its other histories unless it is a run directory."""
     yield folder, os.path.join(folder, HISTORY)
     if not os.path.isfile(os.path.join(folder, TEST)):
-        names = {file: name for name, file in _walk(folder, visited)}
-        for file in jepsen_store.histories(names):
-            is_same = os.path.splitext(file)[0] == os.path.join(folder, "history")  # perhaps in another format
-            if not is_same:
-                yield from _histories_in(names[file], file)
+        name_by_path = {file: name for name, file in _walk(folder, visited)}
+        for file in jepsen_store.histories(name_by_path):
+            is_same_history = os.path.splitext(file)[0] == os.path.join(folder, "history")  # perhaps in another format
+            if not is_same_history:
+                yield from _histories_in(name_by_path[file], file)
 
 
 _PER_CLIENT_NAME: Final = r"(?i)(?:client|worker|thread|process|proc)[-_. ]?\d+\D*"

@@ -92,12 +92,13 @@ def check(
     """Run the test cases against the solution in FOLDER and show the score."""
     lab = catalogue.from_folder(own) if own else None
     exam = replace(read_secret(secret, lab) if secret else Exam(handouts.lab_of(folder, lab)), trusted=trusted)
-    read_sources(folder, exam.lab.provided_files)
+    read_sources(folder, exam.lab.provided_files)  # Raises UsageError for an unusable solution.
     # These options replace the public or secret seeds.
     if seed is not None or seeds is not None:
         first = 1 if seed is None else seed
         exam = replace(exam, seeds=range(first, first + (seeds or 1)))
 
+    # --case accepts a number or a name. Without it, all cases are selected.
     numbers = {name: number for number, each in enumerate(exam.cases, 1) for name in (str(number), each.name)}
     if unknown := [name for name in chosen if name not in numbers]:
         raise UsageError(
@@ -155,24 +156,28 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None)
     if not confinement.AVAILABLE:
         raise UsageError("grading needs the sandbox: use Linux on x86-64 or ARM64")
     exam = read_secret(secret, catalogue.from_folder(own) if own else None)
-    # The teacher's own files, which may be among the submissions.
-    others = {out: "the results", secret: "the secret", exam.lab.folder: "the lab"}
+
+    # 1. List the submissions. The teacher's own files may be in the same folder.
+    teacher_files = {out: "the results", secret: "the secret", exam.lab.folder: "the lab"}
     if one or submissions.is_single_submission(handed_in):
         # A submission is named after its path, so `.` and `..` must be resolved.
         entries = [handed_in if handed_in.name not in ("", "..") else handed_in.resolve()]
     else:
-        entries = _entries(handed_in, others)
+        entries = _entries(handed_in, teacher_files)
 
+    # 2. Warn about files that look like solutions but will not be graded.
     may_hold_solutions = [
         each for each in entries if each.is_dir() or each.suffix.lower() in submissions.SOLUTION_SUFFIXES
     ]
     for entry in entries:
-        ungraded = _ungraded(entry, exam.lab.name, others)
+        ungraded = _ungraded(entry, exam.lab.name, teacher_files)
         # A single entry with several solutions may be an archive of the whole class.
         if ungraded and len(may_hold_solutions) == 1 and not one:
             raise UsageError(_several_students_message(entry, ungraded))
         submission = submissions.name_of(entry)
         show([Line(f"warning: {file} in {submission} is not graded", "unsure") for file in ungraded])
+
+    # 3. Grade all submissions in parallel, and collect the grades in order.
     out.mkdir(parents=True, exist_ok=True)
     grades: list[Grade] = []
     try:
@@ -201,6 +206,8 @@ def _case_results(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Pat
     if len(numbers) == 1 or len(exam.seeds) == 1:
         yield from _case_by_case(pool, exam, numbers, folder)
         return
+
+    # First pass: one seed, cheapest case first, so that the student sees a failure early.
     announce(f"running {len(numbers)} cases, first with seed {exam.seeds[0]}")
     failed: dict[int, CaseResult] = {}
     small_first = sorted(numbers, key=lambda number: _estimated_cost(exam.cases[number - 1]))
@@ -209,6 +216,8 @@ def _case_results(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Pat
             if not failed:
                 _announce_first(result)
             failed[result.number] = result
+
+    # Second pass: the remaining seeds, for the cases that have passed so far.
     passed = [number for number in numbers if number not in failed]
     later = _case_by_case(pool, replace(exam, seeds=exam.seeds[1:]), passed, folder)
     yield from (failed.get(number) or next(later) for number in numbers)
@@ -217,13 +226,15 @@ def _case_results(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Pat
 def _case_by_case(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> Iterator[CaseResult]:
     """Yield the case results in order. If workers outnumber cases, split each case's seeds among them."""
     workers_per_case = max(1, pool.count // len(numbers))
-    size = -(-len(exam.seeds) // workers_per_case)  # Rounded up.
-    shares = [replace(exam, seeds=exam.seeds[first : first + size]) for first in range(0, len(exam.seeds), size)]
+    batch_size = -(-len(exam.seeds) // workers_per_case)  # Rounded up.
+    batches = [
+        replace(exam, seeds=exam.seeds[first : first + batch_size]) for first in range(0, len(exam.seeds), batch_size)
+    ]
     started = [
-        pool.submit([partial(grading.score_case, share, number, folder) for share in shares]) for number in numbers
+        pool.submit([partial(grading.score_case, batch, number, folder) for batch in batches]) for number in numbers
     ]
 
-    for waits in started:  # A case's result is that of its first failing share, or else of its last share.
+    for waits in started:  # A case's result is that of its first failing batch, or else of its last batch.
         for wait in waits:
             result = wait()
             if result.reason:
@@ -251,9 +262,9 @@ def _lines(result: CaseResult) -> Iterator[Line]:
     yield Line(f"          {result.command}", "command")
 
 
-def _entries(folder: Path, others: dict[Path, str]) -> list[Path]:
+def _entries(folder: Path, teacher_files: dict[Path, str]) -> list[Path]:
     """Return the submissions in a folder, and warn about each other entry."""
-    known = {os.path.realpath(path): description for path, description in others.items()}
+    known = {os.path.realpath(path): description for path, description in teacher_files.items()}
     entries = []
     for entry in sorted(folder.iterdir()):
         description = (
@@ -270,11 +281,11 @@ def _entries(folder: Path, others: dict[Path, str]) -> list[Path]:
     return entries
 
 
-def _ungraded(entry: Path, lab: str, others: Collection[Path]) -> list[str]:
+def _ungraded(entry: Path, lab: str, teacher_files: Collection[Path]) -> list[str]:
     """Return the submission's other possible solution files, excluding the teacher's files."""
-    teachers = [path.resolve() for path in others if not entry.resolve().is_relative_to(path.resolve())]
+    excluded = [path.resolve() for path in teacher_files if not entry.resolve().is_relative_to(path.resolve())]
     files = submissions.ungraded_files(entry, lab)
-    return [str(file) for file in files if not any(map((entry.resolve() / file).is_relative_to, teachers))]
+    return [str(file) for file in files if not any(map((entry.resolve() / file).is_relative_to, excluded))]
 
 
 def _several_students_message(entry: Path, ungraded: Sequence[str]) -> str:

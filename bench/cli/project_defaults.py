@@ -1,7 +1,13 @@
-"""Turns `[tool.splitbrain]` into the defaults of a command. Its keys are flags without the dashes.
+"""Turns `[tool.splitbrain]` in pyproject.toml into the defaults of a command. Its keys are flags without the dashes.
 
-`run` and `campaign` use all keys of this main table, and other commands only the shared ones, such as `runs-dir`. A
-command's own table, such as `[tool.splitbrain.check]`, overrides the main table, and the command line overrides both.
+For example:
+
+    [tool.splitbrain]         # the main table
+    servers = 5               # applies to `run` and `campaign`
+    memory = "2G"             # one of the `SHARED_KEYS`: applies to every command that has this option
+
+    [tool.splitbrain.check]   # a command's own table
+    memory = "8G"             # overrides the main table; the command line overrides both
 """
 
 import os
@@ -33,23 +39,29 @@ def defaults_for(
     path, table = project_table()
     if not table:
         return {}
-    options = _options(load(name))
-    main = {key: value for key, value in table.items() if not (key in names and isinstance(value, dict))}
-    # `shrink` is both a command and an option: `shrink = false` is not a command's table.
-    own = table.get(name, {}) if name not in main else {}
-    _require_known(own, options, f"{path}: [tool.splitbrain.{name}]")
-    # Import `run` and `campaign` only if a key cannot be validated without them.
-    if not main.keys() <= {*SHARED_KEYS, *(options if name in TEST_COMMANDS else ())}:
-        known = [key for each in TEST_COMMANDS for key in _options(load(each))]
-        _require_known(main, known, f"{path}: [tool.splitbrain]", tables=names)
-    if name not in TEST_COMMANDS:
-        main = {key: value for key, value in main.items() if key in SHARED_KEYS}
-    if name == "run":
-        main.pop("for", None)  # In the main table this sets a campaign's duration. It predates `run --for`.
 
-    applicable = {key: value for key, value in {**main, **own}.items() if key in options}
+    # 1. Separate the two tables, and reject unknown keys.
+    options = _options(load(name))
+    main_table = {key: value for key, value in table.items() if not (key in names and isinstance(value, dict))}
+    # `shrink` is both a command and an option: `shrink = false` is not a command's table.
+    command_table = table.get(name, {}) if name not in main_table else {}
+    _require_known(command_table, options, f"{path}: [tool.splitbrain.{name}]")
+    # Import `run` and `campaign` only if a key cannot be validated without them.
+    if not main_table.keys() <= {*SHARED_KEYS, *(options if name in TEST_COMMANDS else ())}:
+        known = [key for each in TEST_COMMANDS for key in _options(load(each))]
+        _require_known(main_table, known, f"{path}: [tool.splitbrain]", tables=names)
+
+    # 2. Select the keys that apply to this command line, and convert their values.
+    if name not in TEST_COMMANDS:
+        main_table = {key: value for key, value in main_table.items() if key in SHARED_KEYS}
+    if name == "run":
+        main_table.pop("for", None)  # In the main table this sets a campaign's duration. It predates `run --for`.
+
+    applicable = {key: value for key, value in {**main_table, **command_table}.items() if key in options}
     applied = _not_overridden(applicable, options, name, arguments)
     defaults = {str(options[key].name): _value(options[key], key, value, path) for key, value in applied.items()}
+
+    # 3. Tell the user.
     is_quiet = applied.get("quiet") or not {"-q", "--quiet"}.isdisjoint(arguments)
     # Even -q reports defaults that change the test. `TEST_NEUTRAL_KEYS`, such as `jobs`, do not change it.
     if applied and not (is_quiet and applied.keys() <= {*TEST_NEUTRAL_KEYS}):

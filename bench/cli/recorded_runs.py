@@ -92,11 +92,11 @@ def in_bundle(directory: Path) -> Iterator[StoredTest]:
 def rerun_saved(test: Test, path: Path, time_budget: TimeBudget, progress: Callable[[Progress], None]) -> RunResult:
     """Rerun a saved run before shrinking it. Raises OutOfTime, or any error that `run` raises."""
     results = read_results(path)
-    of_all = f"the run had {results.operations:,}; " if results and results.operations else ""
+    total_note = f"the run had {results.operations:,}; " if results and results.operations else ""
 
-    def show(now: Progress) -> None:
-        time_budget.check(now)
-        progress(Progress("rerunning before shrinking", now.now, now.operations, f"{of_all}Ctrl-C keeps it"))
+    def show(status: Progress) -> None:
+        time_budget.check(status)
+        progress(Progress("rerunning before shrinking", status.now, status.operations, f"{total_note}Ctrl-C keeps it"))
 
     recording = Recording(read_plan(path), replay_command(path) if results is None else results.record.command)
     return run(test, progress=show, recording=recording)
@@ -109,11 +109,11 @@ def with_current_command(results: Results, directory: Path) -> Results:
     if not may_load():
         return replace(results, record=replace(record, command=replay_command(directory)))
     command = _command(record.command, recorded, directory)
-    promise = record.again
+    command_description = record.again
     changed = changed_files(recorded.provenance.files, hashes(recorded.test)) + changed_inputs(recorded.provenance)
     if changed:
-        promise = f"runs it again, but perhaps not exactly, because {', and '.join(changed)}"
-    return replace(results, record=replace(record, command=command, again=promise))
+        command_description = f"runs it again, but perhaps not exactly, because {', and '.join(changed)}"
+    return replace(results, record=replace(record, command=command, again=command_description))
 
 
 def original_directory(paths: Sequence[str], directory: Path) -> str | None:
@@ -152,7 +152,11 @@ def _restore_python_path(recorded: str) -> None:
 
 
 def _name_here(name: str, origin: str, paths: Sequence[str]) -> str:
-    """Adjust a system or workload name for this directory. Extend `sys.path` if its module is not importable."""
+    """Return a system or workload name that was recorded in the folder `origin`, as it must be written here.
+
+    File names are rebased. A module name such as `kv.store:system` is unchanged, but is made importable: if the
+    recorded `paths` include `src/kv/store.py`, then `src` is added to `sys.path`.
+    """
     module = name.rpartition(":")[0]
     if not module:
         return rebase_path(origin, name) if "." in name else name

@@ -84,6 +84,7 @@ def run_and_show(
         progress.label = label if verbose else f"{label} is {verdict_name(result.record.grade)}"
         reported.append(result)
 
+    # 1. Run and save. After Ctrl-C, continue with the last reported result, if there is one.
     with reporter(label) as progress:
         try:
             result = run(
@@ -106,25 +107,33 @@ def run_and_show(
         if latest_in is not None:
             with INTERRUPTS.deferred():
                 link_latest(latest_in, result.directory)
-        smallest, remarks = None, list[Line]()
+
+        # 2. Shrink a reproducible failure.
+        shrunk, remarks = None, list[Line]()
         # `unwritten` describes the files that could not be saved.
         is_complete = not (result.interrupted or result.unwritten)
         can_shrink = result.found_by and is_complete and runtime_kind_for(test).is_deterministic
         if shrink_seconds and can_shrink and result.directory is not None and not write_errors:
-            smallest, remarks = shrink_with_notes(result, result.directory, TimeBudget(shrink_seconds), progress)
+            shrunk, remarks = shrink_with_notes(result, result.directory, TimeBudget(shrink_seconds), progress)
             remarks += saved_secondary_failures(result.directory)
     if write_errors:
         raise write_errors[0]
 
+    # 3. Print the result.
     with suppress(KeyboardInterrupt):
         results = results_of(result.record, result.history, result.verdicts)
         remarks += (*_missing_file_notes(result), *stale_read_hint(test, results.violation))
         if verbose:
-            whole_run = details(result.record, result.history, result.verdicts, smallest, table_width())
+            whole_run = details(result.record, result.history, result.verdicts, shrunk, table_width())
             show((*whole_run, *remarks, Line(""), *report_lines(result.record, result.directory), *_next_steps(result)))
         else:
-            small = None if smallest is None else results_of(smallest.record, smallest.history, smallest.verdicts)
-            show([*brief(results, small, remarks, result.directory, result.history.warnings), *_next_steps(result)])
+            shrunk_results = None if shrunk is None else results_of(shrunk.record, shrunk.history, shrunk.verdicts)
+            show(
+                [
+                    *brief(results, shrunk_results, remarks, result.directory, result.history.warnings),
+                    *_next_steps(result),
+                ]
+            )
     return result
 
 
@@ -147,6 +156,7 @@ def brief(
         text = f"{verdict.text} [{name}]" if name else verdict.text
         return [*ignored, Line(f"{text} ({digest.subject(record)})", verdict.tone, verdict=True)]
 
+    # Above the verdict: the counterexample, and the warnings that are not printed elsewhere.
     lines = [] if violation is None else digest.counterexample(explained.record, violation, table_width())
     if lines:
         lines.append(Line(""))
@@ -154,6 +164,8 @@ def brief(
         if warning not in (*record.ignored, *(caveat.text for caveat in record.caveats)):
             lines.append(Line(f"warning: {sanitize_text(warning, 1_000)}", "unsure"))
     lines += (*ignored, *remarks)
+
+    # The verdict, its details, and the next steps.
     lines += digest.pass_lines(record, results.operations) if record.grade == "valid" else [verdict]
     is_shrunk = explained.size != results.size
     if violation is not None:
@@ -198,19 +210,19 @@ def shrink_with_notes(
     """Shrink a failed run. Return the shrunk run, if any, and notes for the user if shrinking did not finish."""
     from ..shrinking.stored_run import shrink_and_save  # Valid runs do not need this import.
 
-    small = None
+    shrunk = None
     finished = False
     investigation = Investigation(time_budget, progress)
     with VerdictGuard("shrinking") as guard:
         try:
-            small, finished = shrink_and_save(result, directory, investigation, jobs())
+            shrunk, finished = shrink_and_save(result, directory, investigation, jobs())
         finally:
             # Save any different failures that the shrink attempts found.
             investigation.other_failures(result, directory)
     if guard.notes and not guard.interrupted:
         return None, [Line(f"note: {text}", "unsure") for text in guard.notes]
-    smallest = None if small is None else CheckedRun(small.record, small.history, small.verdicts)
-    return smallest, [] if finished else [shrink_hint(result.test, directory, is_begun=small is not None)]
+    checked = None if shrunk is None else CheckedRun(shrunk.record, shrunk.history, shrunk.verdicts)
+    return checked, [] if finished else [shrink_hint(result.test, directory, is_begun=shrunk is not None)]
 
 
 def shrink_hint(test: Test, directory: Path, *, is_begun: bool = False) -> Line:

@@ -1,7 +1,11 @@
-"""Counts and shows the runs of `splitbrain run --seeds`, in the order of their seeds.
+"""Counts and prints the runs of `splitbrain run --seeds`, in the order of their seeds.
 
-A `ResultRow` summarizes one run, and its `number` counts from 0 in the series. A failure is *certain* unless a control
-run may still attribute it to a risky search setting. A *doubted* run had a failure that may not be a bug.
+`SeriesRunner` may run seeds in parallel, and passes each run's summary (a `ResultRow`) to `on_result`. If runs number
+2, 0 and 1 finish in that order, 2 is buffered until 0 and 1 have been counted. `close` prints the totals.
+
+A search may use time jumps or large values, which can make even a correct system fail. Such a failure is not *certain*
+until a rerun with default settings confirms it. A run `is_doubted` if its failure may not be a bug; it is always
+listed.
 """
 
 from collections import Counter
@@ -63,10 +67,12 @@ class Series:
         self._verbose = verbosity() == "verbose"
         self._unpassed: Counter[bool] = Counter()
         """The number of runs that failed (True), and that neither failed nor passed (False)."""
+        # The number of those runs that exceeded `MAX_LISTED_SEEDS`.
         self._unlisted = 0
         self.runs = runs
         self.until_failure = until_failure
         self._buffered: dict[int, ResultRow] = {}
+        # The failure that `on_early_failure` has announced.
         self._announced: ResultRow | None = None
         self._has_output = False
 
@@ -104,7 +110,7 @@ class Series:
             link_latest(self.runs, Path(row.directory))
         if self._announced is None or (is_certain(row) and not is_certain(self._announced)):
             self._announced = row
-            # `effort.kind` is the search strategy. "drawn" means plain random faults.
+            # If a search strategy chose the faults (they were not "drawn" at random), reruns will look for the cause.
             will_rerun = is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind != "drawn"
             is_brief = is_certain(row) and not self._verbose
             notice = failure_notice(row.seed, row.found_by) if is_brief else early_sentence(row)
@@ -137,12 +143,12 @@ class Series:
             self._print([Line(""), Line(f"Seed {failure.seed} failed:", "strong")])
 
     def _campaign_hint(self) -> list[Line]:
-        """Advice for a series that does not pass only because a few of its runs were inconclusive."""
-        unpassed = self.tally.grades.keys() - {"valid"}
+        """Suggest `campaign`, which tolerates a few inconclusive runs, if only those keep this series from passing."""
+        other_verdicts = self.tally.grades.keys() - {"valid"}
         if (
             not self.is_complete
-            or not unpassed
-            or not unpassed.issubset(INCONCLUSIVE)
+            or not other_verdicts
+            or not other_verdicts.issubset(INCONCLUSIVE)
             or inconclusive_reason_of(self.tally)
         ):
             return []
@@ -167,7 +173,7 @@ class Series:
         if self._verbose:
             listed = not (self.until_failure and row.passed)
         else:
-            # The caller prints this failure's full trace instead of a row.
+            # List the first few runs that did not pass, except the failure whose full trace the caller prints.
             explained = row is self.failure and row.directory and not row.warnings
             listed = not row.passed and not explained and self._unpassed[failed] <= MAX_LISTED_SEEDS[failed]
             if not (row.passed or explained or listed or row.is_doubted):

@@ -90,6 +90,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
             raise UsageError(f"--emit-test: {display_path(path)} was not simulated, so a test cannot reproduce it")
         return _shrink_history(path, test, runs_dir, budget)
 
+    # 1. Reproduce the failure, and search for smaller runs. `shrinker.smallest` is the best one so far.
     with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
         investigation = Investigation(progress=progress)
         unshrunk = rerun_saved(test, path, investigation.time_budget, progress)
@@ -103,35 +104,39 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
         on_result = _size_announcer(progress)
         on_result(unshrunk)
         shrinker = StoredRunShrinker(unshrunk, path, investigation)
-        shrunk = shrinker.search(jobs(), on_result)
-        if shrunk.result is not None and emit_test is not None and not shrunk.interrupted:
+        outcome = shrinker.search(jobs(), on_result)
+        if outcome.result is not None and emit_test is not None and not outcome.interrupted:
             # Close the gaps in the fault ids for the emitted test, if the failure survives that.
-            shrinker.smallest = renumbered(shrunk.result, investigation)
+            shrinker.smallest = renumbered(outcome.result, investigation)
 
     if shrinker.smallest.test.seed != test.seed:
         announce(f"note: shrinking changed the seed from {test.seed} to {shrinker.smallest.test.seed}")
+
+    # 2. Save the smallest run. After Ctrl-C, skip the rerun for its trace, and keep the original if nothing was gained.
     target = run_path(runs_dir, CAMPAIGN, shrinker.smallest.test)
-    if shrunk.interrupted and size_of(shrinker.smallest) == size_of(unshrunk):
+    if outcome.interrupted and size_of(shrinker.smallest) == size_of(unshrunk):
         result = replace(unshrunk, directory=path)
-    elif shrunk.interrupted or shrinker.smallest.interrupted:
+    elif outcome.interrupted or shrinker.smallest.interrupted:
         result = _save_without_rerun(shrinker, target)
     else:
-        result = _rerun_and_save(shrinker, investigation, target, budget, minimal=shrunk.minimal)
+        result = _rerun_and_save(shrinker, investigation, target, budget, minimal=outcome.minimal)
 
     # If RUN was itself shrunk, its checkpoint has the test that first found the failure.
     original = shrinker.checkpoint.original or unshrunk.test
     if result.directory is not None and result.directory != path:
         save_original(original, result.directory)
     link_latest(runs_dir, result.directory)
+
+    # 3. Print the summary, and write the regression test.
     for other in investigation.other_failures(unshrunk, result.directory):
         show(secondary_failure_lines(other.record.sentence, other.record.command, other.record.doubts))
-    show([Line(""), Line(_size_summary(unshrunk, result, shrunk.runs), "strong")])
-    if shrunk.interrupted:
+    show([Line(""), Line(_size_summary(unshrunk, result, outcome.runs), "strong")])
+    if outcome.interrupted:
         show([shrink_hint(test, result.directory or path, is_begun=True)])
     if emit_test is not None:
         _write(emit_test, regression_test_source(result, emit_test.parent, original))
         show([Line(f"Test: {display_path(emit_test)}", "dim")])
-    search = {"attempts": shrunk.runs, "finished": not shrunk.interrupted}
+    search = {"attempts": outcome.runs, "finished": not outcome.interrupted}
     more = {"recorded": display_path(path), **search, "emitted": path_of(emit_test)}
     return result.exit_code, lambda: {**result_document(result), **more}
 
@@ -150,23 +155,23 @@ def _size_announcer(progress: Reporter) -> Callable[[RunResult], None]:
 
 
 def _rerun_and_save(
-    shrinking: StoredRunShrinker, investigation: Investigation, directory: Path, budget: Budget, *, minimal: bool
+    shrinker: StoredRunShrinker, investigation: Investigation, directory: Path, budget: Budget, *, minimal: bool
 ) -> RunResult:
     """Rerun the smallest run to record its logs and trace, and print it."""
-    recording = shrinking.recording(directory, minimal=minimal)
+    recording = shrinker.recording(directory, minimal=minimal)
     label = "rerunning the shrunk run (Ctrl-C keeps it)"
-    test = shrinking.smallest.test
+    test = shrinker.smallest.test
     rerun = partial(run_and_show, test, directory, label, budget=budget, recording=recording, announces_failure=False)
-    saved = investigation.save(shrinking.smallest, rerun)
+    saved = investigation.save(shrinker.smallest, rerun)
     if isinstance(saved, NotSaved):
         show([Line("The rerun had a different result. The shrunk run that failed:")])
-        return _save_without_rerun(shrinking, directory)
+        return _save_without_rerun(shrinker, directory)
     return saved
 
 
-def _save_without_rerun(shrinking: StoredRunShrinker, directory: Path) -> RunResult:
+def _save_without_rerun(shrinker: StoredRunShrinker, directory: Path) -> RunResult:
     """Save and print the smallest run without rerunning it."""
-    result = shrinking.store(directory)
+    result = shrinker.store(directory)
     show(brief(results_of(result.record, result.history, result.verdicts), None, (), result.directory))
     return result
 

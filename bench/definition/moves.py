@@ -1,6 +1,7 @@
 """The text form of a model checker's trace: the order of messages, timers, operations and restarts in a run.
 
-Each line is one `Move`, such as `s1 receives Ping from c0 sent=1`. `Test.trace` holds these lines.
+`Test.trace` has one line per `Move`. For example, `s1 receives Ping from c0 sent=1` delivers the first `Ping` that c0
+sent to s1 during step 1. Fields that are 0 are omitted.
 """
 
 import re
@@ -28,10 +29,14 @@ _LINE: Final = re.compile(
 class Move(Struct, frozen=True, gc=False):
     """One step of a trace, in which one handler of `node` runs. Steps are numbered from 1.
 
-    `subject` is the class of the message, the name of the timer, or the operation. The message is the `nth` (from 0) of
-    its class that `src` sent to the node in step `sent`; step 0 is the first start. A restart `keeps` this many of the
-    unsynced writes. `clock` is the time on all clocks (nanoseconds), and `draws` are the results of `ctx.random`. If
-    the handler `stalls`, its sync never finishes.
+    Attributes:
+        subject: The class of the received message, the name of the fired timer, or the invoked operation.
+        sent: The step in which `src` sent the message. Step 0 is the first start of the nodes.
+        nth: Which message, from 0, if `src` sent several of this class to the node in that step.
+        keeps: The number of unsynced writes that survive a restart.
+        clock: The time on all clocks, in nanoseconds.
+        draws: The results of the handler's calls to `ctx.random`.
+        stalls: Whether the handler's disk sync never finishes.
     """
 
     node: str

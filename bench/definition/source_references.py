@@ -1,4 +1,12 @@
-"""Finds the modules, files and programs that Python source refers to, without running it."""
+"""Finds the modules, files and programs that Python source refers to, without running it.
+
+user_files.py uses this to find the files that a test depends on. For example:
+
+    from kv import client                   modules: kv, kv.client
+    store(command="./kvd --conf=kv.toml")   paths: ./kvd, kv.toml; programs: ./kvd
+
+The result includes false candidates, such as any short string. They are harmless unless such a file exists.
+"""
 
 import ast
 import posixpath
@@ -33,6 +41,7 @@ def mentions_in(source: bytes, package: tuple[str, ...]) -> Mentions:
     except (SyntaxError, ValueError):
         return Mentions()
 
+    # Module names in parts, such as ("kv", "client").
     imported = [package]
     paths = set[str]()
     # The path that each variable holds. `__file__` stands for itself, so `__file__/..` is the file's folder.
@@ -52,6 +61,8 @@ def mentions_in(source: bytes, package: tuple[str, ...]) -> Mentions:
                 variables[name] = _path(value, variables)
             case ast.Constant(str(text)) if re.fullmatch(r"\w+(\.\w+)*:\w+", text):  # "server:main"
                 imported.append(tuple(text.partition(":")[0].split(".")))
+
+        # Any string or list may also be a command line or a path.
         words = _words(node)
         # `python -m server` runs `server` or `server.__main__`.
         imported += [(*name.split("."), "__main__") for flag, name in pairwise(words) if flag == "-m"]

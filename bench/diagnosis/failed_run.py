@@ -30,7 +30,8 @@ class FailedRun:
 
     Attributes:
         minimal: Whether shrinking has shown all faults to be required.
-        required_fault_count: How many of the last faults at crash or suspension points the failure is known to require.
+        required_fault_count: Applies to *point faults*, which crash a server or suspend a thread at a specific place in
+            its code. A count of 2 means that reruns traced the failure to the last two of them.
     """
 
     finished: FinishedRun
@@ -53,15 +54,15 @@ class FailedRun:
     def build_trace(self, execution: Execution | None = None) -> Explained:
         """Build the trace. `execution` adds the source lines that the programs ran, if a rerun recorded them."""
         run = self.finished
-        # `are_sufficient` means that the run has no other faults at such points. Only then are these marked as causes.
-        required, are_sufficient = last_faults_at_points(self.record.effects, self.required_fault_count)
+        # The trace marks the required point faults as the cause only if the run has no other point faults.
+        required, has_no_others = last_faults_at_points(self.record.effects, self.required_fault_count)
         faults = injected_faults(
             run.history,
             run.effects,
             power_failures={effect.unit: time for effect, time in run.power_failures},
-            localized_ids=[effect.unit for effect in required if are_sufficient],
+            localized_ids=[effect.unit for effect in required if has_no_others],
         )
-        observed = ExternalTimeline(
+        timeline = ExternalTimeline(
             self.checked,
             faults,
             self._traffic,
@@ -73,7 +74,7 @@ class FailedRun:
             execution=execution or Execution(),
         )
         return trace_of_programs(
-            observed,
+            timeline,
             # The affected links, by fault id.
             {unit.fault.unit: unit.grudge for unit in run.summary.units},
             is_application=self.is_application,

@@ -1,7 +1,11 @@
-"""Adds to a trace what reruns with other faults and delays show: the required faults and the point of no return.
+"""Adds two conclusions to a failure's trace: which faults it requires, and from when it is inevitable.
 
-*Key events* are the events selected to explain a failure. Their `key` holds the reason and a rank, in ascending order
-`ESSENTIAL`, `IMPORTANT` and `CONTEXT`. `event.fault` and `effect.unit` are fault ids, and `trace.origin` is time zero.
+Suppose that a kill and a partition precede a stale read. `Counterfactuals` reruns the test without each. If it still
+fails only without the kill, the trace marks the partition as required, and lists the kill under "Also fails without".
+Further reruns, with other message delays, find the *point of no return*: the event after which nearly all of them fail.
+
+*Key events* are the events selected to explain a failure. Only they have an `event.key`, whose rank is `ESSENTIAL` <
+`IMPORTANT` < `CONTEXT`. `event.fault` and `effect.unit` are fault ids, and `trace.origin` is time zero.
 """
 
 from collections.abc import Sequence
@@ -21,7 +25,7 @@ from splitbrain.reports.trace.key_events import with_key_reasons, with_ranked_fa
 from .counterfactuals import Counterfactuals
 
 MAX_TESTED_FAULTS: Final = 3
-"""The number of faults that are tried. Each costs up to 33 reruns."""
+"""Each tested fault costs up to 33 reruns: 16 with it and 16 without it under other delays, and one more without it."""
 
 
 class OutOfTimeError(Exception):
@@ -40,7 +44,7 @@ def with_tested_faults(trace: Trace, effects: Sequence[Effect], counterfactuals:
     suspects = sorted(
         (effect for effect in effects if effect.unit in fault_ids), key=lambda effect: effect.started or 0
     )
-    # None means that this exact run needs the fault, but reruns with other delays rarely fail even with it.
+    # Whether each fault is required. None means that this exact run needs it, but the failure also depends on timing.
     results: list[tuple[Effect, bool | None]] = []
     with suppress(OutOfTimeError):
         for effect in suspects[-MAX_TESTED_FAULTS:]:
@@ -55,6 +59,8 @@ def with_tested_faults(trace: Trace, effects: Sequence[Effect], counterfactuals:
         trace = with_field(trace, Field("Timing", "most reruns with different message delays did not fail this way"))
     if unnecessary:
         trace = with_field(trace, faults_field(unnecessary, trace.origin, "Also fails without"))
+
+    # Mention the other faults that started before the failure.
     end = max((event.time for event in _important_events(trace)), default=0)
     untested = sum(effect.started is not None and effect.started <= end for effect in effects) - len(results)
     if results and untested > 0:
@@ -65,16 +71,16 @@ def with_tested_faults(trace: Trace, effects: Sequence[Effect], counterfactuals:
 def with_point_of_no_return(trace: Trace, counterfactuals: Counterfactuals) -> Trace:
     """Mark the first important key event after which nearly every rerun fails, regardless of message delays."""
     *earlier, last = _important_events(trace)
-    events = {event.time: event for event in earlier if event.time < last.time}
+    event_at = {event.time: event for event in earlier if event.time < last.time}
     try:
-        time = counterfactuals.point_of_no_return(sorted(events))
+        time = counterfactuals.point_of_no_return(sorted(event_at))
     except OutOfTimeError:
         return trace
     if time is None:
         return trace
-    trace = with_key_reasons(trace, {events[time].id: KeyEventReason("point of no return", ESSENTIAL)})
-    trace = with_field(trace, Field("Point of no return", f"{milliseconds(time - trace.origin)} ms", events[time].id))
-    return replace(trace, conclusions=replace(trace.conclusions, point_of_no_return=events[time].id))
+    trace = with_key_reasons(trace, {event_at[time].id: KeyEventReason("point of no return", ESSENTIAL)})
+    trace = with_field(trace, Field("Point of no return", f"{milliseconds(time - trace.origin)} ms", event_at[time].id))
+    return replace(trace, conclusions=replace(trace.conclusions, point_of_no_return=event_at[time].id))
 
 
 def _important_events(trace: Trace) -> list[Event]:

@@ -1,8 +1,15 @@
-"""Reruns a simulated run for diagnosis, either with every step recorded or with different faults and delays.
+"""Reruns a simulated run, to learn more about its failure than the original run recorded.
 
-A mode can be *inspected* if its nodes are Python objects in this process. `replay_with_steps` and `run_variant` need
-that; the other functions are for external programs. `drive` is the main loop of a run. `own_loop` hides the caller's
-asyncio loop, if any, so that the run can start its own. A live checker stops the rerun where it stopped the original.
+For nodes that are Python objects in this process (a mode that can be *inspected*):
+- `replay_with_steps` repeats the run exactly, and records each handler call and its state changes.
+- `run_variant` changes the faults or delays, to see whether the failure depends on them.
+
+For external programs:
+- `replay_programs` repeats the run exactly, and can record the source lines that ran.
+- `rerun_differences` uses that to verify that the run is deterministic.
+
+Each opens a runtime, creates a `Runner`, and calls `drive`, the main loop of a run. `own_loop` hides the caller's
+asyncio loop, so that the run can start its own. A live checker stops the rerun where it stopped the original.
 """
 
 from collections.abc import Callable, Sequence

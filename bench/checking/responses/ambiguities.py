@@ -1,7 +1,10 @@
-"""Describes an unclear response, and the client arguments that would declare its meaning.
+"""Writes the message that asks the user to declare the meaning of an unclear response from a `store()`.
 
-An `Exchange` is a request to a `store()` with its raw response. Its `meaning` is the client argument that matched, such
-as `ok` or `missing`, and its `value` was written or extracted. `exchanges` covers the whole run.
+For example, a lost write may depend on whether `200 queued` is an acknowledgement. The message quotes that response,
+and offers both choices: list it in the client's `ok` argument (the confirmation), or in `unknown` (the denial).
+
+An `Exchange` is a request with its raw response. Its `meaning` is the client argument that matched, such as `ok` or
+`missing`, and its `value` is the value that was written or read. `exchanges` covers the whole run.
 """
 
 from collections.abc import Sequence
@@ -16,6 +19,7 @@ from splitbrain.systems.stores.responses import is_readable, quoted
 from ..finished_run import AmbiguousResponse
 from .suggestions import pattern_for
 
+# Completes the sentence "If ..." for each guessed meaning.
 CLAIMS: Final = {
     "ok": "the write succeeded",
     "value": "it contains the stored value",
@@ -33,12 +37,14 @@ def describe_guess(guess: Exchange, exchanges: Sequence[Exchange]) -> AmbiguousR
     # The response matched both `missing` and `value`.
     elif guess.meaning == "missing" and guess.value:
         confirmation = "pass a `value` that does not match it"
+    # With 202 Accepted or a server error, a match on the text would remain uncertain, so ask for the status.
     elif guess.status == HTTPStatus.ACCEPTED:
         confirmation = f"add {guess.status} to `{guess.meaning}`"
     elif (guess.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR:
         confirmation = f"add {guess.status} or a function to `{guess.meaning}`"
     else:
         confirmation = f"list {pattern} in `{guess.meaning}`, with any other response that means this"
+
     denial = f"pass unknown={guess.status if guess.status == HTTPStatus.ACCEPTED else pattern}"
     if guess.meaning == "ok" and not guess.text:
         denial = "pass the usual response as `ok`"
@@ -57,6 +63,7 @@ def describe_unrecognized_reads(reads: Sequence[Exchange], exchanges: Sequence[E
     # Null bytes or invalid UTF-8 suggest corruption, not a missing key.
     if is_readable(read.text):
         statuses = {exchange.status for exchange in exchanges if exchange.meaning == "missing"}
+        # An HTTP store seems to rely on the default `missing` of 404, so the new argument must include that.
         is_default = read.status and statuses <= {HTTPStatus.NOT_FOUND}
         missing = f"pass missing=(404, {pattern})" if is_default else f"add {pattern} to `missing`"
         advice.append(f"If the value is gone, {missing}")

@@ -18,6 +18,7 @@ Terms:
 
 A guess is confirmed if it has the *usual form* for its meaning: in short, the most common form that has a witness
 (`_with_usual_form`). A witness alone is not enough, because a write that gets `leadership lost` may still commit.
+For the same reason, `contested_guesses` distrusts even the usual form if a second form is just as plausible.
 """
 
 from collections import Counter, defaultdict
@@ -37,10 +38,10 @@ T = TypeVar("T")
 
 CLEAR_MAJORITY: Final = 2 / 3
 LARGE_SAMPLE: Final = 10
-"""A clear majority of this many responses is no coincidence."""
+"""The fewest responses that form a clear majority in a subgroup. A lower value confirms more forms by chance."""
 USUAL_STATUS_CODES: Final = frozenset({"0", "1", "200", "201", "404", "409"})
 MAX_STATUS_CODES: Final = 5
-"""A number with more values is a version or a length."""
+"""A number in a response that takes more distinct values is not a status code, but a version or a length."""
 SENTINELS: Final = frozenset({"0", "-1"})
 """Values that may signal a failure where a version is expected, as in `{"index": -1}`."""
 
@@ -55,6 +56,8 @@ def unconfirmed_guesses(history: History, exchanges: Sequence[Exchange]) -> list
 
     meanings = _guessed_meanings(exchanges)
     samples = [index.sample(exchange) for exchange in exchanges if exchange.meaning in meanings]
+
+    # Compare each guess with all responses of the same meaning, including the certain ones.
     for group in _group_by(samples, _comparison_key):
         guesses = {sample.exchange for sample in group if sample.is_guess}
         unconfirmed |= guesses - {sample.exchange for sample in _confirmed_samples(group)}
@@ -172,7 +175,7 @@ class _HistoryIndex:
                 sources = [write for write in writes if written_by(write) == expected]
                 earlier = (write for write in writes if write.precedes(operation))
                 return any(all(source.precedes(write) for source in sources) for write in earlier)
-        return True
+        return True  # The history cannot show whether a `not_leader` was true.
 
 
 def _guessed_meanings(exchanges: Sequence[Exchange]) -> set[str]:
@@ -197,11 +200,13 @@ def _confirmed_samples(samples: Sequence[_Sample]) -> Iterator[_Sample]:
     A store may have several usual forms, such as `created` and `updated`, or `committed` and `forwarded`.
     """
     meaning = samples[0].exchange.meaning
-    if meaning not in ("value", "not_leader"):  # Their numbers are values, lengths and servers.
+    if meaning not in ("value", "not_leader"):  # In these two, numbers are data or server ids, not status codes.
         samples = _split_by_codes(samples)
     yield from _with_usual_form(samples)
     if meaning not in ("ok", "value"):
         return
+
+    # A form that is unusual overall is still confirmed if it dominates one type of request, or one server.
     by_request = _group_by(samples, lambda sample: (sample.exchange.kind, sample.is_new_key))
     by_server = _group_by(samples, lambda sample: sample.exchange.server)
     for subgroup in (*by_request, *by_server):
@@ -219,7 +224,7 @@ def _with_usual_form(samples: Sequence[_Sample]) -> list[_Sample]:
     """
     witnesses = [sample for sample in samples if sample.is_witness]
     witnessed_forms = {sample.form for sample in witnesses}
-    # Most writes are overwritten before they are read, so all acknowledgements are counted.
+    # Only witnesses vote, except for `ok`: most writes are overwritten before a read can make them witnesses.
     counted = samples if samples[0].exchange.meaning == "ok" else witnesses
     fault_free_counts = Counter(sample.form for sample in counted if sample.is_fault_free)
     counts = Counter(sample.form for sample in counted if sample.form in witnessed_forms)
@@ -235,6 +240,7 @@ def _with_usual_form(samples: Sequence[_Sample]) -> list[_Sample]:
 
 def _rival_forms(samples: Sequence[_Sample]) -> set[Form]:
     witnessed = {sample.form for sample in samples if sample.is_witness}
+    # A form is a plausible result if it has a witness and occurs without faults. Two such forms are rivals.
     candidates = witnessed & {sample.form for sample in samples if sample.is_fault_free}
     if samples[0].exchange.meaning != "ok":
         return candidates if len(candidates) > 1 else set()
@@ -250,7 +256,12 @@ def _rival_forms(samples: Sequence[_Sample]) -> set[Form]:
 
 
 def _split_by_codes(samples: Iterable[_Sample]) -> list[_Sample]:
-    """Make possible status codes part of each sample's form, so that `{"ok": 0}` differs from `{"ok": 1}`."""
+    """Make possible status codes part of each sample's form.
+
+    Masking gives `{"ok": 1, "index": 17}` and `{"ok": 0, "index": 18}` the same form, which would let the success
+    confirm the error. Their `Form.codes` become `("1", "")` and `("0", "")`: one entry per variable, "" if it is no
+    code.
+    """
     groups = _group_by(samples, lambda sample: sample.form)
     return [sample for same_form in groups for sample in _with_status_codes(same_form)]
 
@@ -265,20 +276,23 @@ def _with_status_codes(samples: Sequence[_Sample]) -> list[_Sample]:
 
 
 def _codes_at(samples: Sequence[_Sample], position: int) -> list[str]:
-    """Return each sample's variable at this position if it may be a code, and otherwise an empty string."""
+    """Return `variables[position]` of each sample if it may be a status code or a sentinel, and otherwise ""."""
     variables = [sample.variables[position] for sample in samples]
     if _may_be_status_code(samples, position):
         return variables
-    sentinels = SENTINELS if "0" in variables[1:] else SENTINELS - {"0"}  # A counter may start at 0.
+    # A 0 in the first response alone may be the start of a counter.
+    sentinels = SENTINELS if "0" in variables[1:] else SENTINELS - {"0"}
     return [variable if variable in sentinels else "" for variable in variables]
 
 
 def _may_be_status_code(same_form: Sequence[_Sample], position: int) -> bool:
-    """A code has few values. So has an election term, but that starts at 1, only grows, and has witnesses."""
+    """Return whether `variables[position]` may be a status code: it has few values, including a well-known code."""
     values = {sample.variables[position] for sample in same_form}
     is_echo = all(sample.variables[position] == sample.exchange.value for sample in same_form)
     if is_echo or len(values) > MAX_STATUS_CODES or values.isdisjoint(USUAL_STATUS_CODES):
         return False
+
+    # An election term (1, 1, 2, 3) also passes that test. It starts at 1, has a witness for each value, and only grows.
     witnessed = {sample.variables[position] for sample in same_form if sample.is_witness}
     may_be_term = min(values) == "1" and values == witnessed
     if not may_be_term:

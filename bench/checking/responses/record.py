@@ -15,13 +15,17 @@ from ..finished_run import FinishedRun
 
 
 def with_responses(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdict]) -> RunRecord:
-    """An ambiguous response makes the run inconclusive. If the run failed or was interrupted, it is a warning."""
+    """Return the record with the relevant responses, and with the effect of an ambiguous response on its verdict."""
     ambiguity = run.ambiguous_response
+
+    # 1. Withdraw a liveness failure if the store did respond, but the client could not interpret the responses.
     if ambiguity is not None and _only_lacks_reads(record, run, verdicts):
         warning = f"liveness was not confirmed: {record.liveness.sentence}"
-        # The store may have recovered after all. Unmet liveness fails a run only if it is `promised`.
+        # Unmet liveness fails a run only if it is `promised`.
         liveness = replace(record.liveness, promised=False)
         record = replace(record, grade="unknown", liveness=liveness, warnings=(warning, *record.warnings))
+
+    # 2. An ambiguous response makes the run inconclusive, unless it has failed or was interrupted.
     if ambiguity is not None and record.grade not in ("invalid", "crashed", "interrupted"):
         return replace(
             record,
@@ -33,7 +37,8 @@ def with_responses(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdi
             doubts=(*record.doubts, "unclear-response"),
             responses=(ambiguity.exchange,),
         )
-    # Keep only the responses of the operations in each checker's first counterexample.
+
+    # 3. Otherwise any ambiguity is only a warning. Keep the responses in each checker's first counterexample.
     counterexamples = (verdict.evidence[0] for verdict in verdicts if verdict.evidence)
     operations = {op.index for counterexample in counterexamples for op in counterexample.operations}
     return replace(

@@ -1,12 +1,14 @@
-"""Enforces two rules for the run of a declared store, before its history is checked.
+"""Keeps misinterpreted responses from deciding the verdict of a `store()`. It runs before the history is checked.
 
-A violation never rests on a guess. If the history is invalid, each operation with an unconfirmed response gets an
-unknown outcome. That history is checked and stored. If the violation disappears, the run asks about the response.
+The client sometimes has to *guess* what a response means. Suppose that it takes `200 leadership lost` as an
+acknowledgement, and later reads miss the value. That looks like a lost write. So if the history is invalid, all
+operations with unconfirmed guesses (confirmation.py) get an unknown outcome, and the revised history is checked:
+- If it is still invalid, the violation is real.
+- Otherwise the run is inconclusive, and its `ambiguous_response` tells the user which response to declare.
 
-A pass never ignores a read. If a successful read matched no pattern, the run asks about that response too.
+A successful read whose response the client did not recognize also prevents a pass, because it may show lost data.
 
-A *declared store* is a system made with `store()`. A *guess* is a response whose meaning the declaration only suggests,
-such as `200 leadership lost` taken as success. To *ask* is to end as inconclusive, with advice on what to declare.
+An `Exchange` is a request with its raw response, and the `meaning` that the client assigned to it.
 """
 
 import re
@@ -43,9 +45,9 @@ def review_responses(run: FinishedRun, test: Test, checkers: Sequence[Checker], 
     history, exchanges = run.history, run.summary.exchanges
     if reads := _unrecognized_reads(exchanges):
         run = replace_data(run, ambiguous_response=describe_unrecognized_reads(reads, exchanges))
-    # A shrunk run has explicit `requests`. `rules` holds the behavior of the release that stored it.
+    # Skip runs that an earlier release shrank (to explicit `requests`). They may lack the confirming operations.
     if test.requests and not test.rules.confirms_responses:
-        return run  # Earlier releases shrank runs without keeping the operations that confirm a form.
+        return run
 
     def is_invalid_without(ignored: Sequence[Exchange]) -> bool:
         checked = _without_guesses(history, ignored, test.clients)
@@ -59,6 +61,7 @@ def review_responses(run: FinishedRun, test: Test, checkers: Sequence[Checker], 
     if run.interrupted:
         return revised
     try:
+        # First check the history as recorded. Without a violation, the guesses do no harm.
         if not is_invalid_without(()):
             return run
         if is_invalid_without(guesses):
@@ -100,7 +103,9 @@ def _without_guesses(history: History, guesses: Sequence[Exchange], clients: int
     """Return the history in which no outcome depends on these responses."""
     doubtful = {guess.operation for guess in guesses}
     for guess in guesses:
-        if guess.meaning == "not_leader":  # The write was retried, so it may have been applied twice.
+        # The client retried this write. If it was not really rejected, it may have been applied twice. That could
+        # explain any later `cas` result, and any later response with its value.
+        if guess.meaning == "not_leader":
             write = history.operations[guess.operation]
             later = (op for op in history.by_key()[write.key] if not op.precedes(write))
             doubtful |= {op.index for op in later if op.f == "cas" or written_by(write) & values_in(op.output)}
@@ -108,17 +113,21 @@ def _without_guesses(history: History, guesses: Sequence[Exchange], clients: int
 
 
 def _with_unknown_outcomes(history: History, doubtful: Collection[int], clients: int) -> Iterator[Event]:
-    """As in the runner, a read just fails, and a client gets a new process number after any other unknown outcome."""
-    renewals: Counter[int] = Counter()
+    """Yield the history's events, with the results of the `doubtful` operations (by index) removed.
+
+    As in the runner, a read becomes `fail`, because it has no effect. Any other operation becomes `info` (unknown). It
+    then stays pending forever, so its client continues under a new process number.
+    """
+    retired_processes: Counter[int] = Counter()
     for event in history.events():
         if isinstance(event, NemesisEvent):
             yield event
             continue
         # With 5 clients, client 2 uses the process numbers 2, 7, 12 and so on.
         client = event.process % clients
-        renumbered = replace(event, process=event.process + renewals[client] * clients)
+        renumbered = replace(event, process=event.process + retired_processes[client] * clients)
         if isinstance(event, Completion) and event.operation in doubtful and event.outcome != "info":
             is_read = history.operations[event.operation].f in READS
             renumbered = replace(renumbered, outcome="fail" if is_read else "info", output=None, error=UNCONFIRMED)
-            renewals[client] += not is_read
+            retired_processes[client] += not is_read
         yield renumbered

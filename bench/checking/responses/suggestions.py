@@ -1,5 +1,7 @@
 """Suggests a pattern that matches a response and its later occurrences, but no response of another kind.
 
+The user pastes it into a client argument such as `ok=`, to declare the meaning of an unclear response.
+
 response               other responses        pattern
 no shard for x                                'no shard for {key}'
 VALUE                  VALUE 7                re.compile('^VALUE$')
@@ -43,11 +45,13 @@ def pattern_for(exchange: Exchange, exchanges: Sequence[Exchange]) -> str:
 def _generalized(exchange: Exchange, same_form: Sequence[Exchange]) -> list[str]:
     """Split the response, and replace the words that vary between responses of its form with placeholders."""
     parts = _split(exchange)
+    # Align the responses in a table: one row per response, and one column per word or separator.
     rows = {other: row for other in same_form if len(row := _split(other)) == len(parts)}
     for position, part in enumerate(parts):
         column = {other: row[position] for other, row in rows.items()}
         if part == exchange.key:
             parts[position] = "{key}"
+        # Every response echoes the written value here.
         elif exchange.kind != "read" and len(parts) > 1 and all(word == other.value for other, word in column.items()):
             parts[position] = "{value}"
         # A number with only a few values may be a status code, so it stays literal.
