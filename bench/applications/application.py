@@ -1,9 +1,16 @@
-"""The adapter that starts the services of a compose file, and runs its test programs.
+"""The adapter that starts the services of a compose file, and runs its test programs. declare.py builds it.
 
-declare.py builds it, and its hooks run inside the simulator. A `Site` is one replica of a service. The prefix of a test
-program's name says when it runs: `first_` in `set_up`, drivers and `anytime_` as client operations, and `eventually_`
-and `finally_` in `checks`. Tests next to the compose file belong to the pseudo-service `HOST_SERVICE`.
-During startup, raising `Unknown` means "not ready, try again", whereas `ContractError` ends the run.
+The simulator calls its hooks in these phases, with a `Site`, which is one replica of a service:
+
+1. `prepare` creates the containers.
+2. For each service, `before_start` runs the one-off jobs that precede it, `commands` starts it, and `ready` is polled.
+3. `set_up` runs the remaining jobs, and one test program whose name starts with `first_`.
+4. Under faults, each client operation runs a test program such as `parallel_driver_order` (see `Driver`).
+5. `checks` provides the `eventually_` and `finally_` programs.
+
+Tests inside a service's container follow the conventions of the Antithesis testing platform. Those next to the compose
+file belong to the pseudo-service `HOST_SERVICE`. During startup, raising `Unknown` means "not ready, try again",
+whereas `ContractError` ends the run.
 """
 
 import fcntl
@@ -90,12 +97,12 @@ class Application(Adapter):
 
     def as_in_0_6(self) -> "Application":
         """Return a copy that behaves as in release 0.6, for replaying its runs."""
-        parts = {
+        services = {
             name: replace(service, container=replace(service.container, readonly=()), may_be_killed=False)
             for name, service in self.services.items()
         }
         groups = {name: replace(group, hostname="") for name, group in self.groups.items()}
-        return replace(self, services=parts, groups=groups, follows_antithesis=False)
+        return replace(self, services=services, groups=groups, follows_antithesis=False)
 
     def prepare(self, site: Site) -> None:
         if site.first:  # Create the containers of all services once, including those of jobs and tests.
@@ -124,7 +131,8 @@ class Application(Adapter):
         ready_marker = marker_file(site.name, "ready")
         if ready_marker.exists():
             return True
-        # The health check of a database may pass while its entry point sets it up, and it has no port yet.
+        # Require both the health check and an open port, because a database may look healthy while it is still being
+        # set up. Some services never open their port, so stop waiting for it once they have been healthy for a while.
         may_lack_port = bool(service.container.health) and self._healthy_for(service, site) > PORT_TIMEOUT_SECONDS
         if service.ports and not may_lack_port and not any(_listens(site, port) for port in service.ports):
             raise Unknown(f"nothing listens at its port {service.ports[0]}")
@@ -137,8 +145,8 @@ class Application(Adapter):
             _wait_for_setup()
         if names := names_with_prefix(self.template, FIRST):
             name = random.SystemRandom().choice(names)  # In the simulator, the seed decides this too.
-            if (ending := self.run_test(name, 0, site)).code != 0:
-                raise ContractError(f"{name} failed before any fault: {ending.summary}")
+            if (result := self.run_test(name, 0, site)).code != 0:
+                raise ContractError(f"{name} failed before any fault: {result.summary}")
 
     def connect(self, site: Site) -> Connection:
         return Driver(self, site)
@@ -169,8 +177,8 @@ class Application(Adapter):
 
     def _variables(self, service: DeployedService, name: str, site: Site) -> dict[str, str]:
         hostname = (service.group and self.groups[service.group].hostname) or name
-        quiet = {"ANTITHESIS_STOP_FAULTS": str(STOP_FAULTS)} if self.follows_antithesis else {}
-        return service.container.variables(hostname, site.binaries) | quiet
+        stop_faults_variable = {"ANTITHESIS_STOP_FAULTS": str(STOP_FAULTS)} if self.follows_antithesis else {}
+        return service.container.variables(hostname, site.binaries) | stop_faults_variable
 
     def _service_of(self, site: Site) -> DeployedService:
         return next(service for service in self.services.values() if service.group == site.group)
@@ -191,11 +199,11 @@ class Application(Adapter):
         container = service.container
         healthy_marker = marker_file(site.name, "healthy")
         if not healthy_marker.exists():
-            words = container.wrap_command(site.name, container.health)
+            command = container.wrap_command(site.name, container.health)
             variables = self._variables(service, site.name, site)
-            if (ending := execute("healthcheck", words, variables, HEALTHCHECK_TIMEOUT_SECONDS)).code != 0:
+            if (result := execute("healthcheck", command, variables, HEALTHCHECK_TIMEOUT_SECONDS)).code != 0:
                 time.sleep(POLL_INTERVAL_SECONDS)
-                raise Unknown(f"its healthcheck fails: {ending.summary}")
+                raise Unknown(f"its healthcheck fails: {result.summary}")
             healthy_marker.touch()
         return time.time() - healthy_marker.stat().st_mtime
 
@@ -252,10 +260,14 @@ class Driver:
 
 @contextmanager
 def _driver_lock(name: str) -> Iterator[None]:
-    """Hold the driver lock, which only parallel drivers share. Locking enforces this in shrunk runs too."""
+    """Hold a reader-writer lock: parallel drivers share it, other drivers run alone, and `anytime_` tests ignore it.
+
+    Locking enforces these rules in shrunk runs too.
+    """
     with ExitStack() as stack:
         if not name.startswith(ANYTIME):
-            with open(WORKSPACE / "containers" / "queue.lock", "w") as queue:  # Nothing may overtake a serial driver.
+            # A waiting serial driver holds the queue lock, so that later parallel drivers cannot overtake it.
+            with open(WORKSPACE / "containers" / "queue.lock", "w") as queue:
                 fcntl.flock(queue, fcntl.LOCK_EX)
                 drivers = stack.enter_context(open(WORKSPACE / "containers" / "drivers.lock", "w"))
                 fcntl.flock(drivers, fcntl.LOCK_SH if name.startswith(PARALLEL) else fcntl.LOCK_EX)
@@ -278,8 +290,8 @@ def _wait_for_setup() -> None:
         time.sleep(POLL_INTERVAL_SECONDS)
 
 
-def _log_output(name: str, ending: ProgramResult) -> ProgramResult:
+def _log_output(name: str, result: ProgramResult) -> ProgramResult:
     """Print the program's output, which the worker writes to adapter.log."""
-    for line in ending.output.strip().splitlines():
+    for line in result.output.strip().splitlines():
         print(f"{name}: {line}")  # noqa: T201
-    return ending
+    return result

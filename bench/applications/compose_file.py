@@ -1,6 +1,9 @@
-"""Reads a compose file, using Docker Compose if it is installed and a built-in parser otherwise.
+"""Reads a compose file into a `Project`: its services in start order, and our own settings (`x-splitbrain`).
 
-A *job* is a service that runs once and exits, such as a migration.
+If Docker Compose is installed, it resolves the file. Otherwise a built-in parser does, without `include` or `extends`.
+
+The file may declare options: with `options: {MODE: [safe, fast]}`, `${MODE}` is `safe` unless the user passes
+`-o MODE=fast`. A *job* is a service that runs once and exits, such as a migration.
 """
 
 import os
@@ -75,8 +78,10 @@ def read(path: Path, options: Mapping[str, str]) -> Project:
     # Parse the files even if Compose is installed: they declare the options whose values it needs as variables.
     data = merged(_documents(texts, path))
 
-    declared = _settings_of(data).options
-    variables = _variables(folder, {name: options.get(name, values[0]) for name, values in declared.items() if values})
+    option_choices = _settings_of(data).options
+    variables = _variables(
+        folder, {name: options.get(name, values[0]) for name, values in option_choices.items() if values}
+    )
     folder_name = re.sub(r"[^a-z0-9_-]", "", folder.name.lower()).lstrip("_-")
     default_name = interpolate(data.get("name"), variables) or folder_name
     name = str(variables.get(PROJECT_NAME) or default_name)
@@ -117,10 +122,10 @@ def _variables(folder: Path, chosen: Mapping[str, str]) -> dict[str, str]:
     return read_env_file(folder / ".env", overrides) | overrides if (folder / ".env").is_file() else overrides
 
 
-def _documents(texts: Sequence[tuple[Path, str]], named: Path) -> Iterator[dict[str, Any]]:
+def _documents(texts: Sequence[tuple[Path, str]], user_file: Path) -> Iterator[dict[str, Any]]:
     for file, text in texts:
         # The caller already prefixes errors with the file that the user named.
-        with nullcontext() if file == named.absolute() else at_key(file.name):
+        with nullcontext() if file == user_file.absolute() else at_key(file.name):
             yield from documents_in(text)
 
 
@@ -168,7 +173,7 @@ def _services(
     services = {}
     # In the end, this holds the services that the user excluded or that could not be parsed. Dependencies on them are
     # dropped, whereas a dependency on a disabled service is an error.
-    excluded = set(definitions)
+    dropped = set(definitions)
     for name in sorted(definitions.keys() - errors.excluded):
         with errors.collecting(name):
             profiles = converted(definitions[name].get("profiles") or [], list[str])
@@ -177,23 +182,28 @@ def _services(
                 if service.replicas:
                     services[name] = service
                     errors.add(name, *service.setup_errors)
-            excluded.remove(name)
+            dropped.remove(name)
 
     if not services:
         errors.raise_if_any()
-    return {name: _without_dependencies(service, excluded) for name, service in services.items()}
+    return {name: _without_dependencies(service, dropped) for name, service in services.items()}
 
 
-def _without_dependencies(service: Service, gone: set[str]) -> Service:
+def _without_dependencies(service: Service, dropped: set[str]) -> Service:
     return replace(
-        service, dependencies={name: need for name, need in service.dependencies.items() if name not in gone}
+        service,
+        dependencies={name: dependency for name, dependency in service.dependencies.items() if name not in dropped},
     )
 
 
 def _identify_jobs(services: Mapping[str, Service]) -> dict[str, Service]:
     """Mark each service as a job if it runs once or another service waits for its completion."""
-    needs = [(name, need.condition) for service in services.values() for name, need in service.dependencies.items()]
-    awaited = {name for name, condition in needs if condition == "service_completed_successfully"}
+    conditions = [
+        (name, dependency.condition)
+        for service in services.values()
+        for name, dependency in service.dependencies.items()
+    ]
+    awaited = {name for name, condition in conditions if condition == "service_completed_successfully"}
     return {
         name: _as_job(service) if service.runs_once or name in awaited else service
         for name, service in services.items()
@@ -230,7 +240,8 @@ def _in_start_order(services: Mapping[str, Service]) -> dict[str, Service]:
         raise UsageError(f"depends_on: dependency cycle: {', '.join(error.args[1])}") from None
 
     while ready := sorter.get_ready():
-        # A job without declared dependencies may still rely on the other services.
+        # Jobs with dependencies go first (False sorts before True). A job without any is not moved forward, because it
+        # may rely on other services without declaring it.
         order += sorted(ready, key=lambda name: not (services[name].runs_once and needs[name]))
         sorter.done(*ready)
     return {name: services[name] for name in order}

@@ -1,4 +1,9 @@
-"""The containers of a service in the simulator. The tracer mounts their files (_native/calls/containers.hpp)."""
+"""Prepares the files and command lines of a service's containers, which run in the simulator without Docker.
+
+For the container `api2`, `create` writes its list of mounts to containers/api2/mounts in the run's `WORKSPACE`. A
+program then starts as `unshare --root=<that file> -- PROGRAM`. The tracer intercepts the resulting `chroot`, and sets
+up the listed mounts (_native/calls/containers.hpp). `Mount` in mounts.py lists the kinds of mount.
+"""
 
 import os
 import shutil
@@ -47,10 +52,10 @@ class Container:
         for mount in self.mounts:
             path = _storage_path(name, mount, disks)
             if mount.kind == "link":  # Create it in the innermost of those mounts that contains it.
-                home = max(
+                parent_target = max(
                     (target for target in created if PurePosixPath(mount.target).is_relative_to(target)), key=len
                 )
-                link = created[home] / os.path.relpath(mount.target, home)
+                link = created[parent_target] / os.path.relpath(mount.target, parent_target)
                 link.parent.mkdir(parents=True, exist_ok=True)
                 link.symlink_to(mount.source)
             elif mount.kind in ("bind", "readonly", "copy", "folder"):  # The tracer implements these kinds itself.
@@ -59,7 +64,8 @@ class Container:
                 _create_files(mount, path)
                 created[mount.target] = path
                 fields += ("bind", "", str(path), mount.target)
-        for target in self.readonly:  # last, because other mounts may need folders in them
+        # "sealed" makes a mount read-only. It comes last, because nested mounts must first create their mount points.
+        for target in self.readonly:
             fields += ("sealed", "", "", target)
         (_home(name) / "mounts").write_text("".join(f"{text}\0" for text in fields))
 
@@ -76,15 +82,16 @@ class Container:
 
     def wrap_command(self, name: str, command: Sequence[str]) -> list[str]:
         """Wrap `command` so that it runs in the container."""
-        # The root is a file, not a folder: the tracer intercepts `chroot`, and sets up the mounts that the file lists.
         return [*self.entry, f"--root={_home(name) / 'mounts'}", "--", *command]
 
     def server_command(self, name: str) -> list[str]:
         """Return the server's command line. `env` removes the host search paths that the tracer adds."""
-        foreign = sorted({variable for names in SEARCH_PATHS.values() for variable in names} - set(self.environment))
+        host_variables = sorted(
+            {variable for names in SEARCH_PATHS.values() for variable in names} - set(self.environment)
+        )
         return [
             "/usr/bin/env",
-            *(f"--unset={variable}" for variable in foreign),
+            *(f"--unset={variable}" for variable in host_variables),
             *self.wrap_command(name, self.command),
         ]
 
@@ -133,7 +140,10 @@ def _home(name: str) -> Path:
 
 
 def _storage_path(name: str, mount: Mount, disks: Mapping[str, str]) -> Path:
-    """Return the workspace path of a mount's files. A server's directory is its simulated disk."""
+    """Return where a mount's files are stored. `WORKSPACE / server` is the simulated disk of that server.
+
+    A named volume that belongs to no single server goes to `shared-volumes`.
+    """
     if mount.name == PRIVATE:
         basename = file_name(mount.target)
         return WORKSPACE / name / basename if mount.kind == "disk" else _home(name) / f"at-{basename}"

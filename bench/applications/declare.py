@@ -67,23 +67,23 @@ def system_of(name: str, options: Mapping[str, str], workload: str | None) -> Sy
     # `compose.yaml#cache` chooses the database for a bundled client.
     path, _, choice = name.partition("#")
     with at_key(path):
-        found = _load(Path(path), options)
+        loaded = _load(Path(path), options)
         if workload in (None, TESTS) or ":" in workload:  # A name with a colon is a user's `module:attribute`.
-            return _with_tests(found, options.get(TEMPLATE_OPTION, ""))
-        return _with_bundled_client(found, workload, choice)
+            return _with_tests(loaded, options.get(TEMPLATE_OPTION, ""))
+        return _with_bundled_client(loaded, workload, choice)
 
 
 def hashes_of(name: str, options: Mapping[str, str]) -> dict[str, str]:
     """Return short hashes of the test programs, images and service settings, keyed by description."""
-    found = _load(Path(name.partition("#")[0]), options)
+    loaded = _load(Path(name.partition("#")[0]), options)
     hashes: dict[str, str] = {}
     # If several templates have a program of one name, stored runs know the last one by that plain name.
-    for template_name, template in reversed(list(found.templates.items())):
+    for template_name, template in reversed(list(loaded.templates.items())):
         for program_name, program in template.items():
             key = f"{template_name}/{program_name}" if program_name in hashes else program_name
             hashes[key] = _hash(program.file.read_bytes())
-    for name, service in found.project.services.items():
-        hashes[f"the image of {name}"] = found.images[name].digest or "none"
+    for name, service in loaded.project.services.items():
+        hashes[f"the image of {name}"] = loaded.images[name].digest or "none"
         settings = service.command, service.entrypoint, sorted(service.environment.items())
         hashes[f"the command or environment of {name}"] = _hash(repr(settings).encode())
     return hashes
@@ -109,11 +109,11 @@ def _load(path: Path, options: Mapping[str, str]) -> _LoadedProject:
     templates = templates_of(project.tests, containers)
 
     # The tests next to the compose file get a container too, with host programs and a copy of the project.
-    home = str(project.folder)
+    project_folder = str(project.folder)
     mounts = [mount for container in containers.values() for mount in container.mounts]
-    here = Image(origin="", working_dir=home, copies={home: home})
-    tests = Service(HOST_SERVICE, environment=project.environment)
-    containers[HOST_SERVICE] = container_of(tests, here, bound_below(home, mounts))
+    host_image = Image(origin="", working_dir=project_folder, copies={project_folder: project_folder})
+    host_service = Service(HOST_SERVICE, environment=project.environment)
+    containers[HOST_SERVICE] = container_of(host_service, host_image, bound_below(project_folder, mounts))
     return _LoadedProject(project, images, containers, templates)
 
 
@@ -137,85 +137,90 @@ def _share_image(builder: Service, service: Service, project: Project) -> bool:
     return normalized_names(service.image) in map(normalized_names, _names_of_image(builder, project))
 
 
-def _with_tests(found: _LoadedProject, chosen: str) -> System:
+def _with_tests(loaded: _LoadedProject, template_name: str) -> System:
     templates = {
-        name: template for name, template in found.templates.items() if names_with_prefix(template, *UNDER_FAULTS)
+        name: template for name, template in loaded.templates.items() if names_with_prefix(template, *UNDER_FAULTS)
     }
     if not templates:
         raise UsageError(
             "no test program drives the services: add an executable file such as tests/parallel_driver_order "
             "(`splitbrain new --kind compose` writes an example), or test a database with --workload"
         )
-    chosen = chosen if chosen in templates else next(iter(templates))
-    template = templates[chosen]
-    options = {**_options_of(found), **({TEMPLATE_OPTION: tuple(templates)} if len(templates) > 1 else {})}
-    application = _application(found, template)
+    template_name = template_name if template_name in templates else next(iter(templates))
+    template = templates[template_name]
+    options = {**_options_of(loaded), **({TEMPLATE_OPTION: tuple(templates)} if len(templates) > 1 else {})}
+    application = _application(loaded, template)
     workloads = (workload_of(template),)
     return _system(
-        found, application, _skipped_test_notes(found, chosen), workloads=workloads, options=options, defaults=DEFAULTS
+        loaded,
+        application,
+        _skipped_test_notes(loaded, template_name),
+        workloads=workloads,
+        options=options,
+        defaults=DEFAULTS,
     )
 
 
-def _with_bundled_client(found: _LoadedProject, workload: str, choice: str) -> System:
+def _with_bundled_client(loaded: _LoadedProject, workload: str, choice: str) -> System:
     # A client for `register` also supports `read_write`, for example, which uses a subset of its operations.
-    served = next((name for name, included in INCLUDED.items() if workload in included), workload)
-    client, targets = client_for(served, found.project.services, choice)
-    plain = _application(found, {})
+    base_workload = next((name for name, included in INCLUDED.items() if workload in included), workload)
+    client, database_services = client_for(base_workload, loaded.project.services, choice)
+    base_application = _application(loaded, {})
     bundled = client_named(client)
-    servers = {plain.services[name].group for name in targets}
-    groups = {name: replace(group, clients=name in servers) for name, group in plain.groups.items()}
-    application = WithBundledClient(**vars(replace(plain, groups=groups)), client=client)
-    options = {**_options_of(found), **{name: bundled.system.options[name] for name in bundled.options}}
+    database_groups = {base_application.services[name].group for name in database_services}
+    groups = {name: replace(group, clients=name in database_groups) for name, group in base_application.groups.items()}
+    application = WithBundledClient(**vars(replace(base_application, groups=groups)), client=client)
+    options = {**_options_of(loaded), **{name: bundled.system.options[name] for name in bundled.options}}
     system = _system(
-        found, application, workloads=bundled.system.workloads, options=options, defaults=bundled.system.defaults
+        loaded, application, workloads=bundled.system.workloads, options=options, defaults=bundled.system.defaults
     )
     return replace(system, isolation=bundled.system.isolation)
 
 
-def _options_of(found: _LoadedProject) -> dict[str, tuple[str, ...]]:
-    declared = {name: tuple(values) for name, values in found.project.settings.options.items() if values}
-    left_out = found.project.setup_errors.excluded
+def _options_of(loaded: _LoadedProject) -> dict[str, tuple[str, ...]]:
+    declared = {name: tuple(values) for name, values in loaded.project.settings.options.items() if values}
+    left_out = loaded.project.setup_errors.excluded
     return declared | ({WITHOUT_OPTION: (",".join(left_out),)} if left_out else {})
 
 
-def _system(found: _LoadedProject, application: Application, notes: Iterable[str] = (), **rest: Any) -> System:
+def _system(loaded: _LoadedProject, application: Application, notes: Iterable[str] = (), **rest: Any) -> System:
     return external(
-        found.project.name,
+        loaded.project.name,
         "the services of a compose file",
         application,
-        note="; ".join((*_limitation_notes(found), *notes)),
+        note="; ".join((*_limitation_notes(loaded), *notes)),
         liveness=f"{application.check_timeout}s",
         failover=0,  # no failover is expected
         **rest,
     )
 
 
-def _application(found: _LoadedProject, template: Template) -> Application:
-    services = {HOST_SERVICE: DeployedService(found.containers[HOST_SERVICE], ["tests+"])}
-    services |= {name: _deploy(found, name) for name in found.project.services}
-    groups, jobs = _plan_startup(found, services)
+def _application(loaded: _LoadedProject, template: Template) -> Application:
+    services = {HOST_SERVICE: DeployedService(loaded.containers[HOST_SERVICE], ["tests+"])}
+    services |= {name: _deploy(loaded, name) for name in loaded.project.services}
+    groups, jobs = _plan_startup(loaded, services)
     if not groups:
         raise UsageError("services: every service is a one-off job, so there is nothing to inject faults into")
 
     long_running = [service for service in services.values() if service.group]
     disks = disks_of({server: service.container.mounts for service in long_running for server in service.names})
     with at_key("x-splitbrain"):
-        check_timeout = seconds_of("within", found.project.settings.within)
-    programs = {image.server: program_of(image.server) for image in found.images.values() if image.server}
+        check_timeout = seconds_of("within", loaded.project.settings.within)
+    programs = {image.server: program_of(image.server) for image in loaded.images.values() if image.server}
     application = Application(services, jobs, disks, template, check_timeout, groups, programs)
 
     slowest_start = max(
-        service.starts_within + found.images[name].starts_within for name, service in found.project.services.items()
+        service.starts_within + loaded.images[name].starts_within for name, service in loaded.project.services.items()
     )
     if slowest_start > seconds_of("starts_within", application.starts_within):
         return replace(application, starts_within=f"{slowest_start:.0f}s")
     return application
 
 
-def _deploy(found: _LoadedProject, name: str) -> DeployedService:
-    services = found.project.services
+def _deploy(loaded: _LoadedProject, name: str) -> DeployedService:
+    services = loaded.project.services
     service = services[name]
-    container = found.containers[name]
+    container = loaded.containers[name]
     numbers = range(1, service.replicas + 1)
     if service.runs_once:
         names = [f"{name}+{number}" for number in numbers]  # No server's name contains a `+`.
@@ -223,8 +228,9 @@ def _deploy(found: _LoadedProject, name: str) -> DeployedService:
             container, names, is_retried=service.restart != "no", may_be_killed="kill" in service.faults
         )
 
-    # An image may expose ports that this service never opens, for example if it is a worker.
-    image = found.images[name]
+    # Choose the ports that show readiness. A worker may never open the ports that its image exposes, so use those only
+    # for a known server program, or for a prebuilt image on which another service depends.
+    image = loaded.images[name]
     is_dependency = any(name in other.dependencies for other in services.values())
     is_server = image.server or (is_dependency and service.build is None)
     ports = service.ports or (image.ports if is_server else ())
@@ -233,21 +239,25 @@ def _deploy(found: _LoadedProject, name: str) -> DeployedService:
 
 
 def _plan_startup(
-    found: _LoadedProject, deployed: Mapping[str, DeployedService]
+    loaded: _LoadedProject, deployed: Mapping[str, DeployedService]
 ) -> tuple[dict[str, Group], dict[str, list[str]]]:
-    """Return the server groups in start order, and the jobs that run before each. See `Application.jobs`."""
+    """Return the server groups in start order, and the jobs that run before each ("" means after the last group).
+
+    Take the services db, cache, migrate (a job) and api, in that order. db and cache start together, unless cache
+    depends on db. api `waits` for both, and the jobs are {"": [], "db": [], "cache": [], "api": ["migrate"]}.
+    """
     groups: dict[str, Group] = {}
     jobs: dict[str, list[str]] = {}
     pending_jobs: list[str] = []
     batch: list[str] = []  # the services that start together
-    for name, service in found.project.services.items():
+    for name, service in loaded.project.services.items():
         if service.runs_once:
             pending_jobs.append(name)
             continue
         waits = bool(pending_jobs) or any(other in service.dependencies for other in batch)
         batch = [name] if waits else [*batch, name]
         group = deployed[name].group
-        groups[group] = _group(service, found.images[name], waits)
+        groups[group] = _group(service, loaded.images[name], waits)
         jobs[group] = pending_jobs
         pending_jobs = []
     return groups, {"": pending_jobs, **jobs}
@@ -264,6 +274,7 @@ def _group_name(service: str, services: Collection[str]) -> str:
 
 
 def _group(service: Service, image: Image, waits: bool) -> Group:
+    # How many replicas each fault type may hit at once: all of them, or none.
     kill, pause, power = (service.replicas if fault in service.faults else 0 for fault in ("kill", "pause", "power"))
     tolerance = Tolerance(
         kill=kill,
@@ -286,11 +297,11 @@ def _group(service: Service, image: Image, waits: bool) -> Group:
     )
 
 
-def _limitation_notes(found: _LoadedProject) -> Iterator[str]:
+def _limitation_notes(loaded: _LoadedProject) -> Iterator[str]:
     """Yield notes on how the run differs from `docker compose up`."""
-    services = found.project.services
+    services = loaded.project.services
     by_origin: dict[str, list[str]] = {}
-    for name, image in found.images.items():
+    for name, image in loaded.images.items():
         by_origin.setdefault(image.origin, []).append(name)
     for origin, names in by_origin.items():
         verb = "runs" if len(names) == 1 else "run"
@@ -304,25 +315,25 @@ def _limitation_notes(found: _LoadedProject) -> Iterator[str]:
     if len({frozenset(service.networks) for service in services.values()}) > 1:
         yield "not applied: networks, so all services reach each other"
 
-    if len(files := found.project.files) > 1:
+    if len(files := loaded.project.files) > 1:
         yield f"merged compose files: {', '.join(file.name for file in files)}"
-    for file in (found.project.folder / name for name in OVERRIDE_FILE_NAMES):
+    for file in (loaded.project.folder / name for name in OVERRIDE_FILE_NAMES):
         if file.is_file() and file not in files:
             yield f"{file.name} is ignored: list the files in COMPOSE_FILE"
-    if left_out := found.project.setup_errors.excluded:
+    if left_out := loaded.project.setup_errors.excluded:
         yield f"excluded services: {', '.join(left_out)}"
 
 
-def _skipped_test_notes(found: _LoadedProject, chosen: str) -> Iterator[str]:
+def _skipped_test_notes(loaded: _LoadedProject, chosen: str) -> Iterator[str]:
     """Yield notes on tests that the user may expect to run, but that do not."""
-    if strays := unprefixed_programs(found.project.tests):
+    if strays := unprefixed_programs(loaded.project.tests):
         yield f"not run, because the name has no prefix such as {EVENTUALLY}: {', '.join(strays)}"
-    for name, template in found.templates.items():
+    for name, template in loaded.templates.items():
         if not names_with_prefix(template, *UNDER_FAULTS):
             yield f"not run, because the template {name} has no driver: {', '.join(template)}"
         elif name != chosen:
             yield f"not run without -o {TEMPLATE_OPTION}={name}: {', '.join(template)}"
-    if not names_with_prefix(found.templates[chosen], EVENTUALLY, FINALLY):
+    if not names_with_prefix(loaded.templates[chosen], EVENTUALLY, FINALLY):
         yield (
             f"no test name starts with {EVENTUALLY} or {FINALLY}, so only assertions, crashes and recovery are checked"
         )

@@ -1,4 +1,11 @@
-"""Fallbacks for unavailable images: installed servers, or the project's files run with host programs."""
+"""Approximates an unavailable container image with the programs that are installed on the host.
+
+    build: ./api          the project's files, with the CMD, ENV, COPY and so on of its Dockerfile; RUN is skipped
+    image: redis:7        the installed redis-server, started by a script in entry_points/
+    image: python:3.12    the service's own `command`, run with the host's programs
+
+Nothing is copied here. `Image.copies` only records {container path: host path}, and mounts.py mounts those files.
+"""
 
 import json
 import os
@@ -78,7 +85,8 @@ def _from_dockerfile(build: Build, working_dir: str) -> Image:
     file = Path(build.context, build.dockerfile)
     text = build.dockerfile_inline or (file.read_text("utf-8-sig", "replace") if file.is_file() else "")
 
-    base = image = Image(origin="host programs, because no image was built")
+    empty_image = image = Image(origin="host programs, because no image was built")
+    # Apply the instructions up to the end of the target stage, or else of the last stage.
     stages: dict[str, Image] = {}
     stage = ""
     for instruction, argument in _instructions(text):
@@ -86,16 +94,16 @@ def _from_dockerfile(build: Build, working_dir: str) -> Image:
             if stage and stage == build.target:
                 break
             # `FROM [--flags] PARENT [AS STAGE]`. Only an earlier stage's settings can be inherited, not an image's.
-            parent, *others = [word for word in argument.split() if not word.startswith("--")] or [""]
-            image = stages.get(parent, base)
-            stage = "".join(others[1:])
+            parent, *as_clause = [word for word in argument.split() if not word.startswith("--")] or [""]
+            image = stages.get(parent, empty_image)
+            stage = "".join(as_clause[1:])
         else:
             image = stages[stage] = _apply_instruction(image, instruction, argument, build.context)
 
-    home = next((folder for folder in (image.working_dir, working_dir) if folder not in ("", "/")), build.context)
-    # Container paths to host paths. The context is in the working directory unless a COPY puts something else there.
-    copies = {home: build.context, **image.copies, build.context: build.context}
-    return replace(image, working_dir=home, copies=copies)
+    app_folder = next((folder for folder in (image.working_dir, working_dir) if folder not in ("", "/")), build.context)
+    # Put the build context in the working directory, unless a COPY puts something else there, and at its host path.
+    copies = {app_folder: build.context, **image.copies, build.context: build.context}
+    return replace(image, working_dir=app_folder, copies=copies)
 
 
 def _instructions(text: str) -> Iterator[tuple[str, str]]:
@@ -106,7 +114,7 @@ def _instructions(text: str) -> Iterator[tuple[str, str]]:
 
 
 def _apply_instruction(image: Image, instruction: str, argument: str, context: str) -> Image:
-    known = {**LINKED_PATHS, **image.environment}  # The simulator's defaults, as needed by `ENV PATH=/app:$PATH`.
+    variables = {**LINKED_PATHS, **image.environment}  # The simulator's defaults, as needed by `ENV PATH=/app:$PATH`.
     try:
         match instruction:
             case "CMD":
@@ -116,14 +124,14 @@ def _apply_instruction(image: Image, instruction: str, argument: str, context: s
             case "STOPSIGNAL":
                 return replace(image, stop_signal=signal_of(argument))
             case "WORKDIR":
-                folder = posixpath.join("/", image.working_dir, interpolate(argument, known).strip('"'))
+                folder = posixpath.join("/", image.working_dir, interpolate(argument, variables).strip('"'))
                 return replace(image, working_dir=posixpath.normpath(folder))
             case "COPY" if "--from" not in argument:
                 return replace(
-                    image, copies={**image.copies, **dict(_copies(image, interpolate(argument, known), context))}
+                    image, copies={**image.copies, **dict(_copies(image, interpolate(argument, variables), context))}
                 )
             case "ENV":
-                return replace(image, environment={**image.environment, **interpolate(_parse_env(argument), known)})
+                return replace(image, environment={**image.environment, **interpolate(_parse_env(argument), variables)})
     except ValueError as error:
         raise UsageError(f"build: `{instruction} {argument}` cannot be read ({error}): build the image") from None
     return image
@@ -138,7 +146,11 @@ def _parse_env(argument: str) -> dict[str, str]:
 
 
 def _copies(image: Image, argument: str, context: str) -> Iterator[tuple[str, str]]:
-    """Yield the (target, source) pairs of a COPY. An existing folder is merged into, not replaced."""
+    """Yield the (container path, host path) pairs of a COPY.
+
+    `COPY src /new` gives one pair. If the target folder already exists, each entry of `src` gets its own pair instead,
+    so that the mount does not hide the folder's other files.
+    """
 
     def is_there(folder: str) -> bool:
         return folder in (image.working_dir, *image.copies) or os.path.isdir(folder)

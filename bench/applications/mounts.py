@@ -1,7 +1,13 @@
-"""Computes a container's mounts. Its writes never modify an image or the user's folders.
+"""Computes the mounts that make up a container's file system. Writes never modify an image or the user's folders.
 
-An image without `root` is a fallback: the container sees the host's folders, and `image.copies` adds project files. A
-mount's `name` is the name of a volume or the host path of a bind mount.
+For example, a service with `volumes: [data:/data, ./src:/app]` gets these, besides /dev, /proc and /sys:
+
+    Mount("copy", "<unpacked image>", "/")                   changes stay in memory
+    Mount("disk", "", "/data", "data")                       on the simulated disk, so power failures affect it
+    Mount("copy", "/project/src", "/app", "/project/src")    the last field is the volume's name or host path
+
+If the image is unavailable, `image.root` is empty. The container then sees the host's folders instead, and
+`image.copies` adds project files, as {container path: host path}.
 """
 
 import os
@@ -47,14 +53,16 @@ class Mount(NamedTuple):
 
 def mounts_of(service: Service, image: Image, working_dir: str, shared: Iterable[Mount]) -> list[Mount]:
     """Return the mounts of a service's containers, parents before nested mounts."""
+    # Collect the volumes by target: the image's, an empty working directory, and the service's.
     volumes = {target: Volume("volume", PRIVATE, target) for target in image.volumes}
-    is_mounted = any(
+    working_dir_is_in_volume = any(
         _is_below(working_dir, folder) for folder in (*volumes, *(volume.target for volume in service.volumes))
     )
-    if image.root and not is_mounted and not _has_files(_content(image, working_dir)):
-        volumes[working_dir] = Volume("volume", PRIVATE, working_dir)  # A server keeps its data there.
+    if image.root and not working_dir_is_in_volume and not _has_files(_content(image, working_dir)):
+        volumes[working_dir] = Volume("volume", PRIVATE, working_dir)  # A server may keep its data there.
     volumes |= {volume.target: volume for volume in service.volumes}
 
+    # Choose one mount per target. Volumes override `shared` mounts of other containers, which override project files.
     mounts = {
         target: Mount("copy" if os.path.isdir(source) else "file", source, target)
         for target, source in image.copies.items()
@@ -64,8 +72,8 @@ def mounts_of(service: Service, image: Image, working_dir: str, shared: Iterable
     mounts.setdefault("/dev/shm", Mount("memory", "", "/dev/shm"))
 
     requested = [*mounts.values(), Mount("folder", "", working_dir)]
-    base = [Mount("copy", image.root, "/")] if image.root else list(_host_mounts(requested))
-    return sorted([*base, *_kernel_mounts(), *requested], key=lambda each: len(PurePosixPath(each.target).parts))
+    root_mounts = [Mount("copy", image.root, "/")] if image.root else list(_host_mounts(requested))
+    return sorted([*root_mounts, *_kernel_mounts(), *requested], key=lambda each: len(PurePosixPath(each.target).parts))
 
 
 def disks_of(servers: Mapping[str, Iterable[Mount]]) -> dict[str, str]:
@@ -74,7 +82,7 @@ def disks_of(servers: Mapping[str, Iterable[Mount]]) -> dict[str, str]:
     for server, mounts in servers.items():
         for name in {mount.name for mount in mounts if mount.kind == "disk"}:
             users.setdefault(name, []).append(server)
-    return {name: only[0] for name, only in users.items() if len(only) == 1}
+    return {name: server_names[0] for name, server_names in users.items() if len(server_names) == 1}
 
 
 def bound_below(folder: str, mounts: Iterable[Mount]) -> list[Mount]:
@@ -95,22 +103,22 @@ def _mount_of(volume: Volume, image: Image) -> Mount:
         return Mount("text", source, target)
     if volume.kind == "bind" and os.path.isfile(source):
         return Mount("file", source, target, source)
-    content = source if volume.kind == "bind" else _content(image, target)
-    if not _has_files(content):
+    initial_files = source if volume.kind == "bind" else _content(image, target)
+    if not _has_files(initial_files):
         return Mount("disk", "", target, source)
-    # Only data goes to the simulated disk, where power failures affect it. A bind mount with files, such as source
+    # Only data with at most MAX_DISK_FILES files goes to the simulated disk. A bind mount with files, such as source
     # code, counts as data only if the image declares a volume there.
     is_data = volume.kind == "volume" or target in image.volumes
-    is_small = is_data and not any(islice(Path(content).rglob("*"), MAX_DISK_FILES, None))
-    return Mount("disk" if is_small else "copy", content, target, source)
+    belongs_on_disk = is_data and not any(islice(Path(initial_files).rglob("*"), MAX_DISK_FILES, None))
+    return Mount("disk" if belongs_on_disk else "copy", initial_files, target, source)
 
 
 def _content(image: Image, target: str) -> str:
     """Return the host path of the image's files at `target`, or ""."""
     if image.root:
         return str(resolve_in_root(Path(image.root), target))
-    home = max((folder for folder in image.copies if _is_below(target, folder)), key=len, default="")
-    return home and os.path.join(image.copies[home], os.path.relpath(target, home))
+    innermost_copy = max((folder for folder in image.copies if _is_below(target, folder)), key=len, default="")
+    return innermost_copy and os.path.join(image.copies[innermost_copy], os.path.relpath(target, innermost_copy))
 
 
 def _has_files(folder: str) -> bool:
@@ -137,49 +145,53 @@ def _host_mounts(requested: Sequence[Mount]) -> Iterator[Mount]:
     temporary = [
         folder for folder in ("/tmp", "/var/tmp") if os.path.realpath(folder) == folder and os.path.isdir(folder)
     ]
-    # host folders that `entries` skips, because they get their own mounts
-    covered = [*KERNEL_FOLDERS, "/run", *temporary]
-    covers = [*covered, *(mount.target for mount in requested if mount.kind != "folder")]
-    missing = [os.path.realpath(mount.target) for mount in requested if not _has_mount_point(mount)]
+    special_folders = [*KERNEL_FOLDERS, "/run", *temporary]  # These get their own mounts.
+    mount_targets = [*special_folders, *(mount.target for mount in requested if mount.kind != "folder")]
+    missing_points = [os.path.realpath(mount.target) for mount in requested if not _has_mount_point(mount)]
     # A mount point inside another mount is created there, so the host need not have it.
-    missing = [path for path in missing if not any(path.startswith(f"{cover}/") for cover in covers)]
-    systems = _file_systems()
+    missing_points = [
+        path for path in missing_points if not any(path.startswith(f"{target}/") for target in mount_targets)
+    ]
+    fs_types = _file_systems()
 
     def entries(folder: Path) -> Iterator[Mount]:
+        """Mount each entry of a host folder, but descend into those that lack a mount point."""
         if not os.access(folder, os.R_OK | os.X_OK):
             return
         for entry in sorted(folder.iterdir()):
             path = str(entry)
-            if path in (*covered, *missing):
+            if path in (*special_folders, *missing_points):
                 continue
             if entry.is_symlink():
                 yield Mount("link", os.readlink(entry), path)
-            elif entry.is_dir() and any(_is_below(needed, path) for needed in missing):
+            elif entry.is_dir() and any(_is_below(needed, path) for needed in missing_points):
                 yield from entries(entry)
             elif entry.is_dir():
-                yield _protected_mount(path, systems)
+                yield _protected_mount(path, fs_types)
             elif entry.is_file() and folder != Path("/"):
                 yield Mount("readonly", path, path)
 
     yield from (Mount("empty", "", "/"), Mount("folder", "", "/run"), *entries(Path("/")))
     for folder in temporary:
-        yield from _temporary_mounts(folder, systems)
+        yield from _temporary_mounts(folder, fs_types)
 
 
-def _temporary_mounts(folder: str, systems: Mapping[str, str]) -> Iterator[Mount]:
-    """A folder such as /tmp must be writable. If it cannot be copied, it keeps only the folders that hold programs."""
-    if _can_be_copied(folder, systems):
+def _temporary_mounts(folder: str, fs_types: Mapping[str, str]) -> Iterator[Mount]:
+    """Mount a writable folder such as /tmp. If it cannot be copied, it keeps only the subfolders that $PATH needs."""
+    if _can_be_copied(folder, fs_types):
         yield Mount("copy", folder, folder)
         return
     yield Mount("empty", "", folder)
-    inner = (PurePosixPath(path).relative_to(folder).parts for path in os.get_exec_path() if _is_below(path, folder))
-    for path in filter(os.path.isdir, sorted({os.path.join(folder, parts[0]) for parts in inner if parts})):
-        yield _protected_mount(path, systems)
+    path_entries = (
+        PurePosixPath(path).relative_to(folder).parts for path in os.get_exec_path() if _is_below(path, folder)
+    )
+    for path in filter(os.path.isdir, sorted({os.path.join(folder, parts[0]) for parts in path_entries if parts})):
+        yield _protected_mount(path, fs_types)
 
 
-def _protected_mount(folder: str, systems: Mapping[str, str]) -> Mount:
+def _protected_mount(folder: str, fs_types: Mapping[str, str]) -> Mount:
     """Mount a host folder so that writes cannot modify it."""
-    return Mount("copy" if _can_be_copied(folder, systems) else "readonly", folder, folder)
+    return Mount("copy" if _can_be_copied(folder, fs_types) else "readonly", folder, folder)
 
 
 def _file_systems() -> dict[str, str]:
@@ -189,12 +201,12 @@ def _file_systems() -> dict[str, str]:
     return {mount_point.replace(r"\040", " "): kind for _, mount_point, kind, *_ in rows}
 
 
-def _can_be_copied(folder: str, systems: Mapping[str, str]) -> bool:
-    """Return whether the folder supports an overlay. Without root, it must not contain mount points."""
-    if any(mount_point.startswith(f"{folder}/") for mount_point in systems) or not os.access(folder, os.R_OK | os.X_OK):
+def _can_be_copied(folder: str, fs_types: Mapping[str, str]) -> bool:
+    """Return whether a `copy` mount works here. It is an unprivileged overlay, which cannot contain mount points."""
+    if any(mounted.startswith(f"{folder}/") for mounted in fs_types) or not os.access(folder, os.R_OK | os.X_OK):
         return False
-    nearest = max((point for point in systems if _is_below(folder, point)), key=len, default="")
-    return systems.get(nearest) in OVERLAY_FILE_SYSTEMS
+    nearest = max((point for point in fs_types if _is_below(folder, point)), key=len, default="")
+    return fs_types.get(nearest) in OVERLAY_FILE_SYSTEMS
 
 
 def _has_mount_point(mount: Mount) -> bool:

@@ -7,8 +7,11 @@ from typing import Any, Final
 
 from splitbrain.errors import UsageError
 
+# `$$`, `$NAME`, or the start of `${…}`, whose braces may nest.
 _DOLLAR: Final = re.compile(r"\$(?:(?P<dollar>\$)|(?P<name>[A-Za-z_]\w*)|\{)")
+# The inside of the braces, such as `PORT` or `PORT:-80`.
 _BRACED: Final = re.compile(r"(?P<name>[A-Za-z_]\w*)(?:(?P<colon>:?)(?P<sign>[-+?])(?P<word>.*))?", re.DOTALL)
+# A line of an env file: `A='literal'`, `A="quoted"`, `A=plain`, or only `A`, which takes the value from outside.
 _DEFINITION: Final = re.compile(
     r"""^[ \t]*(?:export[ \t]+)?(?P<name>[\w.-]+)[ \t]*
     (?:[=:][ \t]*(?:'(?P<literal>(?:\\.|[^'\\])*)'|"(?P<quoted>(?:\\.|[^"\\])*)"|(?P<plain>.*))|$)""",
@@ -27,16 +30,16 @@ def interpolate(data: Any, variables: Mapping[str, str]) -> Any:
     if not isinstance(data, str):
         return data
 
-    done = ""
+    output = ""
     rest = data
-    while found := _DOLLAR.search(rest):
-        done, rest = done + rest[: found.start()], rest[found.end() :]
-        if found["dollar"] or found["name"]:
-            done += found["dollar"] or variables.get(found["name"], "")
+    while match := _DOLLAR.search(rest):
+        output, rest = output + rest[: match.start()], rest[match.end() :]
+        if match["dollar"] or match["name"]:
+            output += match["dollar"] or variables.get(match["name"], "")
         else:
             inner, rest = _up_to_closing_brace(rest)
-            done += _value_of(inner, variables)
-    return done + rest
+            output += _value_of(inner, variables)
+    return output + rest
 
 
 def read_env_file(path: Path, known: Mapping[str, str], *, is_raw: bool = False) -> dict[str, str]:
@@ -51,15 +54,15 @@ def read_env_file(path: Path, known: Mapping[str, str], *, is_raw: bool = False)
     defined: dict[str, str] = {}
     for line in _DEFINITION.finditer(text):
         name = line["name"]
-        usable = {**defined, **known}
+        in_scope = {**defined, **known}
         if line["literal"] is not None:
             defined[name] = line["literal"].replace("\\'", "'")
         elif line["quoted"] is not None:
             defined[name] = interpolate(
-                re.sub(r"\\(.)", lambda each: _ESCAPES.get(each[1], each[0]), line["quoted"]), usable
+                re.sub(r"\\(.)", lambda escape: _ESCAPES.get(escape[1], escape[0]), line["quoted"]), in_scope
             )
         elif line["plain"] is not None:
-            defined[name] = interpolate(line["plain"].partition(" #")[0].strip(), usable)
+            defined[name] = interpolate(line["plain"].partition(" #")[0].strip(), in_scope)
         elif name in known:
             defined[name] = known[name]
     return defined

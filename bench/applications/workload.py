@@ -1,7 +1,10 @@
 """The workload whose operations are the test programs of an application.
 
-An operation's `f` is the program's name, and its input is `$ID`. The flags in `test.rules` are false only in replays of
-earlier releases.
+For example, `Request("parallel_driver_order", input=700001)` runs that program with `ID=700001`. The prefix of a
+program's name says how it is used. Parallel and serial drivers and `anytime_` programs are called repeatedly, in random
+order. A singleton driver is a whole test suite, which runs once instead of the other drivers.
+
+A `Template` maps names to programs. The flags in `test.rules` are false only in replays of earlier releases.
 """
 
 import random
@@ -51,8 +54,9 @@ class SuccessChecker:
 
 def workload_of(template: Template) -> Workload:
     """A run has either one singleton driver, or parallel and serial drivers. `anytime_` programs run beside both."""
-    # Only `eventually_` tests wait for recovery. Some runs must end normally, for the `finally_` tests.
-    sudden_ends: float = 0  # the fraction of runs that may go from the faults straight to the checks
+    # A run with a "sudden end" goes from the faults straight to the checks. That needs `eventually_` tests, which wait
+    # for recovery. `finally_` tests need a normal end, so with both types, each gets half of the runs.
+    sudden_ends: float = 0  # a fraction of all runs
     if names_with_prefix(template, EVENTUALLY):
         sudden_ends = 1 / 2 if names_with_prefix(template, FINALLY) else 1
     return Workload(
@@ -69,6 +73,8 @@ def _calls(template: Template, test: Test, rng: random.Random) -> Calls:
     # A shrunk test has fixed requests, whose ids the recovery checks must not reuse.
     used_ids = (request.input for request in test.requests if isinstance(request.input, int))
     ids = count(1 + max(used_ids, default=ID_OFFSET if test.rules.has_large_ids else 0))
+
+    # The requests during fault injection.
     anytime = names_with_prefix(template, ANYTIME)
     singleton = _choose_singleton(template, rng)
     repeated = anytime if singleton else [*names_with_prefix(template, PARALLEL, SERIAL), *anytime]
@@ -76,14 +82,15 @@ def _calls(template: Template, test: Test, rng: random.Random) -> Calls:
     if singleton:
         once = Each([_request(singleton, ids)])
         requests = Reserve((1, once), rest=requests) if anytime else once  # One client runs the singleton.
-    # After the faults, each probe must succeed on every client.
+
+    # After the faults, each repeated program must succeed on every client (`probes`), and then runs once more.
     probes = tuple(partial(_request, name, ids) for name in repeated)
     final_requests = Each(probe() for probe in probes) if test.rules.tests_after_recovery else ()
     return Calls(requests, probes, final_requests, warms_up=not singleton)
 
 
 def _choose_singleton(template: Template, rng: random.Random) -> str:
-    """The singleton driver of a run; "" if it has the other drivers."""
+    """Return the run's singleton driver, or "" to use the other drivers. If both exist, each gets half of the runs."""
     repeated = names_with_prefix(template, PARALLEL, SERIAL)
     singletons = names_with_prefix(template, SINGLETON)
     return rng.choice(singletons) if singletons and (not repeated or rng.random() < 0.5) else ""

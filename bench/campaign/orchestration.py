@@ -101,7 +101,7 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
     metadata = _metadata(settings, resumed, failure_db)
     plan = metadata.plan
     runs_dir = settings.runs_dir
-    keep = settings.examples_per_group
+    example_count = settings.examples_per_group
 
     early = EarlyVerdicts()  # the failures of jobs that are still running
     bundler = Bundler(plan.tests, settings.limits, console.note) if settings.keep_bundle else None
@@ -113,11 +113,14 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
 
     with RowWriter(directory) as store:
         with wrap_os_errors(directory / FAILURE_DB):
-            (directory / FAILURE_DB).unlink(missing_ok=True)  # The file would be stale if this session were killed.
-        campaign_run = CampaignRun(directory, metadata, failure_db, keep).read()
+            # An earlier session's failure database would be stale if this session were killed.
+            (directory / FAILURE_DB).unlink(missing_ok=True)
+        campaign_run = CampaignRun(directory, metadata, failure_db, example_count).read()
         tally = campaign_run.tally
         console.track_failures(tally)
-        saver = ExampleSaver(directory, plan, tally, keep, settings.shrink_seconds, concurrency)
+
+        # Run the tests.
+        saver = ExampleSaver(directory, plan, tally, example_count, settings.shrink_seconds, concurrency)
         session = CampaignSession(campaign_run, store, saver, search, settings.max_failures, early, console)
         console.announce(session.plan_line(_describe_executor(settings.cluster, concurrency)))
         for note in _machine_notes(plan):
@@ -126,6 +129,7 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
             interrupted = session.run(executor)
 
         link_latest(runs_dir, _newest_failure(directory, plan, tally))
+        # Store the new failure database. Only then is it safe to delete old campaign runs.
         triage = triage_of(campaign_run, interrupted=interrupted)
         if console.write_file(directory / FAILURE_DB, lambda: as_text(triage.failure_db)):
             prune(runs_dir, triage.failure_db)
@@ -133,10 +137,15 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
             _update_bundle(runs_dir, bundler, session.inputs, console)
         prune_bundles(runs_dir)
 
+        # Report to the terminal and as HTML.
         console.show_summary(triage)
-        spent = terminal.time_spent(session.seconds, session.saving_seconds, shrinks=bool(settings.shrink_seconds))
-        content = partial(overview, directory, plan, triage, spent, _describe_versions(metadata), session.shrink_note)
-        has_report = console.write_file(directory / PAGE, lambda: render_overview(content()))
+        time_summary = terminal.time_spent(
+            session.seconds, session.saving_seconds, shrinks=bool(settings.shrink_seconds)
+        )
+        page_content = partial(
+            overview, directory, plan, triage, time_summary, _describe_versions(metadata), session.shrink_note
+        )
+        has_report = console.write_file(directory / PAGE, lambda: render_overview(page_content()))
         if has_report:
             console.write_file(runs_dir / f"{settings.name}.html", lambda: redirect_to(directory))
     return CampaignResult(
@@ -146,7 +155,7 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
         interrupted=interrupted,
         error=session.problem,
         seconds=session.seconds,
-        time_summary=spent,
+        time_summary=time_summary,
         has_report=has_report,
     )
 

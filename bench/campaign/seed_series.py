@@ -1,7 +1,12 @@
-"""Runs one test with many seeds: first in this process, and in workers once they would save time.
+"""Runs one test with many seeds, for `run --seeds` and `run --until-failure`.
 
-This implements `run --seeds` and `run --until-failure`. Only the latter uses the search to choose faults. An *early*
-row reports a failure that its job is still analyzing. A mode `is_expensive` if it simulates external programs.
+Starting workers takes time, so seeds run in this process until workers would pay off. Simulations of external programs
+(`is_expensive`) use workers from the start.
+
+With `--until-failure`, the search chooses the faults, and the result is the lowest failing seed. If seed 7 fails while
+6 and 8 are running, no new seed starts. Once 6 has passed, 8 is interrupted and its files are deleted.
+
+An *early* row reports a failure that its job is still analyzing.
 """
 
 from collections.abc import Iterator
@@ -131,7 +136,8 @@ class SeriesRunner:
         test = self._first.test
         series = self._series
         self._progress(Progress("running", 0, 0))
-        is_bundled = test.system in SYSTEMS and ":" not in test.workload  # Other code may have threads or connections.
+        # Fork the workers only for bundled code. A user's code may have threads or connections.
+        is_bundled = test.system in SYSTEMS and ":" not in test.workload
         earlier_runs = set((series.runs / self._campaign).glob("*"))
         unpassed: list[ResultRow] = []
 
@@ -149,9 +155,10 @@ class SeriesRunner:
             forking = self._progress.silent if is_bundled else None
             with Pool(self._processes, forking=forking, early=self._early) as pool:
                 try:
-                    # Only `_may_start` raises, because the pool is used after the interrupt.
+                    # Defer Ctrl-C until `_may_start`, where the pool is consistent and can still be used.
                     with INTERRUPTS.deferred():
-                        search = self._search  # A series reports its first failing seed, so no seed may overtake.
+                        search = self._search
+                        # Without look-ahead, seeds start in order, so none is skipped before the first failure.
                         run_jobs(jobs, pool, on_result, self._may_start, search.planned, search.is_ready, look_ahead=0)
                 except KeyboardInterrupt:
                     pool.interrupt()

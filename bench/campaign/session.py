@@ -1,10 +1,13 @@
-"""One session of a campaign run: rerun earlier failures, run the planned tests, and save new examples.
+"""Runs a campaign's jobs, stores their results and shows the progress. Each `--resume` starts another such session.
 
-Each `--resume` starts another session of the same campaign run. Planned jobs are numbered from 0, and reruns have
-negative numbers. An *example* is one of the simplest runs with a failure signature.
+1. Rerun the failures of earlier campaign runs, to see whether they are fixed.
+2. Run the planned tests. The tally puts equal failures in one *bucket*, and keeps the simplest runs as its *examples*.
+3. Rerun the examples' faults with other seeds, to measure how often they fail.
+4. Save and shrink the examples.
 
-The tally has one *bucket* of runs per signature. An *early* row reports a failure that its job is still analyzing. A
-*secondary failure* (`row.others`) is a different failure that appeared while a failed run was rerun or shrunk.
+Planned jobs are numbered from 0, and the reruns of steps 1 and 3 have negative numbers. A job sends an *early* row as
+soon as it fails, and a final row after analyzing the failure. If that analysis hits a different failure, this is a
+*secondary failure* (`row.others`).
 """
 
 import time
@@ -84,7 +87,7 @@ class CampaignSession:
         self._reruns = RerunJobs(campaign_run)
         self._done = set[int]()
         self.inputs: dict[str, str] = {}  # the hashes of the project files that runs have read
-        for row in read_rows(campaign_run.directory):
+        for row in read_rows(campaign_run.directory):  # Catch up with earlier sessions.
             self.inputs |= row.inputs or {}
             search.on_result(row)
             self._done.add(row.number)
@@ -173,37 +176,37 @@ class CampaignSession:
         directory = run_path(self._campaign_run.directory.parent, self._campaign_run.directory.name, job.test)
         return replace(job, directory=str(directory))
 
-    def _run_reruns(self, executor: Executor, next_round: Callable[[], list[Job]], left: float | None) -> None:
-        """Run rounds of reruns until one is empty, or `RERUN_TIME_FRACTION` of the `left` seconds are used."""
-        end = inf if left is None else self.seconds + RERUN_TIME_FRACTION * left
-        before = len(self._campaign_run.reruns)
+    def _run_reruns(self, executor: Executor, next_round: Callable[[], list[Job]], seconds_left: float | None) -> None:
+        """Run rounds of reruns until one is empty, or `RERUN_TIME_FRACTION` of `seconds_left` is used."""
+        deadline = inf if seconds_left is None else self.seconds + RERUN_TIME_FRACTION * seconds_left
+        earlier_reruns = len(self._campaign_run.reruns)
         planned = 0
 
         def progress() -> str:
             return terminal.rerun_progress(
-                len(self._campaign_run.reruns) - before, planned, self.seconds, self._seconds_left()
+                len(self._campaign_run.reruns) - earlier_reruns, planned, self.seconds, self._seconds_left()
             )
 
         def has_time() -> bool:
             INTERRUPTS.raise_if_pending()
             self._report(progress)
-            return self.seconds < end
+            return self.seconds < deadline
 
         while has_time() and (jobs := next_round()):
-            planned = len(self._campaign_run.reruns) - before + len(jobs)
+            planned = len(self._campaign_run.reruns) - earlier_reruns + len(jobs)
             run_jobs(map(self._with_storage, jobs), executor, self._on_rerun_result, has_time)
 
     def _show_early(self, row: ResultRow) -> None:
         """Report a search run's failure immediately, because its reruns can take minutes."""
-        failure = row.system, row.origin, is_certain(row)
-        if row.plan and row.number >= 0 and not self._is_counted(row) and failure not in self._announced:
-            self._announced.add(failure)
+        announcement = row.system, row.origin, is_certain(row)
+        if row.plan and row.number >= 0 and not self._is_counted(row) and announcement not in self._announced:
+            self._announced.add(announcement)
             self._screen.announce(f"{self._tally.name_of(row.system)}: {early_sentence(row)}")
 
     def _is_counted(self, row: ResultRow) -> bool:
         """Return whether the tally already has a failure with this system and origin."""
         failure = row.system, FailureSignature.of(row).origin
-        return any((each.system, each.origin) == failure for each, _ in self._tally.buckets)
+        return any((signature.system, signature.origin) == failure for signature, _ in self._tally.buckets)
 
     def _count_unfinished(self) -> None:
         """Count the early failures of the jobs that Ctrl-C or a lost cluster aborted."""
@@ -232,23 +235,23 @@ class CampaignSession:
             rmtree(holding_path(self._campaign_run.directory, row.number), ignore_errors=True)
         self._count_secondary_failures(row.others or ())
 
-    def _handle_secondary_failures(self, example: int, reruns: Iterable[RerunRow]) -> None:
+    def _handle_secondary_failures(self, example_number: int, reruns: Iterable[RerunRow]) -> None:
         """Handle different failures in an example's reruns. They are usually the same bug, and are only printed.
 
-        If the example is a known failure, count them, because the campaign would otherwise pass. Failures of a partial
-        workload are never counted.
+        If the user has listed the example as known, count them, because the campaign would otherwise pass. Never count
+        a shrink attempt that had only some of the requests ("partial-workload").
         """
         buckets = self._tally.buckets.values()
-        is_known = any(bucket.known for bucket in buckets if example in (each.number for each in bucket.examples))
+        is_known = any(bucket.known for bucket in buckets if example_number in (run.number for run in bucket.examples))
         for row in reruns:
-            failure = row.system, row.origin, True
+            announcement = row.system, row.origin, True  # True: the failure is certain.
             if not row.found_by or self._is_counted(row):
                 continue
             doubt = f" ({PARTIAL_WORKLOAD_WARNING})" if "partial-workload" in row.doubts else ""
             if is_known and not doubt:
                 self._count_secondary_failures([row])
-            elif failure not in self._announced:
-                self._announced.add(failure)
+            elif announcement not in self._announced:
+                self._announced.add(announcement)
                 name = self._tally.name_of(row.system)
                 description = f"{anomaly_name(row.name)}{doubt}"
                 self._screen.show([Line(f"Not counted: a rerun of {name} also found: {description}")])
@@ -262,6 +265,7 @@ class CampaignSession:
             self._count(store, row)
 
     def _count(self, store: RowWriter, row: ResultRow) -> None:
+        """Count and store a row, and announce it if it is the first of its bucket. Delete the files of a passed run."""
         if row.directory and row.passed:
             rmtree(row.directory, ignore_errors=True)
         saved_name = Path(row.directory).name if row.directory and not row.passed else ""
@@ -276,21 +280,23 @@ class CampaignSession:
         """Always save one run per anomaly. Shrink it and save more examples as time allows."""
         directory = self._campaign_run.directory
         saver = self._saver
-        first, further = saver.pending_jobs()  # one job per anomaly, and the optional jobs
+        required, optional = saver.pending_jobs()
         had_results = {row.number for bucket in self._tally.buckets.values() for row in bucket.examples if row.tested}
         durations: list[float] = []
-        targets = {job.number: Path(str(job.directory)) for job in (*first, *further)}
-        tests = {job.number: job.test for job in (*first, *further)}
-        waiting = {job.number for job in (*first, *further) if job.shrink_seconds}
+        directories = {job.number: Path(str(job.directory)) for job in (*required, *optional)}
+        tests = {job.number: job.test for job in (*required, *optional)}
+        to_shrink = {job.number for job in (*required, *optional) if job.shrink_seconds}
         # Each note is replaced when its job ends or time runs out, so this one remains only after an interruption.
-        self._shrink_notes = dict.fromkeys(waiting, "the campaign was interrupted")
+        self._shrink_notes = dict.fromkeys(to_shrink, "the campaign was interrupted")
 
         def on_result(row: ResultRow) -> None:
-            move_example(row, targets[row.number])
+            move_example(row, directories[row.number])
+            # Saving reruns the example, so this run may itself have failed in a different way.
             rerun = RerunRow(**asdict(replace(row, directory="")), of="", purpose="second", test=tests[row.number])
             self._handle_secondary_failures(row.number, [rerun, *(row.others or ())])
-            if row.number in waiting:
-                waiting.remove(row.number)
+            if row.number in to_shrink:
+                to_shrink.remove(row.number)
+                # `shrinking` is unset if the job was aborted. Its sentence then says why.
                 self._shrink_notes[row.number] = row.shrinking if isinstance(row.shrinking, str) else row.sentence
             durations.append(row.seconds)
             if row.tested is None and row.number in had_results:  # Unlike the original run, the rerun has no result.
@@ -300,7 +306,7 @@ class CampaignSession:
 
         def progress() -> str:
             return terminal.saving_progress(
-                len(durations), len(targets), self.seconds, self._seconds_left(), shrinks=bool(waiting)
+                len(durations), len(directories), self.seconds, self._seconds_left(), shrinks=bool(to_shrink)
             )
 
         def poll() -> bool:
@@ -309,16 +315,17 @@ class CampaignSession:
             return True
 
         def has_time() -> bool:
+            """Return whether there is time for another job as fast as the fastest so far."""
             left = self._seconds_left()
             return poll() and (left is None or left > min(durations, default=0))
 
-        if any(job.shrink_seconds for job in (*first, *further)):
+        if any(job.shrink_seconds for job in (*required, *optional)):
             self._screen.set_progress(progress())
-        run_jobs(first, executor, on_result, poll, lambda job: saver.with_share(job, first, self._seconds_left()))
+        run_jobs(required, executor, on_result, poll, lambda job: saver.with_share(job, required, self._seconds_left()))
         run_jobs(
-            further, executor, on_result, has_time, lambda job: saver.with_share(job, further, self._seconds_left())
+            optional, executor, on_result, has_time, lambda job: saver.with_share(job, optional, self._seconds_left())
         )
-        self._shrink_notes |= dict.fromkeys(waiting, OUT_OF_TIME)
+        self._shrink_notes |= dict.fromkeys(to_shrink, OUT_OF_TIME)
         remove_replaced_examples(directory, self._plan, self._tally)
 
     def _may_start_test(self) -> bool:

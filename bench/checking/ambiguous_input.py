@@ -75,7 +75,7 @@ class _Interpretation(Struct, frozen=True):
     has_only_writes: bool = False
 
     def contradicts(self, grade: str) -> bool:
-        # It is inconclusive, but it still shows that a violation depends on the interpretation.
+        # With only writes there is no violation. That refutes "invalid", but is too weak to dispute any other verdict.
         if self.has_only_writes:
             return grade == "invalid"
         # Ignore an interpretation in which nothing succeeded, because some word in the file must mean success.
@@ -154,19 +154,23 @@ class _InterpretationSearch:
         return self._cache[key]
 
     def find_decisive_ambiguity(self, root: _Interpretation) -> _DecisiveAmbiguity | None:
-        """Return the ambiguity of `root` that leads to a different verdict, or None. The search is breadth-first."""
+        """Return the ambiguity of `root` that leads to a different verdict, or None.
+
+        The search is breadth-first. With two ambiguities whose defaults are a1 and b1, the root's children are {a2} and
+        {a1, b2}, and {a2} has the child {a2, b2}. Fixing a1 in the second child avoids a second visit to {a2, b2}.
+        """
         # Each entry has an interpretation, and the ambiguity of the root from which it descends.
         queue = deque[tuple[_Interpretation, Ambiguity | None]]([(root, None)])
         checked_count = 1
         while queue:
-            parent, origin = queue.popleft()
+            parent, ancestor = queue.popleft()
             for index, ambiguity in enumerate(parent.ambiguities):
                 if not _can_change(ambiguity, parent.grade):
                     continue
                 children = self._try_other_choices(parent, index)
                 checked_count += len(children)
 
-                root_ambiguity = origin or ambiguity
+                root_ambiguity = ancestor or ambiguity
                 if parent is root and root.grade and _has_uncheckable_choice(ambiguity, root.grade):
                     return _DecisiveAmbiguity(root_ambiguity)
                 if any(child.contradicts(root.grade) for child in children):
@@ -218,7 +222,7 @@ class _InterpretationSearch:
             raise KeyboardInterrupt
         if result.grade == "unknown" and self._is_out_of_time():
             raise OutOfTimeError
-        mapping = history.reading or FieldMapping()
+        mapping = history.reading or FieldMapping()  # how the file was read; its `questions` are the open ambiguities
         grade = result.grade if result.has_model else ""
         return _Interpretation(options, mapping.questions, grade, mapping.unused, result.has_only_writes)
 

@@ -1,7 +1,10 @@
-"""The caveats of a run that passes: the things that it should have tested, and did not.
+"""Lists what a passed run should have tested, but did not. These caveats do not change the verdict.
 
-Each private function returns the text of one caveat, or "" if it does not apply. The user may write the faults
-(`test.schedule`), or a search or rerun may supply them (`test.plan`). Otherwise they come from the seed.
+For example, if faults hit the leader but no other server took over, the run gets the caveat `no-failover`, with advice
+on how to get longer faults. Each private function returns the text of one caveat, or "" if it does not apply.
+
+The user may write the faults (`test.schedule`), or a search or rerun may supply them (`test.plan`). Otherwise they come
+from the seed.
 """
 
 from splitbrain.reports.formatting.text import duration, pluralize
@@ -43,23 +46,24 @@ def extent_of(run: RunMetrics) -> str:
 
 
 def _operations_left(run: RunMetrics) -> str:
-    """The caveat of a run without --time that ended before the number of operations that the user asked for."""
+    """Report that a run without --time (`open_ended`) ended before it reached the user's --operations."""
     test = run.test
     if not test.open_ended or run.invoked_count >= test.operations or test.plan or not test.has_explicit_operations:
         return ""
-    share = f"{run.invoked_count:,} of {test.operations:,} operations"
-    successes = (op.completed or 0 for op in run.operations if op.outcome == "ok" and op.invoked < run.faults_end)
+    progress = f"{run.invoked_count:,} of {test.operations:,} operations"
+    success_times = (op.completed or 0 for op in run.operations if op.outcome == "ok" and op.invoked < run.faults_end)
     started_at = run.finished.summary.started_at
-    # `open_ended` means that --time was omitted. If the test `is_counted`, --operations also lifts the default time
-    # limit, and `time` only limits how long the run may go without a success.
-    if test.is_counted and run.faults_end - max(successes, default=started_at) >= test.time:
-        return f"the run ended after {share}, because none succeeded for {duration(test.time)}: pass --time"
+    # Find the limit that ended it. If the test `is_counted`, --operations has lifted the default time limit, and
+    # `test.time` only limits how long the run may go without a success.
+    if test.is_counted and run.faults_end - max(success_times, default=started_at) >= test.time:
+        return f"the run ended after {progress}, because none succeeded for {duration(test.time)}: pass --time"
     if not test.is_counted and run.faults_end - started_at >= test.time:
-        return f"the default time limit ended the run after {share}: pass --time"
-    return f"the fault phase ended after {share}: pass --time for a longer run"
+        return f"the default time limit ended the run after {progress}: pass --time"
+    return f"the fault phase ended after {progress}: pass --time for a longer run"
 
 
 def _operations_exceeded(run: RunMetrics) -> str:
+    """Report that a search, which chose faults during the run, went beyond the user's --operations."""
     test = run.test
     if not (test.plan and test.plan.chooses_faults and test.has_explicit_operations):
         return ""
@@ -73,30 +77,31 @@ def _operations_exceeded(run: RunMetrics) -> str:
 
 def _no_failover(run: RunMetrics) -> str:
     test = run.test
-    model = run.system.fault_model
-    tested = run.tested
-    if test.probe is not None and tested.failovers == 0:  # `splitbrain probe`, whose only fault is the user's command
+    fault_model = run.system.fault_model
+    counts = run.tested
+    if test.probe is not None and counts.failovers == 0:  # `splitbrain probe`, whose only fault is the user's command
         leader = ", ".join(run.leaders.at(run.faults_end))
         advice = (
             f"to test a failover, make the command keep {leader} down for longer than the cluster takes to replace it"
         )
         return f"no failover was tested: {advice}"
-    if _lacks_roles(run) and tested.episodes:  # `episodes` counts the faults that had an effect.
+    if _lacks_roles(run) and counts.episodes:  # `episodes` counts the faults that had an effect.
         advice = "define `role` in the adapter (`leads` in a service), or set `failover` to 0 if there is no leader"
         if isinstance(run.system.database, StoreAdapter):
             advice = "pass `status` and `leader` to the client, or `failover=0` to store() if there is no leader"
         return f"no fault targeted a leader: {advice}"
-    # A failover is missed if faults hit a leader and none took over. `model.failover` is the time that one takes: 0 if
-    # the system has no failover, and None if the time is unknown.
-    if not tested.failover_missed or model.failover == 0:
+
+    # A failover is missed if faults hit a leader and none took over. `fault_model.failover` is the time that one takes:
+    # 0 if the system has no failover, and None if the time is unknown.
+    if not counts.failover_missed or fault_model.failover == 0:
         return ""
     if test.schedule:
         advice = "lengthen the faults in the schedule"
     elif run.system.cluster is not None:
         advice = "raise fault_time in the cluster file, and --time"
-    elif model.failover is None and not bundled(test.system):
+    elif fault_model.failover is None and not bundled(test.system):
         advice = "set the system's `failover` time, and try other seeds (--seeds 20)"
-    elif test.open_ended or not model.foreign:  # `foreign` servers are external programs.
+    elif test.open_ended or not fault_model.foreign:  # `foreign` servers are external programs.
         advice = "try more seeds for longer faults (--seeds 20)"
     else:
         advice = "omit --time so that the run waits for a failover"

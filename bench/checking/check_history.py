@@ -97,9 +97,9 @@ def check_history(
     # A short history gets the full budget, because its loading time was spent on imports.
     budget = clock.left() if len(history) >= RECORDS_PER_CHECK else budget
     if history.reading is not None and not options.is_shared:  # Shared options may be meant for another file.
-        require_effect(history.reading.unused, options.read_options)
+        require_effect(history.reading.unused, options.read_options)  # Reject options that matched nothing.
     if history.reading and not (history.reading.questions or history.reading.answers or options.own_model):
-        history = history.with_source(file=None)  # its bytes need not be kept
+        history = history.with_source(file=None)  # Nothing is ambiguous, so the file's bytes need not be kept.
     check = _Check(replace(options, store=store_of(file, history.reading)), budget, name or source, run_of(file))
     try:
         yield from check.results(history)
@@ -146,14 +146,14 @@ class _Check(Struct, frozen=True):
             return
 
         stages = self._stages(history)
-        decided = next(stages)
+        first_result = next(stages)
 
-        ambiguous_result, notes = self._check_assumption(history, decided)
+        ambiguous_result, notes = self._check_assumption(history, first_result)
         if ambiguous_result is not None:
             yield ambiguous_result
             return
 
-        for result in chain([decided], stages):
+        for result in chain([first_result], stages):
             choice = replace(result.choice, notes=(*result.choice.notes, *notes))
             yield replace(result, choice=choice, agreement=comparison.sentence if comparison else "")
 
@@ -163,50 +163,58 @@ class _Check(Struct, frozen=True):
             return None
         from .ambiguous_input import InterpretationGrade, compare_interpretations
 
-        def decide(read: History, budget: Budget) -> InterpretationGrade:
-            if self._is_misread(read, history):
+        def decide(interpretation: History, budget: Budget) -> InterpretationGrade:
+            if self._is_misread(interpretation, history):
                 return InterpretationGrade("unknown", has_model=False, interrupted=False)
-            result = next(replace(self, budget=budget)._stages(read))
+            result = next(replace(self, budget=budget)._stages(interpretation))
             # Only `_unknown` sets the model to None. Checkers that need no model omit the key.
             has_model = result.verdicts[0].details.get("model", "") is not None
             return InterpretationGrade(result.grade, has_model, result.stage.interrupted, result.has_only_writes)
 
         return compare_interpretations(history, decide, self.budget)
 
-    def _is_misread(self, read: History, first: History) -> bool:
-        """Whether `read` maps fields differently from `first`, and its operations do not fit the user's model."""
+    def _is_misread(self, interpretation: History, default: History) -> bool:
+        """Return whether an interpretation uses other fields than the default, and does not fit the user's model."""
         model = self.options.own_model
-        if model is None or not read.reading or not first.reading or read.reading.fields == first.reading.fields:
+        if (
+            model is None
+            or not interpretation.reading
+            or not default.reading
+            or interpretation.reading.fields == default.reading.fields
+        ):
             return False
         from splitbrain.checkers.models.user_models import fits
 
-        return not fits(model, self._normalized(read, has_workload=False))
+        return not fits(model, self._normalized(interpretation, has_workload=False))
 
-    def _check_assumption(self, history: History, decided: CheckResult) -> tuple[CheckResult | None, tuple[str, ...]]:
-        """Return a result with both verdicts if an assumption decides the verdict, and otherwise notes about it."""
-        verdict = decided.verdicts[0]
+    def _check_assumption(self, history: History, result: CheckResult) -> tuple[CheckResult | None, tuple[str, ...]]:
+        """Check an invalid history again without a doubtful assumption, such as that keys start empty.
+
+        Return (a result that shows both verdicts, ()) if the user must decide, and otherwise (None, notes).
+        """
+        verdict = result.verdicts[0]
         if verdict.validity is not Validity.INVALID or self.run_dir is not None:
             return None, ()
         from .assumptions import assumption_about_deletes, doubtful_assumption
 
         options = self.options
-        assumption = assumption_about_deletes(decided.choice, decided.history, options.store)
+        assumption = assumption_about_deletes(result.choice, result.history, options.store)
         if assumption is None and options.initial is None:
-            assumption = doubtful_assumption(decided.choice, verdict, options.store)
+            assumption = doubtful_assumption(result.choice, verdict, options.store)
         if assumption is None:
             return None, ()
         chosen = assumption.model or options.chosen
-        otherwise = replace(
+        other_check = replace(
             self, options=replace(options, initial=assumption.initial, store=assumption.store, chosen=chosen)
         )
         try:
-            other = next(otherwise._stages(history))
+            other = next(other_check._stages(history))
         except HistoryError:  # The operations do not allow the other choice.
             return None, ()
         if other.grade not in assumption.asks_if:
             return None, assumption.notes(other.grade, other.sentence)
         ambiguous_result = self.unknown_result(
-            decided.history, decided.field_mapping, f"It depends on {assumption.subject}:"
+            result.history, result.field_mapping, f"It depends on {assumption.subject}:"
         )
         return replace(ambiguous_result, alternatives=assumption.alternatives(other.grade)), ()
 
@@ -214,8 +222,10 @@ class _Check(Struct, frozen=True):
         """Check one interpretation: normalize its operation names, choose the checkers, and run them."""
         options = self.options
         record = self._record()
-        is_left_open = self.run_dir is None and options.chosen is None and options.level is None
-        maelstrom_name = maelstrom_workload(original, options.store, options.workload) if is_left_open else None
+
+        # Normalize the operations. A workload's checkers expect its own operation names, so detect that first.
+        may_detect_workload = self.run_dir is None and options.chosen is None and options.level is None
+        maelstrom_name = maelstrom_workload(original, options.store, options.workload) if may_detect_workload else None
         has_workload = self.run_dir is not None or options.workload is not None or maelstrom_name is not None
         history = self._normalized(original, has_workload)
         mapping = original.reading
@@ -233,6 +243,8 @@ class _Check(Struct, frozen=True):
                 replace(self.unknown_result(history, mapping, str(why)), record=record)
             )
             return
+
+        # Adapt the chosen checkers to initial values, counts and the consistency level.
         if options.initial is not None and history.initial is not None:
             choice = with_initial_values(choice, history, options.engine)
         # `COUNT` marks the operations whose responses are counts, such as the number of deleted keys.
@@ -242,14 +254,17 @@ class _Check(Struct, frozen=True):
         if options.level is not None and choice.model is not None:
             choice = at_level(choice, options.level)
         choice = replace(choice, notes=(*choice.notes, *notes))
+
+        # Run them. The first stage has the verdict, and later ones add a counterexample and weaker guarantees.
         is_unfinished = self.run_dir is not None and record is None
         for stage in _verdicts_of(choice, self.budget):
             result = CheckResult(self.name, history, choice, stage, self.budget, record, mapping, is_unfinished)
             yield self._defer_to_recorded_verdict(result)
 
     def _defer_to_recorded_verdict(self, result: CheckResult) -> CheckResult:
-        """Keep an inferred model from overruling the run's own checkers. A user's `write` may add to a sum, for
-        example.
+        """Use a stored run's own verdict if a model that was merely inferred does not accept its history.
+
+        That model may be wrong. For example, a user's `write` may add to a sum.
         """
         if self.run_dir is None or not result.choice.is_inferred or all(result.verdicts):
             return result
@@ -343,17 +358,22 @@ def _initial_tokens(model: Model | None, initial_json: str | None) -> set[str]:
 def _implied_choices(
     mapping: FieldMapping, initial_tokens: set[str], model_functions: set[str]
 ) -> dict[tuple[str, str], str]:
-    """Return the --answers and --f options that follow from the initial values and from the model's operations."""
-    # Each is ((option, key), meaning), such as (("answers", "get:0"), "value") for `--answers get:0=value`.
+    """Resolve the ambiguities that the user's model or initial values settle. Return {(option, key): value}.
+
+    With `--initial 0`, a `get` that returns 0 has read a value, not a status code. This gives
+    {("answers", "get:0"): "value"}, which stands for `--answers get:0=value`.
+    """
+    # All ((option, key), value) settings that the open ambiguities offer.
     candidates = [
         entry for ambiguity in mapping.questions for choice in ambiguity.choices.values() for entry in choice.items()
     ]
     ambiguous_tokens = {key.partition(":")[2] for (_, key), _ in candidates}
     choices: dict[tuple[str, str], str] = {}
-    for f, kind in mapping.names.items():
-        if kind in ("read", "get"):  # A response that equals an initial value is a value, not a status.
+    for f, standard_name in mapping.names.items():
+        if standard_name in ("read", "get"):
             for token in {*mapping.answers.get(f, ()), *ambiguous_tokens} & initial_tokens:
                 choices["answers", f"{option_token(f)}:{token}"] = "value"
+        # If the operation has several possible meanings (`--f`) and the model knows only one, choose that one.
         known_names = [name for key, name in candidates if key == ("f", f) and name in model_functions]
         if len(known_names) == 1:
             choices["f", f] = known_names[0]
@@ -392,10 +412,10 @@ def _verdicts_of(choice: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
         from splitbrain.checkers.models.contract import diagnose_step
 
         models = filter(None, map(model_in, choice.checkers))
-        wrong = next(filter(None, (diagnose_step(model, choice.history) for model in models)), "")
-        if not wrong:
+        diagnosis = next(filter(None, (diagnose_step(model, choice.history) for model in models)), "")
+        if not diagnosis:
             raise
-        raise ContractError(wrong) from error
+        raise ContractError(diagnosis) from error
 
 
 def _unknown(reason: str) -> Verdicts:

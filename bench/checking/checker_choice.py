@@ -69,7 +69,8 @@ def checkers_for(
     if chosen is None and "watch" in functions(history) and functions(history) & {"follow", "final-watch"}:
         chosen = named("watch")
     if chosen is None:
-        from splitbrain.checkers.models.model_inference import recorded  # which loads all models
+        # `recorded` infers the model. Importing it loads all models.
+        from splitbrain.checkers.models.model_inference import recorded
 
         chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history, mapping)
     if not isinstance(chosen, Model):
@@ -116,8 +117,8 @@ def checkers_at_level(
     Raises UsageError if the level does not apply to this type of operation, and NoModelError if no model fits.
     """
     # Some names, such as "causal", are both an isolation level and a consistency level. The operations then decide.
-    is_of_transactions = level in transactions.EVERY
-    if chosen is None and is_of_transactions:
+    is_isolation_level = level in transactions.EVERY
+    if chosen is None and is_isolation_level:
         if (
             level not in consistency_levels.MEANINGS
             or "txn" in functions(history)
@@ -148,8 +149,12 @@ def at_level(choice: CheckerChoice, level: str) -> CheckerChoice:
 
 
 def maelstrom_workload(history: History, store: Store, chosen: "Workload | None") -> str | None:
-    """Return the Maelstrom workload for a file: the chosen one, the store's, or one inferred from the operations."""
-    name = store.workload  # from the files that Maelstrom saved beside the history
+    """Return the name of the Maelstrom workload whose checkers fit a file, or None to choose checkers as usual.
+
+    Maelstrom is Jepsen's test bench. The user's `chosen` workload takes precedence over `store`, the metadata that
+    Maelstrom saved beside the history. Without either, a few workloads are recognized by their operations.
+    """
+    name = store.workload
     if chosen is not None:
         from ..definition.catalogue import workload
 
@@ -158,8 +163,10 @@ def maelstrom_workload(history: History, store: Store, chosen: "Workload | None"
             return None
     if name in (None, "kafka") and _is_kafka(history):
         return "kafka"
+    # No conversion is needed for Kafka operations that failed the test above, or for a file without a field mapping
+    # (`reading`) or metadata. Both already have Splitbrain's format.
     if name == "kafka" or (history.reading is None and not store.consistency_models and not store.workload):
-        return None  # The operations already have Splitbrain's format.
+        return None
     if name is None and store.consistency_models and transactions.are_transactions(history):
         return "txn-list-append"  # This selects the isolation checkers, for any type of transaction.
     return name or next((f for f in ("echo", "broadcast") if functions(history) - {"read"} == {f}), None)
@@ -185,10 +192,12 @@ def with_initial_values(choice: CheckerChoice, history: History, engine: str | N
         return replace(
             choice, history=updated.history, model=updated.model, checkers=(*updated.checkers, *choice.checkers[1:])
         )
+
+    # Without a main model, as for a workload, adapt each checker separately.
     checkers: list[Checker] = []
     for checker in choice.checkers:
-        if own := model_in(checker):
-            updated = checkers_for(choice.history, model_with_initial_values(own, history), engine)
+        if checker_model := model_in(checker):
+            updated = checkers_for(choice.history, model_with_initial_values(checker_model, history), engine)
             choice = replace(choice, history=updated.history)
             checkers = [*checkers, *updated.checkers]
         else:
@@ -262,9 +271,10 @@ def checkers_of_run(history: History, run: "Path", engine: str | None = None) ->
         return _inferred_checkers(history, engine, str(error))
     name = test.workload
     if name in WORKLOADS:
-        # A user's system is not imported, but the checker of an isolation level has the name of that level.
+        # Find the isolation level to check. `weaker` maps levels to the workload's checkers, which are named after
+        # them. The run's checker names therefore give the level, without importing a user's system.
         levels = [level for level in read_checkers(run) if level in workload(name).weaker]
-        # `weaker` has the workload's checkers by level. If the run stored none, use the level that the system promises.
+        # If the run stored none, use the level that the system promises.
         if not levels and workload(name).weaker and bundled(test.system):
             levels = [system(test.system).level(dict(test.options))]
         return checkers_of_workload(history, workload(name).of(test, *levels[:1]), engine, run)

@@ -50,10 +50,14 @@ UNFINISHED: Final = RuntimeFindings(
 
 
 def grade_of(history: History, verdicts: Sequence[Verdict], run: RuntimeFindings | None = None) -> "tuple[Grade, str]":
-    """Return the overall verdict and its reason.
+    """Return the overall verdict and its reason. The first of these that applies decides:
 
-    A failure takes precedence over an unknown verdict, and that over the reasons why the history or run tested too
-    little.
+    1. A crash or violation.
+    2. An interruption of the run.
+    3. A checker's unknown verdict.
+    4. `run.runtime_reason`.
+    5. A vacuous history.
+    6. `run.inconclusive_reason`. Without one, the run is valid.
     """
     if run is None:
         return grade_history(history, verdicts)
@@ -68,7 +72,7 @@ def grade_of(history: History, verdicts: Sequence[Verdict], run: RuntimeFindings
         return run.runtime_reason
     if run.inconclusive_reason is None:
         return grade, sentence
-    # The reason has the grade "invalid" only if `findings_in` took it from a stored run's own checkers.
+    # A stored run that was interrupted, or that its own checkers found invalid (`findings_in`), also overrules 3 and 5.
     is_overruled = grade == "valid" or run.inconclusive_reason[0] in ("invalid", "interrupted")
     return run.inconclusive_reason if is_overruled else (grade, sentence)
 
@@ -130,7 +134,7 @@ def weaker_guarantees(history: History, model: Model, verdict: Verdict, budget: 
     Return None if the verdict is not invalid, or if the model does not know all operations.
     """
     if verdict.validity is not Validity.INVALID or any(f not in model.functions for f, _ in history.counts):
-        return None  # The checker looked at a part of the history.
+        return None  # The model covers only some of the operations.
     from splitbrain.checkers.consistency import grading
 
     return grading.grade(history, model, budget, grading.suspect_keys(verdict))

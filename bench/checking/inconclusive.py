@@ -1,10 +1,12 @@
-"""Finds the reason why a run without violations is inconclusive (`vacuous` or `inert`). README.md lists the rules.
+"""Decides whether a run without violations tested too little to pass.
 
-The *heal* is the end of fault injection.
+For example, a system that refuses every request never returns a wrong result. Such a run is "vacuous": the clients
+achieved too little. A run whose faults hit nothing is "inert". Most rules are functions in `RULES`, at the end of this
+file. Each returns a message if the problem in its docstring applies, and otherwise "".
 
-A run is vacuous if the clients achieved too little, and inert if the faults did. `run.operations` excludes the warm-up,
-`run.faults_end` is the time of the heal, and `run.active` holds the intervals in which faults were active. An
-*application* is a set of interdependent services, such as those of a compose file.
+The *heal* is the end of fault injection, at the time `run.faults_end`. `run.operations` excludes the warm-up,
+`run.active` holds the intervals with an active fault, and `run.tested` has counters. An *application* is a set of
+interdependent services, such as those of a compose file.
 """
 
 from collections import defaultdict
@@ -102,6 +104,8 @@ def ineffective_faults_reason(
         return InconclusiveReason(
             "inert", "no-fault-effect", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
         )
+
+    # Divide the fault phase into equal time slices. A tenth of those with an operation must have a success.
     under_faults = count_by_slice(history, effects, healed_at)
     if under_faults is None or not under_faults.is_barely_served:
         return None
@@ -148,12 +152,12 @@ def no_write_before_recovery(run: RunMetrics) -> str:
 
 def few_successes(run: RunMetrics) -> str:
     """Less than a tenth of the operations succeeded before the heal."""
-    before = [op for op in run.operations if op.invoked < run.faults_end]
-    succeeded = sum(op.outcome == "ok" for op in before)
-    if len(before) < MIN_INVOCATIONS or 10 * succeeded >= len(before):
+    before_heal = [op for op in run.operations if op.invoked < run.faults_end]
+    succeeded = sum(op.outcome == "ok" for op in before_heal)
+    if len(before_heal) < MIN_INVOCATIONS or 10 * succeeded >= len(before_heal):
         return ""
     advice = "try other seeds, fewer --faults, or a longer --timeout" if run.effective_faults else "see the server logs"
-    return f"only {succeeded:,} of {len(before):,} operations succeeded before the final requests: {advice}"
+    return f"only {succeeded:,} of {len(before_heal):,} operations succeeded before the final requests: {advice}"
 
 
 def little_work(run: RunMetrics) -> str:
@@ -164,17 +168,19 @@ def little_work(run: RunMetrics) -> str:
 
 def stopped_serving(run: RunMetrics) -> str:
     """No operation succeeded after the heal. In a run without faults, the last operations before it count too."""
-    before = [op for op in run.operations if op.invoked < run.faults_end]
-    last = run.operations[len(before) :]
-    if not last and not run.effective_faults:
-        last = before[-MIN_INVOCATIONS:]
-    if not last or any(op.outcome == "ok" for op in last):
+    before_heal = [op for op in run.operations if op.invoked < run.faults_end]
+    final_ops = run.operations[len(before_heal) :]
+    if not final_ops and not run.effective_faults:
+        final_ops = before_heal[-MIN_INVOCATIONS:]
+    if not final_ops or any(op.outcome == "ok" for op in final_ops):
         return ""
-    unserved = sum(1 for _ in takewhile(lambda op: op.outcome != "ok", reversed(run.operations)))
+    unserved_count = sum(1 for _ in takewhile(lambda op: op.outcome != "ok", reversed(run.operations)))
     advice = "see the server logs"
     if run.effective_faults:
         advice += "; if they need more time to recover, set `liveness`, or raise --timeout"
-    return f"the system stopped serving, and none of the last {pluralize(unserved, 'operation')} succeeded: {advice}"
+    return (
+        f"the system stopped serving, and none of the last {pluralize(unserved_count, 'operation')} succeeded: {advice}"
+    )
 
 
 def stopped_serving_one_kind(run: RunMetrics) -> str:
@@ -191,9 +197,11 @@ def stopped_serving_one_kind(run: RunMetrics) -> str:
                 unserved.pop(group, None)
             else:
                 unserved[group].append(op)
-    for (f, on_key), last in sorted(unserved.items(), key=lambda item: (-len(item[1]), item[0])):
-        if len(last) >= MIN_INVOCATIONS and (not run.effective_faults or last[-1].invoked >= run.faults_end):
-            return f"the system stopped serving {f}{on_key}: none of the last {len(last):,} succeeded; see its logs"
+
+    # Report the longest streak. Faults may explain one that ended before the heal.
+    for (f, on_key), streak in sorted(unserved.items(), key=lambda item: (-len(item[1]), item[0])):
+        if len(streak) >= MIN_INVOCATIONS and (not run.effective_faults or streak[-1].invoked >= run.faults_end):
+            return f"the system stopped serving {f}{on_key}: none of the last {len(streak):,} succeeded; see its logs"
     return ""
 
 
@@ -212,11 +220,15 @@ def no_operation_under_faults(run: RunMetrics) -> str:
 
 
 def no_fault_tested(run: RunMetrics) -> str:
-    """See fault_coverage.py. The writes of the warm-up count, because a later read shows that they have survived."""
+    """No operation succeeded during a fault, and no write from before a fault's end was read after it.
+
+    The writes of the warm-up count too. fault_coverage.py has the details.
+    """
     if not run.effective_faults:
         return ""
     spans = [span_of(effect, run.faults_end) for effect in run.effective_faults]
-    # Service after the heal does not make up for faults under which clients were turned away.
+    # Faults that were injected after the heal count too, but only if no operation was unsuccessful during the earlier
+    # faults. Later service does not make up for that.
     if not run.active.has_unsuccessful(run.operations):
         spans += [
             (effect.started or 0, effect.stopped)
@@ -227,7 +239,7 @@ def no_fault_tested(run: RunMetrics) -> str:
     succeeded = [op for op in operations if op.outcome == "ok"]
     starts = [start for start, _ in spans] if run.system.fault_model.application else []
     if any(op.invoked < start < (op.completed or 0) for start in starts for op in succeeded):
-        return ""  # One operation of an application may be a whole test.
+        return ""  # An application's operation may be a whole test, so it is enough that it survived a fault.
     # A fault during the first startup precedes the history, so any success shows that the server recovered from it.
     if succeeded and any(unit.fault.in_first_start for unit in run.finished.summary.units):
         return ""

@@ -1,8 +1,11 @@
-"""A campaign's tasks on a Dask worker: `set_up` unpacks and checks the bundle, and `run_batch` runs jobs with it.
+"""Runs a campaign's jobs on a Dask worker. The *coordinator*, which runs the campaign command, calls (dask_pool.py):
 
-Dask's process outlives many versions of an adapter, so only child processes import the user's code.
+1. `set_up`, which unpacks the *bundle*, an archive of the user's code, and checks that all code versions match.
+2. `run_batch`, repeatedly and from several threads. It returns result rows and archives of the saved runs.
+3. `close`, which removes the campaign's processes and files.
 
-The *bundle* is an archive of that code, sent by the *coordinator*, which runs the campaign command (dask_pool.py).
+A reply with a `refusal` excludes this worker from the campaign. Dask's process outlives many versions of the user's
+code, so only child processes import that code.
 """
 
 import os
@@ -84,8 +87,9 @@ class _Session:
         self._setup = setup
         self._folder = Path(tempfile.mkdtemp(prefix="splitbrain-", dir=_worker().local_directory)).resolve()
         try:
-            # If the bundle may lack files, `checkout` has hashes that identify a full copy in our working directory.
-            has_checkout = setup.checkout and all(file_hash(path) == each for path, each in setup.checkout.items())
+            # Run in the unpacked bundle, unless it may lack files and our working directory has a matching copy of the
+            # project (`checkout` maps paths to hashes). Compose projects always need such a copy.
+            has_checkout = setup.checkout and all(file_hash(path) == digest for path, digest in setup.checkout.items())
             directory = Path.cwd() if has_checkout or setup.needs_checkout else bundle.unpack(self._folder / "bundle")
             self._project = Project(directory, bundle.manifest.import_path, setup.exports_import_path)
             self._hashes = self._checked_inventory().local_files
@@ -113,47 +117,56 @@ class _Session:
                 shutil.rmtree(self._folder, ignore_errors=True)
 
     def run(self, jobs: Sequence[Job]) -> bytes:
-        """A batch that takes much longer than planned returns early, so that other workers can share the rest."""
+        """Run a batch, and return the encoded reply. A result is discarded if the code changed while its job ran.
+
+        A batch that takes twice as long as planned returns early, so that other workers can share the rest.
+        """
         rows: list[ResultRow] = []
         directories: Directories = {}
         deadline = time.monotonic() + 2 * BATCH_SECONDS
 
         def publish(row: ResultRow) -> None:
-            if not any(each.found_by for each in rows):  # An event for every failure would undo the batching.
+            # Announce only the batch's first failing job at once. An event for each would undo the batching.
+            if not any(earlier.found_by for earlier in rows):
                 _worker().log_event(TOPIC, (self._setup.campaign, self._encoded(row)))
 
         with self._pool(publish) as pool:
-            changed = self._changed_file()
+            changed_file = self._changed_file()
             for job in jobs:
-                if changed or self._is_closed or (rows and time.monotonic() > deadline):
+                if changed_file or self._is_closed or (rows and time.monotonic() > deadline):
                     break
                 row, written = self._run_job(job, pool)
-                changed = self._changed_file()
-                if not changed:
+                changed_file = self._changed_file()
+                if not changed_file:
                     if row is not None:
                         rows.append(row)
                     directories |= written
-        refusal = f"{changed} has changed during the campaign" if changed else ""
+        refusal = f"{changed_file} has changed during the campaign" if changed_file else ""
         return _reply(rows=[*map(self._encoded, rows)], directories=directories, refusal=refusal)
 
     def _run_job(self, job: Job, pool: Pool) -> tuple[ResultRow | None, Directories]:
         """There is no row if the campaign is interrupted, but the job may have stored a failure by then."""
         # The job's paths are the coordinator's. Write to local folders instead, and send them back as archives.
         staging = self._folder / str(threading.get_ident())
-        directory, held_in = (path and staged_path(staging, path) for path in (job.directory, job.holding_dir))
+        directory, holding_dir = (path and staged_path(staging, path) for path in (job.directory, job.holding_dir))
         row = None
         with _machine_lock(job):
-            pool.begin(replace(job, directory=directory, holding_dir=held_in))
+            pool.begin(replace(job, directory=directory, holding_dir=holding_dir))
             while row is None and not self._is_closed:
                 row = next(iter(pool.wait(TICK_SECONDS)), None)
             if row is None:
                 pool.kill()
-        outputs = {job.directory: directory if row is None else row.directory, job.holding_dir: held_in}
-        written = {
-            path: packed(Path(staged)) for path, staged in outputs.items() if path and staged and os.path.isdir(staged)
+        local_by_coordinator_path = {
+            job.directory: directory if row is None else row.directory,
+            job.holding_dir: holding_dir,
+        }
+        archives = {
+            path: packed(Path(staged))
+            for path, staged in local_by_coordinator_path.items()
+            if path and staged and os.path.isdir(staged)
         }
         shutil.rmtree(staging, ignore_errors=True)
-        return row, written
+        return row, archives
 
     def _encoded(self, row: ResultRow) -> bytes:
         """Encode the row, with the coordinator's paths in its coverage data and error messages."""
@@ -178,6 +191,7 @@ class _Session:
         return None
 
     def _checked_inventory(self) -> inventory.Inventory:
+        """List this worker's code versions in a new process. Raises UsageError if the coordinator's differ."""
         output = self._folder / "inventory.json"
         process = subprocess.run(
             [sys.executable, "-m", inventory.__name__, output],

@@ -1,9 +1,11 @@
 """Defines a job, the unit of work of a worker process, and runs it.
 
-A job runs its test, localizes and shrinks a failure if asked to, and returns a `ResultRow`. A *search run* has faults
-that a search chose (`test.plan`). To *localize* its failure is to rerun it with fewer of them, to find the crash point
-or race that it needs. These reruns go through one `Investigation`, which also collects any different failures. A run
-has failed if `found_by` names a check.
+1. Run the test. If it fails (`found_by` names the failed checks), report that at once: later steps can take minutes.
+2. If a search chose the faults, *localize* the failure: rerun with fewer faults, to find its crash point or race.
+3. Shrink the failure, if the job asks for that.
+4. Summarize the full `RunResult` as a `ResultRow`, which is small enough to send and store.
+
+An `Investigation` performs the reruns of steps 2 and 3, and collects those that fail in a different way.
 """
 
 import time
@@ -100,14 +102,14 @@ def run_job(
     `on_result` receives the final result, if there is one. `early` receives a failure's row as soon as it is known, and
     again when it changes. Until a failure is known, other errors propagate as in `splitbrain.run`.
     """
-    work = _JobRunner(job, progress, early)
+    runner = _JobRunner(job, progress, early)
     if not job.coverage:
-        return work.execute(on_result)
+        return runner.execute(on_result)
     from .code_coverage import traced  # coverage.py is slow to load
 
     arcs: Arcs = {}
     with traced(job.test, arcs):
-        row = work.execute(on_result)
+        row = runner.execute(on_result)
     return replace(row, arcs=arcs)
 
 
@@ -130,47 +132,50 @@ class _JobRunner:
     def execute(self, on_result: Callable[[RunResult], None] | None) -> ResultRow:
         """Run, localize and shrink. Once the run has failed, an error in a later step only adds a note."""
         job = self._job
-        shrinking = ""
-        others: list[RunResult] = []
+        shrink_note = ""
+        other_failures: list[RunResult] = []
+        # After a failure, the guard suppresses exceptions and Ctrl-C, and describes them in its `notes`.
         guard = VerdictGuard("locating and tracing the failure", self._has_failed)
         try:
             with guard:
                 result = self._run_and_localize()
                 self._result = result
                 if job.shrink_seconds:
-                    shrinking = _shrink(job, result, time.monotonic() - self._start_monotonic, self._investigation)
+                    shrink_note = _shrink(job, result, time.monotonic() - self._start_monotonic, self._investigation)
         except ContractError as error:
             return self._timed(row_without_result(job, NOT_STARTED, str(error)))
         assert self._result is not None
         with guard:
-            others = self._investigation.other_failures(self._result, self._result.directory)
+            other_failures = self._investigation.other_failures(self._result, self._result.directory)
 
         result = changed(
             self._result,
-            unwritten=(*self._result.unwritten, *guard.notes),
+            unwritten=(*self._result.unwritten, *guard.notes),  # These become the row's warnings.
             interrupted=self._result.interrupted or guard.interrupted,
         )
         if on_result is not None:
             on_result(result)
         row = replace(
-            self._row(result), others=tuple(_secondary_failure_row(job, each) for each in others) or msgspec.UNSET
+            self._row(result),
+            others=tuple(_secondary_failure_row(job, other) for other in other_failures) or msgspec.UNSET,
         )
-        return replace(row, shrinking="; ".join(guard.notes) or shrinking) if job.shrink_seconds else row
+        return replace(row, shrinking="; ".join(guard.notes) or shrink_note) if job.shrink_seconds else row
 
     def _run_and_localize(self) -> RunResult:
         job = self._job
-        search_run = STRATEGIES[strategy_name(job.test.plan)].search_run if job.localizes else None
-        if search_run is None:
+        search_run_type = STRATEGIES[strategy_name(job.test.plan)].search_run if job.localizes else None
+        if search_run_type is None:
             return self._run(job.test, job.directory, on_result=self._on_verdict)
         folder = None if job.directory is None else Path(job.directory).parent
-        self._search_run = searched = search_run(self._run_unsaved, self._investigation, self._on_verdict, folder)
-        searched.effort = job.effort or searched.effort
-        searched.execute(job.test)
-        searched.localize(job.skip_localization)
-        searched.save(self._rerun_and_save)
-        return searched.result
+        self._search_run = search = search_run_type(self._run_unsaved, self._investigation, self._on_verdict, folder)
+        search.effort = job.effort or search.effort
+        search.execute(job.test)
+        search.localize(job.skip_localization)
+        search.save(self._rerun_and_save)
+        return search.result
 
     def _run_unsaved(self, test: Test) -> RunResult:
+        """Run a test for the search. After a failure, this is a control run without the search's risky settings."""
         return run(test, None, self._progress_of("without skipped time or larger sizes"), Budget(*self._job.budget))
 
     def _rerun_and_save(self, result: RunResult, directory: Path) -> RunResult:
@@ -212,23 +217,23 @@ class _JobRunner:
         had_failed = self._has_failed()
         self._result = result
         try:
-            # `next` names the analysis that is still in progress, if any.
-            if (held := self._job.holding_dir) and result.found_by and not result.next:
-                rmtree(held, ignore_errors=True)
-                store(result, Path(held))
+            # Store it only once its analysis is complete. Until then, `next` names the pending stage.
+            if (holding_dir := self._job.holding_dir) and result.found_by and not result.next:
+                rmtree(holding_dir, ignore_errors=True)
+                store(result, Path(holding_dir))
         finally:
-            if had_failed or result.found_by:
+            if had_failed or result.found_by:  # A result that withdraws an earlier failure is reported too.
                 self._early(self._row(result))
 
     def _has_failed(self) -> bool:
         return self._result is not None and bool(self._result.found_by)
 
     def _row(self, result: RunResult) -> ResultRow:
-        job, searched = self._job, self._search_run
-        row = _row(job, result, searched.coverage if searched else coverage_of(result))
+        job, search = self._job, self._search_run
+        row = _row(job, result, search.coverage if search else coverage_of(result))
         row = replace(row, inputs=input_hashes(result.test, result.files_read) or msgspec.UNSET)
         if job.effort:
-            row = replace(row, effort=searched.effort if searched else replace(job.effort, work=work_of(result)))
+            row = replace(row, effort=search.effort if search else replace(job.effort, work=work_of(result)))
         return self._timed(row)
 
     def _timed(self, row: ResultRow) -> ResultRow:

@@ -57,7 +57,8 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         number: The job's index in the plan.
         grade: The run's verdict, or one of the constants above.
-        cause: A text that is equal for similar failures. Empty if the run passed.
+        cause: A text that similar failures share, such as "linearizable: stale read, of get". Empty if the run passed.
+        sentence: The reason for the verdict, with the details of this run.
         found_by: The checks that detected the failure.
         operations: The number of client operations.
         faults_hit: The number of faults that had an effect.
@@ -67,7 +68,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         command: The command that reproduces the run.
         directory: Where the run was saved. Empty if it was not.
         warnings: Problems that do not affect the verdict, such as files that could not be written.
-        tested: None if the job had no result, or the row was stored without these counts.
+        tested: Counts of successes, faults and failovers. None if the job had no result, or they were not stored.
         arcs: None unless coverage was measured. A stored row omits the arcs of its system's earlier rows.
         run_warnings: The warnings that a standalone run would print.
         sites: The crash-point coverage of simulated servers.
@@ -76,7 +77,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         shrinking: Set only by jobs that shrink: why shrinking was incomplete, or empty.
         key: An identifier of the failure that does not depend on message text.
         others: The job's reruns that failed differently. They are not stored with this row.
-        effort: Set only for search runs.
+        effort: For a search run, its strategy, its cost and the test sizes that the search chose.
     """
 
     version: int = VERSION
@@ -122,12 +123,11 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     worker: str | msgspec.UnsetType = msgspec.UNSET
     """The name and address of the Dask worker that ran it."""
     inputs: dict[str, str] | msgspec.UnsetType = msgspec.UNSET
-    """As in `Provenance`. A line of `results.jsonl` has only the files that no earlier line has."""
-    doubts: tuple[Doubt, ...] = ()
-    ignored: tuple[str, ...] = ()
-    caveats: tuple[Caveat, ...] = ()
-    reason_code: str = ""
-    """As in `RunRecord`."""
+    """The hashes of the project files that the run read. A stored row omits the files of earlier rows."""
+    doubts: tuple[Doubt, ...] = ()  # codes that qualify the verdict, such as "overloaded"
+    ignored: tuple[str, ...] = ()  # messages about failures that do not count
+    caveats: tuple[Caveat, ...] = ()  # what a passed run did not test
+    reason_code: str = ""  # why the run is inconclusive, such as "no-write"
 
     def as_run(self, planned: Test) -> Test:
         """Return the planned test with the search's choices for this run applied."""

@@ -1,8 +1,11 @@
-"""Connects jobs to the search scheduler (bench/search/scheduler.py), which plans them and learns from results.
+"""Lets the search choose the faults of each job, based on the results of earlier jobs.
 
-A scheduler chooses the *kind* of each run, such as random faults ("drawn") or crash-point injection. For a *traced*
-test, which simulates external programs, a *coverage table* records the crash points tried so far, across commands. Each
-scheduler numbers its own runs: with 3 tests, job 7 is run `number` 2 of the test at `index` 1.
+The campaign loop waits until a job `is_ready`, runs `planned(job)`, and passes its row to `on_result`. Each test has
+its own `Scheduler` (bench/search/scheduler.py), which numbers its runs from 0: with 3 tests, job 7 is run 2 of test 1.
+
+The scheduler chooses each run's *kind*, such as random faults ("drawn") or crash-point injection. If the test simulates
+external programs (`is_traced`), a *coverage table* in the `runs` directory remembers the tried crash points for later
+commands.
 """
 
 from collections.abc import Collection, Sequence
@@ -55,34 +58,38 @@ class SearchJobs:
             table = (
                 read_table(campaign or runs, self._table_keys[index]) if index in self._table_keys else CoverageTable()
             )
+            # The search must not change the `fixed` test fields, which the user has set.
             self._schedulers[index] = Scheduler(job.test, allowed_kinds, table, job.fixed)
 
     def is_ready(self, job: Job) -> bool:
         """Return whether all runs that this job depends on have finished."""
-        number, index = divmod(job.number, self._test_count)
-        return index not in self._schedulers or self._schedulers[index].is_ready(number)
+        run_number, test_index = divmod(job.number, self._test_count)
+        return test_index not in self._schedulers or self._schedulers[test_index].is_ready(run_number)
 
     def planned(self, job: Job) -> Job:
         """Apply the search's choices to a job, which must be the first ready job of its test."""
-        number, index = divmod(job.number, self._test_count)
-        if index in self._chooses_workload:
-            job = _with_test(job, replace(job.test, workload=workload_of_run(number)))
-        if index not in self._schedulers:
+        run_number, test_index = divmod(job.number, self._test_count)
+        if test_index in self._chooses_workload:
+            job = _with_test(job, replace(job.test, workload=workload_of_run(run_number)))
+        if test_index not in self._schedulers:
             return job
-        turn = self._schedulers[index].next_test(number, job.test)
-        localizes = turn.test.plan is not None  # Only faults that the search chose are narrowed down after a failure.
+        planned_run = self._schedulers[test_index].next_test(run_number, job.test)
+        # Only faults that the search chose are narrowed down after a failure.
+        localizes = planned_run.test.plan is not None
         return replace(
-            _with_test(job, turn.test),
-            effort=turn.effort,
+            _with_test(job, planned_run.test),
+            effort=planned_run.effort,
             localizes=localizes,
-            skip_localization=turn.skip_localization,
+            skip_localization=planned_run.skip_localization,
         )
 
     def on_result(self, row: ResultRow) -> None:
         """Report a finished job to its scheduler."""
-        number, index = divmod(row.number, self._test_count)
-        if index in self._schedulers:
-            self._schedulers[index].learn(number, row.effort.work if row.effort else 0, row.sites or RunCoverage())
+        run_number, test_index = divmod(row.number, self._test_count)
+        if test_index in self._schedulers:
+            self._schedulers[test_index].learn(
+                run_number, row.effort.work if row.effort else 0, row.sites or RunCoverage()
+            )
 
     def save(self, last: float = inf) -> None:
         """Store the coverage of the jobs up to number `last`. Raises RunDirectoryError on failure."""

@@ -45,27 +45,28 @@ class ExampleSaver:
 
     def reserved_seconds(self) -> float:
         """Return the seconds to reserve after the last test for the failures seen so far."""
-        needed = []
-        groups_to_save = self.tally.buckets.values() if self.examples else ()
-        for bucket in groups_to_save:
+        seconds_per_bucket = []
+        buckets = self.tally.buckets.values() if self.examples else ()
+        for bucket in buckets:
             row = bucket.examples[0]
             if not self.plan.job_of(row).is_real_time:
                 shrinking = min(SHRINK_COST_FACTOR * row.seconds, self.shrink_seconds) if bucket.failed else 0.0
                 measuring = MEASURE_COST_FACTOR * row.seconds if bucket.failed else 0.0
-                needed.append(shrinking + measuring + SAVE_COST_FACTOR * row.seconds * len(bucket.examples))
+                seconds_per_bucket.append(shrinking + measuring + SAVE_COST_FACTOR * row.seconds * len(bucket.examples))
         # The workers share the work, but cannot finish sooner than its longest part.
-        in_parallel = max(sum(needed) / max(1, self.concurrency), max(needed, default=0.0))
+        in_parallel = max(sum(seconds_per_bucket) / max(1, self.concurrency), max(seconds_per_bucket, default=0.0))
         return min(in_parallel, MAX_RESERVED_FRACTION * (self.plan.seconds or 0))
 
     def pending_jobs(self) -> tuple[list[Job], list[Job]]:
-        """Return the pending save and shrink jobs as two lists: one job per anomaly or crash point, and the rest.
+        """Return the jobs that must run, and those that run only if time remains.
 
-        The second list starts with runs that show the same anomaly in a different operation. They are shrunk too.
+        The first list saves and shrinks one run per anomaly or crash point, such as a stale read seen by `get`. The
+        second does so for its other signatures, such as a stale read seen by `cas`, and then saves further examples.
         """
-        first = list[Job]()
-        repeated = list[Job]()
-        others = list[Job]()
-        anomalies = set()
+        required = list[Job]()
+        same_anomaly = list[Job]()
+        further_examples = list[Job]()
+        seen_anomalies = set()
         for bucket in self.tally.sorted():
             anomaly = (
                 bucket.signature.system,
@@ -73,11 +74,11 @@ class ExampleSaver:
                 bucket.signature.crash_points or anomaly_of(bucket),
             )
             simplest, *rest = bucket.examples
-            jobs = repeated if anomaly in anomalies else first
+            jobs = same_anomaly if anomaly in seen_anomalies else required
             jobs.extend(self._job(simplest, shrink=bucket.failed))
-            anomalies.add(anomaly)
-            others += [job for row in rest for job in self._job(row, shrink=False)]
-        return first, repeated + others
+            seen_anomalies.add(anomaly)
+            further_examples += [job for row in rest for job in self._job(row, shrink=False)]
+        return required, same_anomaly + further_examples
 
     def with_share(self, job: Job, jobs: Sequence[Job], left: float | None) -> Job:
         """Limit a shrink job to its share of the `left` seconds.
@@ -86,17 +87,17 @@ class ExampleSaver:
         """
         if left is None or not job.shrink_seconds:
             return job
-        waiting = sum(each.shrink_seconds > 0 for each in jobs[jobs.index(job) :])
+        shrink_jobs_left = sum(later.shrink_seconds > 0 for later in jobs[jobs.index(job) :])
         # For example, 5 jobs on 2 workers take 3 rounds, so this job gets a third of the time.
-        return replace(job, wall_seconds=left / ceil(waiting / max(1, self.concurrency)))
+        return replace(job, wall_seconds=left / ceil(shrink_jobs_left / max(1, self.concurrency)))
 
     def _job(self, row: ResultRow, *, shrink: bool) -> Iterator[Job]:
         """Yield a job if the run still needs saving or shrinking. Real-time runs are saved as they run."""
         directory = example_directory(self.directory, self.plan, row)
         job = self.plan.job_of(row)
-        seconds = self.shrink_seconds if shrink and not (directory / SHRUNK_DIR / REPORT).exists() else 0.0
-        if not job.is_real_time and (seconds or not (directory / REPORT).exists()):
-            yield replace(job, directory=str(directory), coverage=False, shrink_seconds=seconds)
+        shrink_seconds = self.shrink_seconds if shrink and not (directory / SHRUNK_DIR / REPORT).exists() else 0.0
+        if not job.is_real_time and (shrink_seconds or not (directory / REPORT).exists()):
+            yield replace(job, directory=str(directory), coverage=False, shrink_seconds=shrink_seconds)
 
 
 def example_directory(directory: Path, plan: CampaignPlan, row: ResultRow) -> Path:

@@ -155,17 +155,18 @@ def failure_groups_of(tally: Tally, locate_run: RunLocator) -> list[FailureGroup
 
 
 def belongs_to(part: Part, others: Sequence[Part]) -> bool:
-    """Return whether `part` appears to have the same cause as `others`.
+    """Return whether `part` appears to have the same cause as `others`, which are the parts of one group.
 
-    A part with known required faults is compared only with the first of them, which has the best explanation. Otherwise
-    an unshrunk part could link two parts whose traces end differently.
+    Once shrinking has found the faults that the part requires, the end of its trace is compared, but only with the
+    group's first part. Otherwise an unshrunk part could link two parts whose traces end differently. Without that
+    information, it is enough that some part has the same anomaly.
     """
     if _merge_key(part.bucket) != _merge_key(others[0].bucket):
         return False
     if {LOST, STALE} <= {each.bucket.signature.origin.reason for each in (part, *others)}:
         return False  # A lost write must not hide behind a stale read.
     if part.bucket.signature.crash_points:
-        return True  # They have the same crash point.
+        return True  # The merge keys are equal, so they have the same crash point.
     if part.explanation.required_fault_types is None:
         return any(_show_same_anomaly(part, other) for other in others)
     return _have_same_ending(part, others[0])
@@ -175,7 +176,7 @@ def anomaly_of(bucket: SignatureBucket) -> Origin:
     """Equal for groups that differ only in the operation that shows the failure, such as `get` or `cas`."""
     origin = bucket.signature.origin
     if not (bucket.failed or bucket.examples[0].reason_code):
-        return Origin(origin.finder, bucket.name)
+        return Origin(origin.finder, bucket.name)  # Runs such as timeouts have only a message to compare.
     # Which operation a stuck system fails to serve first is a matter of chance.
     return Origin(LIVENESS) if origin.finder == LIVENESS else origin
 
@@ -186,11 +187,7 @@ def _merge_key(bucket: SignatureBucket) -> tuple[object, ...]:
 
 
 def _have_same_ending(one: Part, other: Part) -> bool:
-    """Return whether both runs require the same fault kinds, and execute the same functions in their last step.
-
-    If no code was traced, they must also show the same anomaly. Otherwise both must violate invariants, or fail the
-    same checker. Crashes with different exceptions are different bugs.
-    """
+    """Return whether both runs require the same fault kinds, and call the same functions in their last step."""
     first = one.explanation
     second = other.explanation
     if first.required_fault_types is None or second.required_fault_types is None:
@@ -201,12 +198,15 @@ def _have_same_ending(one: Part, other: Part) -> bool:
     ):
         return False
     finders = {one.bucket.signature.origin.finder, other.bucket.signature.origin.finder}
+    # Equal calls prove nothing if no code was traced, and crashes with different exceptions are different bugs.
     if not first.calls or CRASH in finders:
         return _show_same_anomaly(one, other)
-    break_invariants = first.finding is not None and second.finding is not None
-    if break_invariants and one.bucket.new != other.bucket.new:
+
+    # One bug may violate several invariants. Other failures must come from the same checker.
+    both_violate_invariants = first.finding is not None and second.finding is not None
+    if both_violate_invariants and one.bucket.new != other.bucket.new:
         return False  # Invariants often break in the same handler, where a new bug must not hide behind an old one.
-    return len(finders) == 1 or break_invariants
+    return len(finders) == 1 or both_violate_invariants
 
 
 def _show_same_anomaly(one: Part, other: Part) -> bool:
@@ -215,6 +215,7 @@ def _show_same_anomaly(one: Part, other: Part) -> bool:
 
 def _fault_kinds(families: Iterable[Family]) -> set[str]:
     """Return the fault kinds, excluding network faults: messages are also delayed without any fault."""
+    # All types that kill a server count as one kind. For the others, drop the subtype after the dot.
     kinds = {"kill" if FAMILIES[family].kills else family.partition(".")[0] for family in families}
     return kinds - NETWORK
 

@@ -1,7 +1,14 @@
-"""Failure signatures, and their matching against earlier campaigns and `known` patterns.
+"""Identifies how a run failed, so that a campaign can count equal failures together and recognize them later.
 
-Releases have renamed some failures. A `known` pattern or a stored campaign may use any of the former names, so matching
-tries all of them.
+One failure has several descriptions:
+
+    origin    Origin(finder="linearizable", reason="stale read")    data, which signatures compare
+    cause     "linearizable: stale read, of cas"                    stored text; releases up to 0.7 have no origin
+    title     "stale read, seen by cas"                             the cause, formatted for display
+    name      "stale read"
+
+Users list accepted failures as `known` patterns, such as "raft: stale*". A pattern may use any of these texts, in the
+wording of any release, so `is_known` tries all of them.
 """
 
 from collections.abc import Hashable, Iterable, Sequence
@@ -49,39 +56,48 @@ class FailureSignature:
     def keys(self) -> set[Hashable]:
         """The key, and the texts by which a campaign history without origins may know this signature."""
         texts = () if self.crash_points else self.wordings
-        return {self.key, *((self.system, self.bug, "text", each) for each in texts)}
+        return {self.key, *((self.system, self.bug, "text", text) for text in texts)}
 
     @property
     def wordings(self) -> list[str]:
-        """The cause as this version and as earlier versions have stored it."""
+        """The cause in the wording of each release, and the title of each wording."""
         stored_texts = filter(None, (self.cause, self.formerly))
-        versions = dict.fromkeys(each for cause in stored_texts for each in (cause, *former_causes(cause)))
+        versions = dict.fromkeys(wording for cause in stored_texts for wording in (cause, *former_causes(cause)))
         return [*versions, *map(stored_text.title, versions)]
 
 
 def is_known(signature: FailureSignature, name: str, systems: Iterable[str], patterns: Sequence[str]) -> bool:
-    """Whether a pattern matches a name or a wording of the signature, with or without one of its system's names."""
+    """Return whether a glob pattern matches any text for this failure. `systems` are the names of its system."""
     if not patterns:
         return False
     if signature.origin.reason == LOST and legacy.origin_of(signature.formerly).reason in MAYBE_STALE:
-        signature = replace(signature, formerly="")  # A pattern for stale reads never hides a witnessed loss.
+        # An earlier release called this lost write a stale read, but a pattern for stale reads must not hide it.
+        signature = replace(signature, formerly="")
+
+    # Earlier releases derived the name from the cause.
     former_names = [stored_text.name_of(signature.cause, [signature.origin.finder])]
     if signature.formerly:
         former_names.append(stored_text.name_of_run(signature.formerly))
     if signature.origin.finder in INCONCLUSIVE:
         former_names += [stored_text.name_of(candidate, ()) for candidate in former_causes(signature.cause)]
+
+    # Try every text, both alone and prefixed with the system.
     aliases = (*_missed_write_names(signature, name), *_in_other_workload(signature.cause))
     failure_names = (name, group_name(name), *former_names, *aliases, *signature.wordings)
-    names = (*failure_names, *(f"{system}: {text}" for system in systems for text in failure_names))
-    return any(candidate == pattern or fnmatchcase(candidate, pattern) for candidate in names for pattern in patterns)
+    candidates = (*failure_names, *(f"{system}: {text}" for system in systems for text in failure_names))
+    return any(
+        candidate == pattern or fnmatchcase(candidate, pattern) for candidate in candidates for pattern in patterns
+    )
 
 
 def _missed_write_names(signature: FailureSignature, name: str) -> list[str]:
-    """Return the other names and causes of a read that missed a write. Release 0.8 chose one without a witness.
+    """Return the other texts that match a read that missed a write, or [] for any other failure.
 
-    Such a read is STALE or LOST if a later read, the *witness*, shows whether the write survived. Otherwise it is
-    UNDECIDED, and a pattern for either name matches it.
+    The anomaly is STALE if a later read shows that the write survived, LOST if it shows the opposite, and otherwise
+    UNDECIDED. Release 0.8 chose a name without such evidence, so a pattern for either name matches UNDECIDED.
+    `MAYBE_STALE` is (STALE, UNDECIDED).
     """
+    # A lost write also matches the patterns for plain reads, whichever operation revealed it.
     operations = [signature.operation] if signature.operation and name != LOST else ["read", "get", signature.operation]
     anomalies = {STALE: MAYBE_STALE, UNDECIDED: (*MAYBE_STALE, LOST), LOST: (LOST,)}.get(name, ())
     stored_texts = [f"{signature.origin.finder}: {anomaly}, of {f}" for anomaly in anomalies for f in operations]

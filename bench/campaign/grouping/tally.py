@@ -69,8 +69,8 @@ class SignatureBucket:
     examples: list[ResultRow] = field(default_factory=list)
     new: bool = False
     is_old: bool = False
-    """In a campaign's first run, a signature is neither new nor old."""
-    known: bool = False
+    """Old if an earlier campaign run left it unresolved, and otherwise new. In the first campaign run it is neither."""
+    known: bool = False  # whether the user has accepted this failure with a `known` pattern
     configurations: Counter[ConfigurationKey] = field(default_factory=Counter)
     """The number of runs with this signature, by configuration."""
     tests: Counter[int] = field(default_factory=Counter)
@@ -165,6 +165,8 @@ class Tally:
         index, configuration = self._configuration_of(row)
         self.runs.setdefault(index, ConfigurationRuns(configuration)).add(row)
         self.configurations.setdefault(configuration, Counter())[row.grade] += 1
+
+        # What the run tested, by system.
         self.operations[row.system] += row.operations
         if row.tested is not None:
             self.by_system[row.system] = self.by_system.get(row.system, RunCounts()) + row.tested
@@ -177,6 +179,8 @@ class Tally:
             files = self._arcs.setdefault(row.system, {})
             for file, arcs in row.arcs.items():
                 files.setdefault(file, set()).update(arcs)
+
+        # Remarks for the summary.
         self.caveats.add(row)
         for text in row.ignored:
             self.ignored.setdefault((row.system, normalize_message(text)), (row.seed, text))
@@ -208,18 +212,18 @@ class Tally:
 
     def new_arcs(self, row: ResultRow) -> Arcs | None:
         """Return the row's coverage arcs that are new for its system."""
-        known = self._arcs.get(row.system, {})
-        new = {file: sorted(set(arcs) - known.get(file, set())) for file, arcs in (row.arcs or {}).items()}
+        covered = self._arcs.get(row.system, {})
+        new = {file: sorted(set(arcs) - covered.get(file, set())) for file, arcs in (row.arcs or {}).items()}
         return row.arcs and {file: arcs for file, arcs in new.items() if arcs}
 
     def new_sites(self, row: ResultRow) -> RunCoverage | None:
         """Return the row's crash-point coverage, without the sites and operations already seen for its system."""
-        known = self.sites.get(row.system)
-        if row.sites is None or known is None:
+        covered = self.sites.get(row.system)
+        if row.sites is None or covered is None:
             return row.sites
-        seen = tuple(each for each in row.sites.seen if each not in known.seen)
-        operations = tuple(each for each in row.sites.operations if each not in known.operations)
-        return replace(row.sites, seen=seen, operations=operations)
+        new_points = tuple(each for each in row.sites.seen if each not in covered.seen)
+        operations = tuple(each for each in row.sites.operations if each not in covered.operations)
+        return replace(row.sites, seen=new_points, operations=operations)
 
     @cached_property
     def coverage(self) -> dict[str, Branches]:
@@ -303,29 +307,29 @@ class Tally:
         """Add a run that did not pass. `is_test` is false for a rerun. Return the bucket if it is new."""
         signature = FailureSignature.of(row)
         index, configuration = self._configuration_of(row)
-        families = frozenset(row.tested.episodes if row.tested else ())  # the fault types that had an effect
+        fault_types = frozenset(row.tested.episodes if row.tested else ())  # the fault types that had an effect
         known = is_known(signature, row.name, (row.system, self._names.get(row.system, row.system)), self._known)
-        is_first = (signature, known) not in self.buckets
-        if is_first:
+        is_new_bucket = (signature, known) not in self.buckets
+        if is_new_bucket:
             is_old = self._earlier_keys is not None and any(each in self._earlier_keys for each in signature.keys)
             new = self._earlier_keys is not None and not is_old
             self.buckets[signature, known] = SignatureBucket(
-                signature, self.name_of(row.system), new=new, is_old=is_old, known=known, common_fault_types=families
+                signature, self.name_of(row.system), new=new, is_old=is_old, known=known, common_fault_types=fault_types
             )
 
         bucket = self.buckets[signature, known]
-        planned_runs = 1 if is_test else 0  # A rerun still creates the counters' keys.
+        planned_runs = 1 if is_test else 0  # Adding 0 for a rerun still records its test as a key.
         bucket.count += planned_runs
         bucket.rerun_count += 1 - planned_runs
         bucket.configurations[configuration] += planned_runs
         bucket.tests[index] += planned_runs
-        bucket.common_fault_types &= families
-        # A rerun may repeat a run that already is an example.
+        bucket.common_fault_types &= fault_types
+        # Keep the simplest runs as examples, without duplicates: a rerun may repeat one of them.
         if not row.command or all(_run_of(row) != _run_of(each) for each in bucket.examples):
             insort(bucket.examples, row, key=lambda each: each.cost)
         del bucket.examples[self._max_examples :]
         self.exit_codes[0 if bucket.known else row.exit_code] += 1
-        return bucket if is_first else None
+        return bucket if is_new_bucket else None
 
 
 def system_display_name(system: str, names: Mapping[str, str]) -> str:

@@ -1,11 +1,11 @@
 """Updates the failure database with the results of a campaign run.
 
-A group that occurred gets a new entry, with its current examples and failure counts. A stored group that did not recur
-keeps its entry and collects passing runs, until resolution.py considers it resolved.
+Suppose that the database has a stale read and a lost write, and today only the stale read occurs. `entry_for` builds a
+new entry for it, with today's failed runs. `unseen_entries` adds today's passes to the entry of the lost write, which
+stays *open* until there are enough of them (resolution.py).
 
-A `FailureGroup` belongs to this campaign run, and a `TrackedFailure` is a database entry. A `FailureTracker` links an
-old entry to the current tests. An entry has *examples*, which are failed runs to rerun, and one *sample* of run counts
-per test. It is *open* until it is resolved.
+In this module, a `group` is a failure of today, `tracked` is a database entry, and a `tracker` links an entry to
+today's tests. An entry has *examples*, which are failed runs to rerun, and one *sample* of run counts per test.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -70,16 +70,18 @@ class DatabaseUpdate:
         A resolved or untested group is dropped once no retained campaign run has tested for it.
         """
         for tracker in self._campaign_run.trackers:
-            group = tracker.tracked
-            if not group.failed or any(_is_seen(tracker, each) for each in self._failure_groups):
+            tracked = tracker.tracked
+            if not tracked.failed or any(_is_seen(tracker, current) for current in self._failure_groups):
                 continue
-            if group.is_open:
-                group = self._with_passes(tracker) if tracker.test_indices else group
-                status = _status(tracker, group)
-                group = replace(group, status_history=self._with_status(group.status_history, StatusEntry(status)))
-            tested_in = {name for name, entry in group.status_history.items() if entry.status != "not tested"}
+            if tracked.is_open:
+                tracked = self._with_passes(tracker) if tracker.test_indices else tracked
+                status = _status(tracker, tracked)
+                tracked = replace(
+                    tracked, status_history=self._with_status(tracked.status_history, StatusEntry(status))
+                )
+            tested_in = {name for name, entry in tracked.status_history.items() if entry.status != "not tested"}
             if tested_in & {*self._recent, self._name}:
-                yield tracker, group
+                yield tracker, tracked
 
     @cached_property
     def _outcomes(self) -> Mapping[int, Sequence[Outcome]]:
@@ -90,17 +92,17 @@ class DatabaseUpdate:
 
     def _with_passes(self, tracker: FailureTracker) -> TrackedFailure:
         """Add the passing runs to the group's samples. Each test contributes to at most one sample."""
-        group = tracker.with_reruns()
+        tracked = tracker.with_reruns()
         samples = []
         used: set[int] = set()
-        total_passes = group.passes_since_seen
-        for sample in group.samples:
+        total_passes = tracked.passes_since_seen
+        for sample in tracked.samples:
             indices = [index for index in tracker.equivalent_tests(sample) if index not in used]
             used.update(indices)
             updated, passes = with_passes(sample, self._runs(indices))
             samples.append(updated)
             total_passes += passes
-        return replace(group, samples=tuple(samples), passes_since_seen=total_passes)
+        return replace(tracked, samples=tuple(samples), passes_since_seen=total_passes)
 
     def _with_status(self, entries: Mapping[str, StatusEntry], entry: StatusEntry) -> dict[str, StatusEntry]:
         return {name: each for name, each in entries.items() if name in self._recent} | {self._name: entry}
@@ -108,24 +110,23 @@ class DatabaseUpdate:
     def _examples(
         self, group: FailureGroup, trackers: Sequence[FailureTracker]
     ) -> tuple[tuple[Example, ...], RerunCounts, int]:
-        """Return the examples, and the rerun counts and test index of the first one.
-
-        The example whose fault schedule fails most often comes first. An old example stays if its signature did not
-        recur.
-        """
+        """Return the entry's examples, and the rerun counts and test index of the first one."""
+        # Put first the example whose fault schedule failed most often with other seeds.
         counts = [measured_counts(self._campaign_run, row, group) for row in group.examples]
         rates = [(failures / (runs or 1), runs) for failures, runs in counts]
         best = rates.index(max(rates))
         rows = group.examples
         rows.insert(0, rows.pop(best))
         examples = [self._example(row) for row in rows]
+
+        # Keep the old examples whose failure signatures did not recur today.
         seen_keys = {key for signature, _ in self._campaign_run.tally.buckets for key in signature.keys}
         for tracker in trackers:
             # If a stored group matches several current groups, only the first inherits its examples.
             first_match = next(other for other in self._failure_groups if _is_seen(tracker, other))
             if tracker.tracked.is_open and group is first_match:
-                unseen = (each for each in tracker.tracked.examples if seen_keys.isdisjoint(tracker.keys_of(each)))
-                examples += [each for each in unseen if not tracker.has_reproduced(each)]
+                unseen = (old for old in tracker.tracked.examples if seen_keys.isdisjoint(tracker.keys_of(old)))
+                examples += [old for old in unseen if not tracker.has_reproduced(old)]
 
         failures, runs = counts[best]
         return (
@@ -150,34 +151,40 @@ class DatabaseUpdate:
             directory=f"{self._name}/{directory.name}" if directory.is_dir() else "",
         )
 
-    def _samples(self, group: FailureGroup, trackers: Sequence[FailureTracker], first: int) -> Iterator[Sample]:
-        """Yield a sample for each test that has had this failure, starting with the test at index `first`."""
+    def _samples(self, group: FailureGroup, trackers: Sequence[FailureTracker], first_index: int) -> Iterator[Sample]:
+        """Yield a sample for each test that has had this failure, starting with the test at `first_index`.
+
+        Tests that differ only in details such as their length have the same `equivalence_key`, and share a sample.
+        """
         tests = [job.test for job in self._campaign_run.plan.tests]
         signatures = {part.bucket.signature for part in group.parts}
+
+        # Start with an empty sample per failed test, or with its stored sample.
         samples: dict[object, Sample] = {}
         failed_tests = [index for index, count in group.tests.items() if count]
-        failed_tests.sort(key=lambda index: index != first)
+        failed_tests.sort(key=lambda index: index != first_index)
         for index in failed_tests:
             samples.setdefault(equivalence_key(tests[index]), Sample(test=stored_test(tests[index])))
         samples |= dict(self._inherited_samples(group, trackers))
         if not samples:  # Only reruns failed.
-            samples[equivalence_key(tests[first])] = Sample(test=stored_test(tests[first]))
+            samples[equivalence_key(tests[first_index])] = Sample(test=stored_test(tests[first_index]))
 
-        for setting, sample in samples.items():
-            indices = [index for index, test in enumerate(tests) if equivalence_key(test) == setting]
+        # Add today's runs.
+        for test_key, sample in samples.items():
+            indices = [index for index, test in enumerate(tests) if equivalence_key(test) == test_key]
             yield with_failures(sample, self._runs(indices), signatures)
 
     def _inherited_samples(
         self, group: FailureGroup, trackers: Sequence[FailureTracker]
     ) -> Iterator[tuple[object, Sample]]:
-        """Yield the stored group's samples with their settings, if a rerun reproduced its failure.
+        """Yield (equivalence key, sample) for the stored entry's samples, but only if a rerun reproduced its failure.
 
-        If only new tests had the failure, the old bug may be fixed, and a rarer one may have the same signature.
+        Otherwise the old counts may not apply: that bug may be fixed, and a rarer one may have the same signature.
         """
         if not trackers or not trackers[0].is_reproduced:
             return
         tracker = trackers[0]
-        # If the stored group now matches several groups, its failures cannot be attributed, so assume only one.
+        # If the entry now matches several groups, each one's share is unknown, so assume one failure per sample.
         is_split = sum(_is_seen(tracker, other) for other in self._failure_groups) > 1
         stored = as_rarest(tracker.tracked) if is_split else tracker.tracked
         for sample in stored.samples:
@@ -189,9 +196,9 @@ def _is_seen(tracker: FailureTracker, group: FailureGroup) -> bool:
     return any(tracker.has(part.bucket.signature) for part in group.parts)
 
 
-def _status(tracker: FailureTracker, group: TrackedFailure) -> Status:
-    if not tracker.test_indices:
+def _status(tracker: FailureTracker, tracked: TrackedFailure) -> Status:
+    if not tracker.test_indices:  # No current test runs its system.
         return "not tested"
-    if is_resolved(group):
+    if is_resolved(tracked):
         return "gone"
     return "known" if tracker.known else "not seen"

@@ -1,12 +1,16 @@
-"""Plans the reruns that show whether a tracked failure still occurs.
+"""Plans the reruns that show whether a failure of an earlier campaign run still occurs.
 
-- Before the tests: rerun the stored examples. If they pass, try the first one's fault schedule with other seeds.
-- After the tests: try each observed failure's fault schedule with other seeds. Its failure rate determines how many
-  passes will confirm a fix.
+Suppose that seed 17 lost a write yesterday, and was stored as an *example* of its failure group. Each rerun has one of
+these purposes:
 
-Reruns come in rounds. Each round depends only on earlier rows, so a resumed campaign continues where it stopped.
+    "example"  Run seed 17 again. A pass may mean a fix, or only that an edit has changed the timing.
+    "plan"     So if it passes, run its fault schedule with other seeds.
+    "test"     If the example no longer gives a verdict, run the most similar current test instead.
+    "measure"  After today's tests, run each failure's fault schedule with other seeds. The more often it fails, the
+               fewer passes will be needed to confirm a fix.
 
-An *example* is a failed run of a group. A *tracker* follows one stored group, which is *open* until it is resolved.
+Reruns come in rounds. Each round depends only on earlier rows, so a resumed campaign continues where it stopped. A
+*tracker* follows one stored group, which is *open* until it is resolved.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -37,7 +41,7 @@ FIRST_ROUND_SEEDS: Final = 8
 MAX_SEEDS: Final = 32
 """The seed limit per group and campaign run. A plan with more runs raises the limit to its size."""
 ENOUGH_FAILURES: Final = 3
-"""A measurement stops after the round that reaches this many failures, or a tenth of the campaign's run count."""
+"""A measurement stops after the round that reaches this many failures. More would be more precise, but take longer."""
 
 
 class _Rerun(NamedTuple):
@@ -55,27 +59,29 @@ class RerunJobs:
     def __init__(self, campaign_run: CampaignRun) -> None:
         self._campaign_run = campaign_run
         self._pending: dict[int, _Rerun] = {}
-        tests = len(campaign_run.plan.tests)
+        test_count = len(campaign_run.plan.tests)
         # -1, -2, …, continuing below the reruns of earlier sessions. `_jobs` turns these into job numbers.
-        self._negative_numbers = count(min((row.number // tests for row in campaign_run.reruns), default=0) - 1, -1)
+        self._negative_numbers = count(
+            min((row.number // test_count for row in campaign_run.reruns), default=0) - 1, -1
+        )
 
     def examples(self) -> list[Job]:
         """Return jobs for the examples of open groups, and for each resolved group's first example if simulated."""
-        return self._jobs(each for tracker in self._active_trackers() for each in _examples(tracker))
+        return self._jobs(rerun for tracker in self._active_trackers() for rerun in _examples(tracker))
 
     def other_seeds(self) -> list[Job]:
         """Return the next round for the open groups that no rerun has reproduced."""
         trackers = (
             tracker for tracker in self._active_trackers() if tracker.tracked.is_open and not tracker.is_reproduced
         )
-        return self._jobs(each for tracker in trackers for each in _other_seeds(tracker))
+        return self._jobs(rerun for tracker in trackers for rerun in _other_seeds(tracker))
 
     def measurements(self) -> list[Job]:
         """Return the next round of failure rate measurements for the groups of this campaign run."""
         failure_groups = (  # No example is saved yet, so there are no directories to look up.
             group for group in failure_groups_of(self._campaign_run.tally, lambda _: None) if group.failed
         )
-        return self._jobs(each for group in failure_groups for each in _measurement(self._campaign_run, group))
+        return self._jobs(rerun for group in failure_groups for rerun in _measurement(self._campaign_run, group))
 
     def as_rerun_row(self, row: ResultRow) -> RerunRow:
         """Add the rerun's example, purpose and test to a job's result."""
@@ -84,21 +90,26 @@ class RerunJobs:
 
     def as_secondary_failure(self, row: RerunRow) -> RerunRow:
         """Assign a new job number to a rerun that failed differently from the original run."""
-        tests = len(self._campaign_run.plan.tests)
-        return replace(row, number=next(self._negative_numbers) * tests + row.number % tests, purpose="second")
+        test_count = len(self._campaign_run.plan.tests)
+        return replace(
+            row, number=next(self._negative_numbers) * test_count + row.number % test_count, purpose="second"
+        )
 
     def _active_trackers(self) -> Iterator[FailureTracker]:
         return (tracker for tracker in self._campaign_run.trackers if tracker.test_indices and tracker.tracked.failed)
 
     def _jobs(self, reruns: Iterable[_Rerun]) -> list[Job]:
-        """Create jobs with negative numbers. As for planned jobs, `number % len(tests)` is the test's index."""
+        """Create jobs with negative numbers, which cannot collide with planned jobs.
+
+        As for those, `number % len(tests)` is the test's index. With 3 tests, reruns of test 1 get -2, -5 and so on.
+        """
         tests, jobs = self._campaign_run.plan.tests, []
         for rerun in reruns:
             number = next(self._negative_numbers) * len(tests) + rerun.test_index
             self._pending[number] = rerun
-            blames = rerun.purpose == "test" and rerun.test.plan is not None
+            localizes = rerun.purpose == "test" and rerun.test.plan is not None
             jobs.append(
-                replace(tests[rerun.test_index], number=number, test=rerun.test, coverage=False, localizes=blames)
+                replace(tests[rerun.test_index], number=number, test=rerun.test, coverage=False, localizes=localizes)
             )
         return jobs
 
@@ -127,36 +138,38 @@ def _examples(tracker: FailureTracker) -> Iterator[_Rerun]:
             continue
         if not is_open and Job(test=test).is_real_time:
             continue
-        seeded = replace(test, plan=None)
-        if with_plan(seeded) == test:
-            test = seeded  # Preferred, because a command line can reproduce it.
+        from_seed_only = replace(test, plan=None)
+        if with_plan(from_seed_only) == test:
+            test = from_seed_only  # The seed generates the same faults, so a command line can reproduce the run.
         yield _Rerun(example.key, "example", tracker.nearest(example.test), test)
 
 
 def _other_seeds(tracker: FailureTracker) -> Iterator[_Rerun]:
-    """Yield the next round. Real-time reruns are slow: they get one round, and only if no test covers the group."""
+    """Yield the group's next round of "plan" or "test" reruns, unless it is resolved or has used up its seeds."""
     group = tracker.with_reruns()
     example = tracker.tracked.examples[0]
-    done = group.rerun_counts.tried - tracker.tracked.rerun_counts.tried  # in this campaign run
+    seeds_done = group.rerun_counts.tried - tracker.tracked.rerun_counts.tried  # in this campaign run
     limit = max(MAX_SEEDS, tracker.metadata.plan.size or inf)  # A plan without a size has a time limit instead.
-    if done >= limit or (done >= FIRST_ROUND_SEEDS and is_resolved(group)):
+    if seeds_done >= limit or (seeds_done >= FIRST_ROUND_SEEDS and is_resolved(group)):
         return
 
-    index = tracker.nearest(example.test)
-    test = tracker.adapted_test(example.test)
-    current = tracker.metadata.plan.tests[index]
+    test_index = tracker.nearest(example.test)
+    example_test = tracker.adapted_test(example.test)
+    nearest_job = tracker.metadata.plan.tests[test_index]
     first_seed = FIRST_SEED + group.rerun_counts.tried
-    seed_count = int(min(_round_size(done), limit - done))
+    seed_count = int(min(_round_size(seeds_done), limit - seeds_done))
     seeds = range(first_seed, first_seed + seed_count)
-    is_first_round = done < FIRST_ROUND_SEEDS
-    if test is None or tracker.is_stuck:  # The example cannot run or gives no verdict, so use a current test instead.
-        if not current.is_real_time:
+    is_first_round = seeds_done < FIRST_ROUND_SEEDS
+    if example_test is None or tracker.is_stuck:  # The example cannot run, or gives no verdict.
+        if not nearest_job.is_real_time:
             yield from (
-                _Rerun(example.key, "test", index, _substitute_test(current.test, seed, example.test)) for seed in seeds
+                _Rerun(example.key, "test", test_index, _substitute_test(nearest_job.test, seed, example.test))
+                for seed in seeds
             )
-    elif not Job(test=test).is_real_time or (is_first_round and not tracker.equivalent_tests(group.samples[0])):
-        stored = with_plan(test)
-        yield from (_Rerun(example.key, "plan", index, replace(stored, seed=seed)) for seed in seeds)
+    elif not Job(test=example_test).is_real_time or (is_first_round and not tracker.equivalent_tests(group.samples[0])):
+        # Real-time reruns are slow: they get one round, and only if the campaign no longer has the test that failed.
+        pinned = with_plan(example_test)
+        yield from (_Rerun(example.key, "plan", test_index, replace(pinned, seed=seed)) for seed in seeds)
 
 
 def _substitute_test(test: Test, seed: int, example: Mapping[str, Any]) -> Test:
@@ -171,6 +184,7 @@ def _measurement(campaign: CampaignRun, group: FailureGroup) -> Iterator[_Rerun]
     example = group.examples[0]
     job = campaign.plan.job_of(example)
     failures, runs = measured_counts(campaign, example, group)
+    # A schedule that rarely fails is given up once it has cost a tenth as many runs as the campaign itself.
     is_complete = runs >= FIRST_ROUND_SEEDS and (failures >= ENOUGH_FAILURES or runs >= campaign.tally.count // 10)
     if job.is_real_time or is_complete:
         return

@@ -1,9 +1,12 @@
 """Decides whether enough runs have passed for a failure group to count as resolved.
 
-A rare bug often hides for a whole campaign run. So the passes since its last failure are compared with its earlier
-failure rate: a bug that failed 3 of 3 runs needs 3 passes, but one that failed 1 of 10 needs 190.
+A rare bug often hides for a whole campaign run, so a few passes prove little. Suppose that 1 of 10 runs failed, and 190
+have passed since. If nothing had changed, the one failure could have been any of the 200 runs. The chance that it is
+among the first 10 is 10/200 = 0.05, which is just low enough. A bug that failed 3 of 3 runs needs only 3 passes:
+3/6 × 2/5 × 1/4 = 0.05.
 
 A group has one `Sample` per test: its `failures` in `runs` until the failure was last seen, and its `passes` since.
+Repeating a deterministic seed adds no evidence, so the sample also has the counted seeds, as (start, stop) ranges.
 """
 
 from bisect import bisect_left
@@ -35,13 +38,15 @@ def is_resolved(tracked: TrackedFailure) -> bool:
 
 def missing_passes(tracked: TrackedFailure) -> int:
     """Return how many more passes of the test with the highest failure rate would resolve the group."""
-    best = max(tracked.samples, key=lambda each: each.failures / each.runs)
+    best = max(tracked.samples, key=lambda sample: sample.failures / sample.runs)
 
     def is_enough(more: int) -> bool:
-        samples = tuple(replace(each, passes=each.passes + more) if each is best else each for each in tracked.samples)
+        samples = tuple(
+            replace(sample, passes=sample.passes + more) if sample is best else sample for sample in tracked.samples
+        )
         return is_resolved(replace(tracked, samples=samples))
 
-    # The upper bound suffices even for a single failure, where p = runs / (runs + passes).
+    # Binary search. The upper bound suffices even for a single failure, where p = runs / (runs + passes).
     return bisect_left(range(round(best.runs / SIGNIFICANCE_LEVEL)), True, key=is_enough)
 
 
@@ -56,14 +61,14 @@ def with_failures(sample: Sample, outcomes: Sequence[Outcome], signatures: Conta
     seeds = _merge_ranges(*sample.seeds, *sample.passed_seeds)
     # The operations of those passes were not stored, so assume the average length.
     operations = sample.operations + passes * sample.operations // max(1, sample.runs)
-    fresh = _uncounted(outcomes, seeds)
-    new_failures = sum(outcome.signature in signatures for outcome in fresh)
+    new_runs = _uncounted(outcomes, seeds)
+    new_failures = sum(outcome.signature in signatures for outcome in new_runs)
     failures = max(1, sample.failures + new_failures)  # The only failure may have been in a rerun.
     return Sample(
         test=sample.test,
         failures=failures,
-        runs=max(failures, sample.runs + passes + len(fresh)),
-        operations=operations + sum(each.operations for each in fresh),
+        runs=max(failures, sample.runs + passes + len(new_runs)),
+        operations=operations + sum(run.operations for run in new_runs),
         seeds=_merge_ranges(*seeds, *_seed_ranges(outcomes)),
     )
 
@@ -71,31 +76,36 @@ def with_failures(sample: Sample, outcomes: Sequence[Outcome], signatures: Conta
 def with_passes(sample: Sample, outcomes: Sequence[Outcome]) -> tuple[Sample, int]:
     """Update a sample after a campaign run without the failure. Also return the number of new passes.
 
-    Runs that average under half the operations of the earlier ones are weighted by their length.
+    Short runs have less chance to fail. If they average under half the earlier length, they are weighted by it: after
+    runs of 1,000 operations, 20 passes of 100 operations count as 2.
     """
-    passed = [each for each in _uncounted(outcomes, sample.passed_seeds) if each.signature is None]
-    # The number of runs of the earlier average length that these operations amount to.
-    by_length = sum(each.operations for each in passed) * sample.runs / (sample.operations or 1)
-    weight = by_length if sample.operations and by_length < len(passed) / 2 else len(passed)
+    passed = [run for run in _uncounted(outcomes, sample.passed_seeds) if run.signature is None]
+    full_length_runs = sum(run.operations for run in passed) * sample.runs / (sample.operations or 1)
+    weighted_passes = full_length_runs if sample.operations and full_length_runs < len(passed) / 2 else len(passed)
     seeds = _merge_ranges(*sample.passed_seeds, *_seed_ranges(outcomes))
-    return replace(sample, passes=sample.passes + weight, passed_seeds=seeds), len(passed)
+    return replace(sample, passes=sample.passes + weighted_passes, passed_seeds=seeds), len(passed)
 
 
 def _p_value(tracked: TrackedFailure) -> float:
-    """Return the product of the p-values of each test, and of the example's fault schedule with other seeds.
+    """Return the chance of seeing no failure since the last one, if the bug is still present.
 
-    If that schedule never failed with other seeds, its passes count for its test instead. They are discounted if it may
-    fail less often than the test: no failure in n runs is treated as half a failure in n + 1.
+    It has one factor per test, and one for the reruns of the first example's fault schedule with other seeds.
     """
     reruns = tracked.rerun_counts
     first, *others = tracked.samples  # The first sample is that of the example's test.
+
+    # If those reruns never failed, their own factor is 1, so their passes count for the example's test instead. The
+    # weight is their failure rate relative to the test's, taking 0 failures in n runs as half a failure in n + 1.
+    # With 0 of 9 reruns (rate 0.05) and a test that failed 1 of 10 runs (rate 0.1), each counts as half a pass.
     weight = 0.0
     if not reruns.failures:
         runs_per_failure = first.runs / first.failures
         weight = min(1.0, runs_per_failure / 2 / (reruns.runs + 1))
+
+    # `test_passes` are reruns of the test itself, which count in full.
     first = replace(first, passes=first.passes + reruns.test_passes + weight * reruns.passes)
-    of_tests = prod(chance_of_none(each.failures, each.runs, each.passes) for each in (first, *others))
-    return of_tests * chance_of_none(reruns.failures, reruns.runs, reruns.passes)
+    chance_in_tests = prod(chance_of_none(sample.failures, sample.runs, sample.passes) for sample in (first, *others))
+    return chance_in_tests * chance_of_none(reruns.failures, reruns.runs, reruns.passes)
 
 
 def _uncounted(outcomes: Sequence[Outcome], counted: Seeds) -> list[Outcome]:

@@ -1,10 +1,13 @@
-"""Tracks a failure group from earlier campaign runs during the current one.
+"""Connects a failure group of earlier campaign runs to the current tests, which may have changed since.
 
-A stored group (`TrackedFailure`) has *examples*, which are failed runs to rerun, and *samples*, which are run counts
-per test. This module maps both to the tests of the current campaign plan, and recognizes the failure when it recurs.
+Suppose that a test with `-o sync=off` lost a write yesterday, and today's campaign uses `-o sync=on`. The tracker finds
+the most similar current test (`nearest`), and gives the failed run today's options (`adapted_test`), because they may
+be the fix. It then collects the reruns (`add`), and recognizes the failure if it recurs (`has`).
 
-A *signature key* identifies a failure across campaign runs, by its system and its crash point or `Origin`. A rerun's
-`purpose` is "example" (unchanged), "plan" (its fault schedule with another seed) or "test" (a current test instead).
+A stored group has *examples*, which are failed runs, and *samples*, which are run counts per test. Both hold their test
+as a JSON dictionary, called `stored` here. A *signature key* identifies a failure, by its system and its crash point or
+`Origin`, whereas `example.key` identifies one example. A rerun's `purpose` is "example" (the same seed), "plan" (its
+fault schedule with another seed) or "test" (a current test instead).
 """
 
 from collections.abc import Hashable, Iterator, Mapping, Sequence
@@ -99,16 +102,18 @@ class FailureTracker:
     def with_reruns(self) -> TrackedFailure:
         """Return the group with the reruns added to its counts. An original seed proves little, and is not counted."""
         reruns = [rerun for rerun in self.reruns if rerun.purpose != "example"]
-        passed_kinds = [rerun.purpose for rerun in reruns if rerun.is_conclusive_pass]
+        passed_purposes = [rerun.purpose for rerun in reruns if rerun.is_conclusive_pass]
         old_counts = self.tracked.rerun_counts
         new_counts = replace(
             old_counts,
             tried=old_counts.tried + len(reruns),
-            passes=old_counts.passes + passed_kinds.count("plan"),
-            test_passes=old_counts.test_passes + passed_kinds.count("test"),
+            passes=old_counts.passes + passed_purposes.count("plan"),
+            test_passes=old_counts.test_passes + passed_purposes.count("test"),
         )
         return replace(
-            self.tracked, rerun_counts=new_counts, passes_since_seen=self.tracked.passes_since_seen + len(passed_kinds)
+            self.tracked,
+            rerun_counts=new_counts,
+            passes_since_seen=self.tracked.passes_since_seen + len(passed_purposes),
         )
 
     def nearest(self, stored: Mapping[str, Any]) -> int:
@@ -212,17 +217,15 @@ def _signature_of(example: Example, system: str, bug: str | None) -> FailureSign
 
 
 def _is_reproduction(rerun: RerunRow, example: Example) -> bool:
-    """Return whether a rerun has the same failure as its example, even at another crash point.
-
-    An edit can change a bug's origin, for example by renaming a function or rewording an invariant's message.
-    The same test then still fails in the same nanosecond.
-    """
+    """Return whether a rerun has the same failure as its example, even at another crash point."""
     signature = FailureSignature.of(rerun)
     stored_origin = _signature_of(example, rerun.system, rerun.bug).origin
     if signature.origin.across_versions == stored_origin.across_versions:
         return True
-    if example.origin is None:
+    if example.origin is None:  # Releases up to 0.7 stored only text.
         return example.cause in signature.wordings
+    # An edit can change a bug's origin, for example by renaming a function or rewording an invariant's message. The
+    # same check then still fails in the same nanosecond.
     is_same_kind = (signature.origin.finder, signature.origin.error) == (stored_origin.finder, stored_origin.error)
     return is_same_kind and rerun.failed_at == example.failed_at
 
