@@ -1,8 +1,14 @@
-"""Builds the trace of a failed simulated run: reruns it with every step recorded, and finds the required faults.
+"""Builds the trace of a failed simulated run by running it again.
 
-A *step* is one run of a handler. Copying node states is expensive, so it is limited to time *windows* around the
-*focus*: the time, operations and keys of the failure. A *stall* is a liveness failure here. *Counterfactuals* are
-further reruns with one fault removed, or with other message delays.
+An ordinary run records little, to be fast. It is deterministic, so a rerun can record each handler call (a `Step`).
+Copying node states is expensive, so that happens only in time *windows* around the failure. For example, a run has
+50,000 events in 10 s, and a stale read at 8 s. `WINDOW_EVENTS` then take 1 s, so one window covers about 7 s to 8 s.
+Another surrounds the start of the counterexample's first operation.
+
+Further reruns (*counterfactuals*) remove one fault at a time to find the required ones. They also vary message delays
+to find the *point of no return*, after which nearly every rerun fails.
+
+`Focus` has the failure's time, operations and keys. Its `stalled_since` is set only for a liveness failure (a *stall*).
 """
 
 from collections.abc import Sequence
@@ -99,6 +105,8 @@ class TraceRerun:
             trace = self._build_trace(recording)
         if self._prepared.test.trace:  # The steps of an exploration lose messages without any fault.
             return trace
+
+        # Mark the required faults: first those known without reruns, then those that counterfactuals show.
         if minimal or not record.faults_begun:
             trace = with_minimal_faults(trace, record.effects, self._focus.time)
         elif self._focus.stalled_since is not None and (absences := record.absences(record.effects)):
@@ -112,13 +120,16 @@ class TraceRerun:
         return with_point_of_no_return(trace, counterfactuals)
 
     def _observe(self) -> RecordedSteps | None:
+        """Rerun with recording, and with smaller windows if that is too slow. None unless a rerun was identical."""
         prepared = self._prepared
         full_window = SERVICE_WINDOW_EVENTS if self._is_service else WINDOW_EVENTS
         if self._event_count > MAX_EVENTS:
             return None
         for window_events in (full_window, MIN_WINDOW_EVENTS):
-            stops = prepared.test.stop_on_violation
-            live_checker = LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if stops else None
+            stops_early = prepared.test.stop_on_violation
+            live_checker = (
+                LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if stops_early else None
+            )
             try:
                 runtime, _ = replay_with_steps(
                     prepared, live_checker, self._check_limits, self._windows(window_events), self._record_final_states
@@ -181,9 +192,11 @@ class TraceRerun:
 
 
 def _windows(focus: Focus, span: float) -> list[tuple[float, float]]:
-    """One window around the start of the failure and one up to its end. A stall has a third after the last success.
+    """Return the (start, end) times in which to record states, sorted and without overlaps.
 
-    `span` is the time that the run takes for the number of events that may be watched.
+    A violation gets a window around its first operation, and one up to its detection. A stall gets three: after the
+    last success, around the stall's start, and at its end. `span` is the time that one window's events take on average.
+    Its fractions are tuning choices, which trade detail for CPU time.
     """
     if focus.stalled_since is None:
         start = min((operation.invoked for operation in focus.operations), default=focus.time)
@@ -191,18 +204,19 @@ def _windows(focus: Focus, span: float) -> list[tuple[float, float]]:
     elif span >= focus.time:
         return [(0, inf)]
     else:
-        reach = min(SECOND, span / 8)
+        margin = min(SECOND, span / 8)
         windows = [
             (focus.last_success, focus.last_success + span / 2),
-            (focus.stalled_since - span / 2, focus.stalled_since + reach),
-            (focus.time - reach, inf),
+            (focus.stalled_since - span / 2, focus.stalled_since + margin),
+            (focus.time - margin, inf),
         ]
+
     last_end = windows[-1][1]  # Merge overlapping windows, without extending one past this end.
     merged: list[tuple[float, float]] = []
-    for first, last in sorted(windows):
-        if merged and first <= merged[-1][1]:
-            previous_first, previous_last = merged.pop()
-            merged.append((previous_first, min(max(previous_last, last), last_end)))
+    for window_start, window_end in sorted(windows):
+        if merged and window_start <= merged[-1][1]:
+            previous_start, previous_end = merged.pop()
+            merged.append((previous_start, min(max(previous_end, window_end), last_end)))
         else:
-            merged.append((first, last))
+            merged.append((window_start, window_end))
     return merged

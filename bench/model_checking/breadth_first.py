@@ -1,14 +1,16 @@
-"""Breadth-first search over global states. _native/search.hpp visits the same states.
+"""Finds a short trace to a violation, by breadth-first search over the states of the whole system.
 
-A state is a `Row` of integers (see space.py). For example, `row[KILLS]` is the number of kills that the bounds still
-allow, `row[NODES + 1]` is the state id of the second node, and `row[space.network:]` are the messages in flight.
+A state is a `Row` of integers (space.py): counters such as `row[KILLS]`, the kills that the bounds still allow; from
+`row[NODES]` on, a state id for each node and each checked property (its *automaton*); then the messages in flight.
 
-A *reduced* search skips two kinds of work: states that another state covers (`MaximalStates`), and the orders of
-deliveries that only send messages (`Successors._finish_step`).
+For example, a state has one message in flight and one kill left. One successor delivers the message: the receiver gets
+a new state id, and its replies replace the message. Others restart a server each, and have no kill left.
+`space.transitions` supplies the effects of the handlers, and `Successors` applies them to the row.
 
-Message `m` goes to node `m % space.nodes`. Its *rank* is its link if links are FIFO, and otherwise `m` itself. With
-`space.lasting`, delivered messages stay in the network, so they can arrive any number of times. A *wait* advances all
-clocks. A transition *stalls* if its disk sync does not finish; the only next step is then that node's restart.
+With `space.lasting`, delivered messages stay in the network, so they can arrive any number of times. That allows a
+*reduced* search, which skips redundant states (`MaximalStates`) and delivery orders (`Successors._finish_step`).
+
+_native/search.hpp must visit the same states.
 """
 
 from bisect import insort
@@ -84,19 +86,20 @@ def search(space: Space, first: Row, should_continue: ShouldContinue, *, native:
         return BfsResult(*_search.search(space, first, should_continue))
 
     successors = Successors(space)
+    # For each state found: its predecessor, and its index among that state's successors.
     parents: dict[Row, tuple[Row, int] | None] = {first: None}
-    covering = MaximalStates(space, first) if space.reduced else None
+    maximal = MaximalStates(space, first) if space.reduced else None
     level = [first]
     succeeded = first[SUCCEEDED]
     depth = expanded = size = 0
 
-    def result(end: int, last: tuple[Row, int] | None = None) -> BfsResult:
+    def result(status: int, edge: tuple[Row, int] | None = None) -> BfsResult:
         path = []
-        while last is not None:
-            parent, successor_index = last
+        while edge is not None:
+            parent, successor_index = edge
             path.append(successor_index)
-            last = parents[parent]
-        return BfsResult(end, len(parents), depth, succeeded, size, path[::-1])
+            edge = parents[parent]
+        return BfsResult(status, len(parents), depth, succeeded, size, path[::-1])
 
     while True:
         next_level = []
@@ -104,17 +107,17 @@ def search(space: Space, first: Row, should_continue: ShouldContinue, *, native:
             if expanded % LIMIT_CHECK_INTERVAL == 0 and not should_continue(len(parents), depth, size):
                 return result(STOPPED)
             expanded += 1
-            if covering is not None and not covering.has(row):
+            if maximal is not None and not maximal.has(row):  # A state found since then covers this one.
                 continue
-            for position, (after, _) in enumerate(successors.of(row)):
-                if after is None:
+            for position, (successor, _) in enumerate(successors.of(row)):
+                if successor is None:
                     return result(FAILED, (row, position))
-                if after not in parents and (covering is None or covering.add(after)):
-                    parents[after] = (row, position)
-                    next_level.append(after)
-                    size += 200 + 8 * len(after)  # an estimate in bytes
-                    succeeded = max(succeeded, after[SUCCEEDED])
-                    if space.milestone and space.reached(after[SUCCEEDED], *after[NODES : NODES + space.nodes]):
+                if successor not in parents and (maximal is None or maximal.add(successor)):
+                    parents[successor] = (row, position)
+                    next_level.append(successor)
+                    size += 200 + 8 * len(successor)  # an estimate in bytes
+                    succeeded = max(succeeded, successor[SUCCEEDED])
+                    if space.milestone and space.reached(successor[SUCCEEDED], *successor[NODES : NODES + space.nodes]):
                         return result(REACHED, (row, position))
         if not next_level:
             return result(EXHAUSTED)
@@ -186,13 +189,16 @@ class Successors:
         """The successors, always in the same order."""
         space = self._space
         killable = self._killable(*row[NODES : NODES + space.servers]) if row[KILLS] else 0  # a bit mask of servers
+        # A node that is stalled in an unfinished disk sync must restart before anything else happens.
         if row[STALLED]:
             stalled_node = row[STALLED] - 1
             if killable >> stalled_node & 1:
                 yield from self._after_event(row, stalled_node, RESTART)
             return
 
-        # `head` is the first message of the current rank. On a lossy FIFO link, a delivery drops the earlier messages.
+        # Deliveries. Message `m` goes to node `m % space.nodes`. Messages of equal rank form a queue that starts at
+        # `head`: those of one FIFO link, or else copies of one message. Only the head can arrive, except on a lossy
+        # FIFO link, where a later message can arrive and the earlier ones are lost.
         head = space.network
         for index in range(space.network, len(row)):
             if space.rank(row[index]) != space.rank(row[head]):
@@ -200,6 +206,7 @@ class Successors:
             if index == head or (space.fifo and not space.reliable):
                 yield from self._after_event(row, row[index] % space.nodes, RECEIVE, row[index], slice(head, index + 1))
 
+        # Timers, restarts and invocations. Servers are numbered before clients.
         for node in range(space.nodes):
             yield from self._after_event(row, node, PROMPT)  # Timers without a delay do not count against the bound.
             if row[TIMERS]:
@@ -213,25 +220,31 @@ class Successors:
     def _after_event(
         self, row: Row, node: int, kind: int, argument: int = 0, consumed: slice = slice(0)
     ) -> Iterator[Successor]:
-        """Yield the successors for one event, now and after a wait. A delivery deletes `row[consumed]`."""
+        """Yield the successors for one event at a node, both now and after a *wait*, which advances all clocks.
+
+        `argument` is the message id or the operation's number. A delivery removes the messages `row[consumed]`.
+        """
         space = self._space
         for wait in (0, 1):
             transitions = space.transitions(row[NODES + node], kind, argument, row[CLOCK] + wait)
             for transition in transitions:
-                if transition.stalls and not row[KILLS]:
+                if transition.stalls and not row[KILLS]:  # The required restart would exceed the bounds.
                     continue
-                optional = kind != INVOKE and not wait and not space.fifo
+                is_skippable = kind != INVOKE and not wait and not space.fifo
                 if (
-                    optional
+                    is_skippable
                     and self._changes_no_state(row, node, transition)
                     and not self._sends_new_message(row, transition)
                 ):
-                    continue  # The state in which this event has not happened allows all the same traces.
+                    continue  # The event has no effect, so it leads to nothing that `row` cannot reach.
+
                 after = list(row)
                 if not self._apply(after, node, transition):
                     yield None, [transition.step]
                     continue
                 self._update_counters(after, node, kind, wait)
+
+                # A delivery may also spend a duplicate, and leave the message in the network.
                 if kind == RECEIVE and row[DUPLICATES]:
                     duplicated = after.copy()
                     duplicated[DUPLICATES] -= 1
@@ -239,6 +252,7 @@ class Successors:
                 if not space.lasting:
                     del after[consumed]
                 yield self._finish_step(after, node, transition)
+
             # Waiting first matters only if a handler read the clock (`timed`).
             if not row[WAITS] or not any(transition.timed for transition in transitions):
                 return
@@ -248,11 +262,11 @@ class Successors:
         row[NODES + node] = transition.state
         row[SUCCEEDED] += transition.succeeds
         row[STALLED] = node + 1 if transition.stalls else 0
-        inputs = transition.inputs
-        first = NODES + self._space.nodes
+        inputs = transition.inputs  # automaton, input id, automaton, input id, ...
+        offset = NODES + self._space.nodes
         for automaton, input_id in zip(inputs[::2], inputs[1::2], strict=True):
-            row[first + automaton] = self._space.step_automaton(automaton, row[first + automaton], input_id)
-            if row[first + automaton] == BROKEN:
+            row[offset + automaton] = self._space.step_automaton(automaton, row[offset + automaton], input_id)
+            if row[offset + automaton] == BROKEN:
                 return False
         return transition.state != BROKEN
 
@@ -267,22 +281,23 @@ class Successors:
             row[CLIENTS] = max(row[CLIENTS], node - self._space.servers + 1)
 
     def _finish_step(self, row: list[int], node: int, transition: Transition) -> Successor:
-        """Add the messages of the transition. With the reduction, then take the deliveries that only send messages.
+        """Add the transition's messages to the network, and return the finished successor.
 
-        Such a delivery disables no event and changes the effect of no event, so it need not be tried in other orders.
+        A reduced search also makes *eager* deliveries: those that only send messages, as when a server responds to a
+        ping. They disable no event and change the effect of none, so they need not be tried in other orders.
         """
         space = self._space
         steps = [transition.step]
-        waiting = self._add_messages(row, transition)
+        to_deliver = self._add_messages(row, transition)
         if space.reduced and not row[STALLED]:
             # The node's state may have changed, so its earlier messages may now have a different effect.
-            waiting += [message for message in row[space.network :] if message % space.nodes == node]
-            while waiting and len(steps) <= MAX_EAGER_DELIVERIES:
-                message = waiting.pop()
+            to_deliver += [message for message in row[space.network :] if message % space.nodes == node]
+            while to_deliver and len(steps) <= MAX_EAGER_DELIVERIES:
+                message = to_deliver.pop()
                 receiver = message % space.nodes
                 for delivery in space.transitions(row[NODES + receiver], RECEIVE, message, row[CLOCK]):
                     if self._sends_new_message(row, delivery) and self._changes_no_state(row, receiver, delivery):
-                        waiting += self._add_messages(row, delivery)
+                        to_deliver += self._add_messages(row, delivery)
                         steps.append(delivery.step)
         return tuple(row), steps
 

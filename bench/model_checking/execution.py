@@ -1,8 +1,10 @@
-"""Runs the nodes of a problem move by move, checks the goals after each move, and records the trace.
+"""Executes one trace of the model checker on live nodes, and checks the properties after each step.
 
-A `Move` runs one handler, as in `s2 receives Vote from s1`. It names its message as the `nth` of its class (`subject`)
-that was `sent` in a given step. If a move `stalls`, its disk sync never finishes, and the node can only restart. A
-restart `keeps` some of the unsynced writes. An `Envelope` is a sent message with its link.
+Random walks extend an `Execution` with `take`. The shrinker uses `replay` to try a trace with some steps removed.
+
+Each step runs one handler, which a `Move` describes. For example, `s2 receives Vote from s1 sent=4 nth=1` delivers the
+second Vote that s1 sent to s2 in step 4. Here "receives" is the move's `verb`, and "Vote" its `subject`. The other
+verbs are "fires" (a timer), "invokes" and "restarts". An `Envelope` is a sent message with its link.
 """
 
 from collections.abc import Iterable
@@ -82,7 +84,9 @@ class Execution:
 
         If `punctual`, the clocks advance to the deadline of each timer that fires.
         """
-        new_numbers = {0: 0}  # Maps old step numbers to new ones. Step 0 is the start; -1 below matches no step.
+        # Deliveries refer to the step that sent their message, and removing steps renumbers the rest. This maps old
+        # numbers to new ones. Step 0 is the start, and -1 stands for a removed step.
+        new_numbers = {0: 0}
         for number, step in steps:
             if self.failure:
                 break
@@ -101,15 +105,17 @@ class Execution:
         return max(now, deadline)
 
     def _adapted(self, step: Step, sent: int) -> Step | None:
-        """Adapt a step to this execution, or return None if it is not enabled.
+        """Adapt a step of another execution to this one, or return None if it is impossible here.
 
-        If its message is unavailable, deliver the newest pending one of the same class on that link.
+        `sent` is the new number of the step that sent its message. If that message is unavailable, the newest pending
+        one of the same class on that link is delivered instead.
         """
         move, simulator = step.move, self.simulator
         host = self.hosts[move.node]
         if move.verb == "restarts":
+            # `keeps` is the number of unsynced writes that survive.
             return Step(replace(move, keeps=min(move.keeps, host.disk.unsynced))) if self.may_kill(host.name) else None
-        if host.name in simulator.stalled:
+        if host.name in simulator.stalled:  # Its disk sync never finishes, so it can only restart.
             return None
         if move.verb == "invokes":
             return step if host.open is None else None  # A client has one open operation at a time.
@@ -170,7 +176,7 @@ def perform(simulator: SteeredSimulator, host: Host, move: Move, subject: Envelo
         simulator.start(host.name)
     for report in simulator.reports:
         if isinstance(report, Completed) and report.outcome == "info":
-            simulator.discard(host)  # as the runner does
+            simulator.discard(host)  # After an unknown outcome the client is replaced, as in an ordinary run.
 
 
 def invocation(request: Request, number: int, client: str) -> Invocation:

@@ -1,8 +1,13 @@
-"""Drives an exploration: staged goals, breadth-first searches, random walks, then shrinking.
+"""Runs `splitbrain explore`: searches the orders of messages, timers and restarts for a trace that violates a property.
 
-A *staged goal*, such as `--first leader`, moves the start of the search to a state where it holds. `Bounds` limit the
-operations, timers and faults of a trace. A `Row` is a global state (space.py). A *reduced* search skips redundant
-states, which is possible only with unlimited duplicates (`duplicates=None`, or `space.lasting`).
+1. Reach the *staged goals*, if any. With `--first leader`, the search starts from the nearest state with a leader.
+2. Search breadth-first within `Bounds`, such as 2 operations, 1 timer and 1 kill. By default, they keep growing.
+3. If that decides nothing, take random walks, which reach deeper states but prove nothing.
+4. Shrink a failing trace, unless it is known to be the shortest.
+
+Allowing unlimited duplicates (`duplicates=None`) can make a search smaller: messages then never leave the network
+(`space.lasting`), and a *reduced* search can skip many states as redundant. So a large search within the user's bounds
+is paused once to try this (`_widen`). If the wider search finds no violation, there is none within the bounds either.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -106,13 +111,13 @@ def explore(
     if bounds.duplicates != 0 and not problem.allows_duplicates:
         raise UsageError(f"the fault model of {name} does not allow duplicate messages: use --duplicates 0")
 
-    makers = [*problem.deployment.servers.values(), problem.deployment.client]
-    begun = process_time()
+    node_factories = [*problem.deployment.servers.values(), problem.deployment.client]
+    started_at = process_time()
     with rare_collections():
         with Guard():
             exploration = _Exploration(problem, strategy, on_progress)
         # `shared` detects changes to state outside the nodes, such as globals. `Guard` rejects nondeterministic calls.
-        shared = SharedState(makers, [make() for make in makers], trusted=[__name__.partition(".")[0]])
+        shared = SharedState(node_factories, [make() for make in node_factories], trusted=[__name__.partition(".")[0]])
         try:
             with Guard():
                 exploration.run()
@@ -123,7 +128,7 @@ def explore(
         shared.check()
 
     result = exploration.result
-    return replace(result, verdict="found" if result.failed else result.verdict, seconds=process_time() - begun)
+    return replace(result, verdict="found" if result.failed else result.verdict, seconds=process_time() - started_at)
 
 
 class _Exploration:
@@ -166,6 +171,7 @@ class _Exploration:
         space.milestone = milestone(goal)
         self.result.unreached = goal
         if not space.reached(self._row[SUCCEEDED], *self._row[NODES : NODES + space.nodes]):
+            # Raise the bounds, without faults, until the goal is within them.
             for limit in count():
                 bounds = Bounds(operations=limit, timers=limit, waits=limit // 2)
                 searched = self._search(bounds, self._deadline)
@@ -194,6 +200,7 @@ class _Exploration:
             if strategy.bounds or strategy.walks == 0:
                 searched = self._search(bounds, deadline)
             else:
+                # Limit each candidate's time, so that one that is too large leaves some for the others.
                 searched = self._search(bounds, min(deadline, process_time() + bfs_seconds / 4))
             if self._is_proved:
                 assert self._wider is not None
@@ -220,7 +227,7 @@ class _Exploration:
             if size + space.size > strategy.memory:
                 result.verdict = "out of memory"
                 return False
-            result.verdict = "out of time"
+            result.verdict = "out of time"  # Provisional: it stands only if no search is conclusive.
             # After a failure, only shorter traces are of interest.
             is_too_deep = result.failed is not None and result.staged + depth >= len(result.failed.steps)
             if may_widen and states >= strategy.widen_after_states and self._wider is None:
@@ -275,12 +282,13 @@ class _Exploration:
     def _execute(self, steps: Sequence[Step]) -> Execution:
         """Replay the search's steps on fresh, uncopied nodes. The search identifies messages only by content."""
         execution = Execution(self._problem)
-        number_of = self._space.message_id
+        message_id = self._space.message_id
         for move, request, envelope in steps:
             if envelope is not None:
-                equal = [sent for sent in execution.simulator.sent if number_of(sent) == number_of(envelope)]
+                copies = [sent for sent in execution.simulator.sent if message_id(sent) == message_id(envelope)]
+                # Prefer a copy that has not been delivered yet.
                 envelope = min(
-                    filter(execution.simulator.may_arrive, equal), key=lambda each: each.delivered, default=None
+                    filter(execution.simulator.may_arrive, copies), key=lambda copy: copy.delivered, default=None
                 )
                 if envelope is None:
                     raise self._replay_error()
@@ -324,15 +332,18 @@ class _Exploration:
 
 
 def _growing_bounds(problem: Problem) -> Iterator[Bounds]:
-    """Growing bounds. Each kind of fault is tried alone before all are combined."""
+    """Yield ever larger bounds. Each size is tried without faults, with duplicates, with kills, and with everything.
+
+    Operations and timers grow in turn: (1, 1), (1, 2), (2, 2), (2, 3). The number of faults grows at every third size.
+    """
     for size in range(1, 250):
         faults = (size + 2) // 3
-        plain = Bounds(operations=(size + 1) // 2, timers=size // 2 + 1)
+        fault_free = Bounds(operations=(size + 1) // 2, timers=size // 2 + 1)
         kills = faults if problem.killable_servers else 0
         duplicates = faults if problem.allows_duplicates else 0
-        everything = replace(plain, kills=kills, duplicates=duplicates, waits=faults)
+        everything = replace(fault_free, kills=kills, duplicates=duplicates, waits=faults)
         yield from dict.fromkeys(
-            (plain, replace(plain, duplicates=duplicates), replace(plain, kills=kills), everything)
+            (fault_free, replace(fault_free, duplicates=duplicates), replace(fault_free, kills=kills), everything)
         )
 
 

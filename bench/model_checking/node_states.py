@@ -1,7 +1,11 @@
-"""Assigns ids to the states of individual nodes, and runs handlers on copies of those states.
+"""Runs one handler on a copy of a node's state, and returns every possible result, for the model checker (space.py).
 
-space.py calls `handle` for each new pair of state and event. Random draws are explored as a tree: if a handler calls
-`randrange(3)`, it is rerun with `draws` of (0,), (1,) and (2,), and each rerun may reveal a further draw.
+States are stored as pickles and identified by number, so that the search can branch from a state and recognize equal
+ones. An event is a `Move`, such as `s2 receives Vote from s1`, with its `subject`: the message or invocation, if any.
+
+A handler has several results if it uses random numbers. `move.draws` dictates these. For example, a first run with
+`draws=()` reveals a call of `randrange(3)`. The handler is then rerun with (0,), (1,) and (2,), and each rerun may
+reveal a further draw. A large range that only sets a timer's delay, such as an election timeout, is not branched on.
 """
 
 import pickle
@@ -70,16 +74,19 @@ class NodeStates:
 
     def handle(self, state: int, move: Move, subject: Envelope | Invocation | None) -> Iterator[HandlerResult]:
         """Run the handler once for each result of its random draws, and once more if a kill can split its writes."""
+        # Depth-first search over the sequences of random results.
         pending_draws: list[tuple[int, ...]] = [()]
         while pending_draws:
             variant = replace(move, draws=pending_draws.pop())
             host = self._run(state, variant, subject)
             extra_draws = self._simulator.draws.taken[len(variant.draws) :]  # (result, range) of each unscripted draw
-            if not all(self._affects_only_delays.get(n) for _, n in extra_draws):
+            if not all(self._affects_only_delays.get(range_size) for _, range_size in extra_draws):
+                # An unscripted draw may matter. Discard this run, and branch on the first one.
                 _, next_range = extra_draws[0]
                 results = self._draw_outcomes(state, variant, subject, next_range)
                 pending_draws += [(*variant.draws, result) for result in reversed(results)]
                 continue
+
             before = self.states[state].disk
             # The number of writes that this handler made durable.
             synced = 0 if host is None else host.disk.writes - host.disk.unsynced - (before.writes - before.unsynced)
@@ -98,6 +105,8 @@ class NodeStates:
             return range(n)
         if n <= FRACTIONS:  # This includes `random()`. The two extremes take both branches of `random() < p`.
             return 0, n - 1
+
+        # A large range: compare the effects of its two extremes, ignoring timers. This is done once per range size.
         if n not in self._affects_only_delays:
             effects = set()
             for result in (0, n - 1):
@@ -111,17 +120,17 @@ class NodeStates:
         return [Random(f"{state} {move} {subject is None or _content(subject)}").randrange(n)]
 
     def _run(self, state: int, move: Move, subject: Envelope | Invocation | None) -> Host | None:
-        """The host after the handler, or None if the handler raised."""
+        """Restore the state into the node's `Host` and run the handler. Return the host, or None if it raised."""
         simulator = self._simulator
-        known = self.states[state]
-        host = self._hosts[known.name]
+        saved = self.states[state]
+        host = self._hosts[saved.name]
         simulator.forget()
         host.stop()
         host.lines.clear()
         host.blocked = False
-        host.epoch, host.open, host.disk = known.epoch, known.open, known.disk.copy()
+        host.epoch, host.open, host.disk = saved.epoch, saved.open, saved.disk.copy()
 
-        node, timers = pickle.loads(known.memory)
+        node, timers = pickle.loads(saved.memory)
         host.parts = {path: Part(host, path, instance) for path, instance in nested_nodes("", node)}
         for key, delay, arguments in timers:
             path, _, name = key.rpartition("/")
@@ -161,7 +170,7 @@ class NodeStates:
             self._ids[key] = len(self.states)
             timers = tuple((timer, simulator.alarms[name, timer][0]) for timer in simulator.may_fire(host))
             self.states.append(NodeState(name, memory, host.disk, host.epoch, host.open, timers))
-            self.size += 1500
+            self.size += 1500  # estimated bytes per state
         return self._ids[key]
 
 

@@ -40,7 +40,9 @@ class RandomWalk:
         self._delayed: list[Envelope] = []
         self._cut: set[tuple[str, str]] = set()
         self._simulator.draws.choose = random.randrange
-        # The probability of each kind of disturbance in a step.
+        # The probability of each kind of disturbance in a step. The values are tuning choices: high rates combine more
+        # faults, and low ones let the protocol make progress. "Overtaking" fires a timer before other nodes' earlier
+        # ones.
         self._invoke_rate = random.choice((0.03, 0.1, 0.5))
         self._delay_rate = random.choice((0, 0.02, 0.1, 0.25))
         self._duplicate_rate = random.choice((0, 0.02, 0.15)) * self._problem.allows_duplicates
@@ -84,13 +86,17 @@ class RandomWalk:
         """Choose a new set of links whose messages are delayed. This usually isolates a leader."""
         random, problem, hosts = self._random, self._problem, self._execution.hosts
         leaders = [name for name in problem.servers if hosts[name].believes() in PRIMARY_ROLES]
-        side = {random.choice(leaders if leaders and random.random() < 0.7 else problem.servers)}
+        isolated = {random.choice(leaders if leaders and random.random() < 0.7 else problem.servers)}
         if random.random() < 0.3:
-            side.add(random.choice(problem.servers))
+            isolated.add(random.choice(problem.servers))
         others = [name for name in problem.names if name in problem.servers or random.random() < 0.3]
-        self._cut = {(a, b) for a in side for b in others if b not in side} if random.random() < 0.8 else set()
+        self._cut = (
+            {(src, dst) for src in isolated for dst in others if dst not in isolated}
+            if random.random() < 0.8
+            else set()
+        )
         if random.random() < 0.8:
-            self._cut |= {(b, a) for a, b in self._cut}  # Most partitions cut both directions.
+            self._cut |= {(dst, src) for src, dst in self._cut}  # Most partitions cut both directions.
 
     def _sort_new_messages(self) -> None:
         sent = self._simulator.sent
@@ -99,22 +105,26 @@ class RandomWalk:
             (self._delayed if late and not envelope.link.reliable else self._arriving).append(envelope)
         self._sorted_count = len(sent)
 
-    def _receive(self, envelopes: list[Envelope]) -> Step | None:
+    def _receive(self, pool: list[Envelope]) -> Step | None:
+        """Take a random message from the pool and return its delivery. Those that cannot arrive are dropped."""
         chance = self._random.random
-        while envelopes:
-            recency_bias = 2 if envelopes is self._delayed else 1  # Squaring favors the newest messages.
-            index = -1 - int(len(envelopes) * chance() ** recency_bias)
-            link = envelopes[index].link
+        while pool:
+            recency_bias = 2 if pool is self._delayed else 1  # Squaring favors the newest messages.
+            index = -1 - int(len(pool) * chance() ** recency_bias)
+            link = pool[index].link
             if link.ordered:
-                index = next(index for index, other in enumerate(envelopes) if other.link is link)
-            envelope = envelopes.pop(index)
+                # A FIFO link delivers its first message in the pool instead.
+                index = next(index for index, other in enumerate(pool) if other.link is link)
+            envelope = pool.pop(index)
             if envelope.delivered and not (self._problem.allows_duplicates and self._spend("duplicates")):
                 continue
             if link.ordered and not self._simulator.may_arrive(envelope):
                 continue
+
+            # To duplicate the message, put it back into a pool.
             if chance() < self._duplicate_rate:
                 (self._delayed if chance() < 0.6 else self._arriving).append(envelope)
-            stalls = chance() < self._kill_rate and self._execution.may_kill(link.dst)
+            stalls = chance() < self._kill_rate and self._execution.may_kill(link.dst)  # in a disk sync, to be killed
             name = type(envelope.message).__name__
             move = Move(link.dst, "receives", name, link.src, envelope.step, envelope.nth, 0, self._clock, (), stalls)
             return Step(move, None, envelope)

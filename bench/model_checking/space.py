@@ -1,10 +1,16 @@
-"""Encodes a problem's state space as integers. Handler results are cached per (node state, event).
+"""Encodes a system's states and events as integers, so that breadth_first.py can search without touching node objects.
+
+Many global states share the same state of one node. `transitions(state, RECEIVE, message, clock)`, for example,
+therefore runs the handler only at the first call, and caches its effects: the node's next state and the messages sent.
+
+Each checked property (linearizability, or an invariant's *monitor*) is an *automaton* with numbered states. A
+transition lists the *inputs* that automata observe, such as a response, and `step_automaton` applies one.
 
 A global state is a row, with the same layout as in _native/search.hpp:
 
     row[:NODES]                       counters, such as the remaining kills
     row[NODES : NODES + nodes]        the state id of each node (node_states.py)
-    row[NODES + nodes : network]      the state id of each property automaton (properties.py)
+    row[NODES + nodes : network]      the state id of each automaton (properties.py)
     row[network:]                     the ids of the messages in flight, sorted by `rank`
 """
 
@@ -51,9 +57,10 @@ class Transition(NamedTuple):
 
 
 class Space:
-    """The transitions of a problem, computed on demand. A wait lasts `tick` nanoseconds.
+    """The transitions of a problem, computed on demand. A *wait* advances all clocks by `tick` nanoseconds.
 
-    For a message id m, `m % nodes` is the destination and `m % nodes**2` is the link.
+    A message id is `serial * nodes**2 + source * nodes + destination`. With 10 nodes, 713 is message 7, from node 1 to
+    node 3. So `id % nodes` is the destination, and `id % nodes**2` the link.
     """
 
     def __init__(self, problem: Problem, tick: int) -> None:
@@ -145,6 +152,7 @@ class Space:
     def _events(
         self, state: int, kind: int, argument: int, clock: int
     ) -> Iterator[tuple[Move, Envelope | Invocation | None, Request | None]]:
+        """Yield each possible event of this kind as (move, the handler's message or invocation, client request)."""
         node = self._states.states[state]
         name = node.name
         if kind == RECEIVE:
@@ -167,11 +175,11 @@ class Space:
     def _transition(
         self, handled: HandlerResult, subject: Envelope | Invocation | None, request: Request | None, argument: int
     ) -> Transition:
-        move, state, sent, response, timed = handled
+        move, state, sent, response, reads_clock = handled
         envelope = subject if isinstance(subject, Envelope) else None
         step = Step(move, request, envelope)
         if state is None:  # The handler raised.
-            return Transition(BROKEN, timed, False, False, (), (), step)
+            return Transition(BROKEN, reads_clock, False, False, (), (), step)
         inputs: Sequence[int] = ()
         if move.node in self.problem.servers:
             name = move.subject or "start"  # Monitors observe a message, a timer's name, or "start" for a restart.
@@ -182,15 +190,18 @@ class Space:
             )
         elif self.problem.model is not None:
             # A client's invocation and response go to the linearizability automaton, which is the last one.
+            # `subject` is an invocation only if there is a `request`.
             events = filter(None, (request and subject, response))
             inputs = [
                 item for event in events for item in (len(self._automata) - 1, self._input_id(repr(event), event))
             ]
         succeeds = response is not None and response.outcome == "ok"
-        return Transition(state, timed, move.stalls, succeeds, tuple(map(self.message_id, sent)), tuple(inputs), step)
+        return Transition(
+            state, reads_clock, move.stalls, succeeds, tuple(map(self.message_id, sent)), tuple(inputs), step
+        )
 
     def _monitor_inputs(self, key: Hashable, event: object, state: int) -> list[int]:
-        """The inputs for the monitors that observe this kind of event."""
+        """Return `Transition.inputs` for the monitors that observe this event, after which the node is in `state`."""
         automata = [index for index, monitor in enumerate(self.problem.monitors) if type(event) in monitor.events]
         return [item for index in automata for item in (index, self._input_id((key, state), (event, state)))]
 

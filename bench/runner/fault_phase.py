@@ -1,8 +1,13 @@
-"""The start and end of each scheduled fault, on the schedule clock (controllers/plan_clock.py).
+"""Starts and ends the faults of a run's schedule. `build_fault_phase` also assembles the requests sent meanwhile.
 
-A fault's `at` is a time or a trigger event. With a trigger, the fault is *armed*, and the runtime starts it when the
-event occurs. An *outage* is a fault that lasts until a failover, and pauses the schedule. The controller starts outages
-and the faults that they trigger (`in_outage`), and recovery.py starts the `after_heal` faults.
+For example, a kill is scheduled `at` 2 s and `lasts` 1 s. At 2 s, `FaultPhase.next` returns an `Inject` action. The
+runtime confirms it through `began`, with a `Unit`: the fault and its resolved targets. One second later, `next` returns
+an `Undo` with the fault's id (`fault.unit`). Three kinds of faults differ:
+
+- If `at` is a trigger event, the fault is *armed*, and the runtime starts it when the event occurs.
+- An *outage* lasts until a failover, and pauses the schedule's clock (controllers/plan_clock.py). The controller starts
+  it, and the faults that it triggers (`in_outage`).
+- An `after_heal` fault belongs to the liveness check (recovery.py).
 """
 
 import heapq
@@ -115,9 +120,12 @@ def _thread_suspender(test: Test, system: System, plan: Plan) -> ThreadSuspender
 
 
 def _key_guard(test: Test, system: System, workload: Workload, calls: Calls) -> KeyGuard | None:
-    """Only for the replicas of a simulated database. Faults or requests that the user has chosen are left alone."""
-    is_chosen = test.requests or test.schedule
-    if is_chosen or not (test.rules.guards_keys and system.database and system.fault_model.traced):
+    """Return a guard that keeps clients from overwriting a key until each server was read after a fault.
+
+    It applies only to a simulated database with several replicas and keys, and not to fixed faults or requests.
+    """
+    is_fixed = test.requests or test.schedule
+    if is_fixed or not (test.rules.guards_keys and system.database and system.fault_model.traced):
         return None
     reads = reads_of(workload, calls)
     contacts = contacts_of(test, system)
@@ -203,6 +211,7 @@ class FaultPhase:
         self.due_at: dict[int, int] = {}
         self.timeouts: dict[int, int] = {}
         self.units: dict[int, Unit] = {}
+        # Faults that others start count as unreached until they appear in `units`.
         self._unreached = {fault.unit for fault in plan.faults if fault.after_heal or fault.in_outage or fault.outage}
         self._added_units = plan.added  # The faults from `Plan.with_fault`, which outages do not postpone.
         timed = sorted(
@@ -247,14 +256,20 @@ class FaultPhase:
         actions = self.controller.actions(now)
         if self._initial_actions:
             actions, self._initial_actions = self._initial_actions + actions, []
+
+        # In real time, end all faults early if clients have gone unserved for too long.
         if (self._stops or self._armed) and now >= clock.limit:
             clock.wait_for_service()
             actions += self._interrupt()
+
+        # End the faults whose time is over. One that is still armed was never triggered.
         while self._stops and self._stops[0].time <= now:
-            unit = heapq.heappop(self._stops).unit
-            if self._armed.pop(unit, None):
-                self._unreached.add(unit)
-            actions.append(Undo(unit))
+            fault_id = heapq.heappop(self._stops).unit
+            if self._armed.pop(fault_id, None):
+                self._unreached.add(fault_id)
+            actions.append(Undo(fault_id))
+
+        # Start the faults that are due.
         while self._due and self._due[0].time <= clock.time and not clock.is_paused:
             actions += self._start(heapq.heappop(self._due).fault, now)
         while self._added and self._added[0].time <= now:
@@ -321,8 +336,8 @@ class FaultPhase:
             return [Inject(fault)]
         self._armed[fault.unit] = fault
         if fault.by:  # the time at which it expires, whether or not its trigger has fired
-            by = fault.by if fault.unit in self._added_units else self.clock.to_runtime(fault.by)
-            heapq.heappush(self._stops, _Stop(by, fault.unit))
+            expires_at = fault.by if fault.unit in self._added_units else self.clock.to_runtime(fault.by)
+            heapq.heappush(self._stops, _Stop(expires_at, fault.unit))
         return [Arm(fault)]
 
     def _interrupt(self) -> list[Action]:

@@ -66,11 +66,14 @@ def plan_probes(
     backs_off: bool = False,
     key_reads: Sequence[Request] = (),
 ) -> tuple[ProbesByThread, list[Absence]]:
-    """Return the probes to run as soon as the faults end, and the absences that follow them.
+    """Return the probes to run as soon as the fault phase ends, and the absences that follow them.
 
-    The workload's probes must succeed for every client, but for only one while servers are unavailable. A
-    test's explicit untimed requests are each used once: every absence takes one of the last, and at least one comes
-    before the first absence. If there are `reads`, they replace the workload's probes.
+    The probes are `reads` if there are any, and otherwise the workload's. A shrunk test instead uses each of its
+    untimed requests once. With the requests a, b, c, d and two absences, a and b come first, and the absences get c and
+    d. At least one request comes first, and an absence that gets none is dropped.
+
+    `for_each_client` builds the generator for probes that every client must pass. `backs_off` and `key_reads` are
+    passed on to `AnyClientProbes`.
     """
     faults = [fault for fault in plan if fault.after_heal]
     threads = range(test.clients)
@@ -89,6 +92,7 @@ def plan_probes(
         ]
 
     def while_away(by_thread: ProbesByThread) -> AnyClientProbes:
+        # Only one thread has probes here. It tries first, and the others join if it is not served.
         thread = max(by_thread, key=lambda thread: len(by_thread[thread]))
         return AnyClientProbes(
             by_thread[thread], thread, bound, attempt_timeout(test, bound), backs_off=backs_off, key_reads=key_reads

@@ -1,4 +1,13 @@
-"""Checks that each client completes each type of operation after the faults end. Such a request is a *probe*."""
+"""Request generators that check whether a system serves its clients again after the faults end.
+
+A *probe* is one type of operation (`f`), which is retried until it succeeds. It is *missed* if that takes longer than
+the system's liveness `bound`. With `Probes` every client must succeed, and with `AnyClientProbes` one is enough.
+
+For example, the bound is 10 s and the `timeout` 1 s. A write that gets no response is abandoned after 5 s, half the
+bound. Further attempts get 1 s each, until the probe is missed at 10 s. A rejected attempt is retried after a pause.
+
+A probe that writes could hide a lost write. So `_guard` first sends a read of its key, and *postpones* the probe.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -119,8 +128,8 @@ class Probes:
             self._remaining[thread].clear()
         else:
             # A *rejection* is a definite failure with an error, stored as a suffix for the message.
-            refused = update.completion.outcome == "fail" and update.completion.error
-            self._last_rejection[thread] = f": {refused}" if refused else ""
+            rejection = update.completion.outcome == "fail" and update.completion.error
+            self._last_rejection[thread] = f": {rejection}" if rejection else ""
             if update.completion.error:
                 self._errors[thread][update.completion.error] += 1
             now = update.completion.time
@@ -144,6 +153,7 @@ class Probes:
         return f"client {first}: no {f} succeeded within {self._bound / SECOND:g} s{rejection}{also}"
 
     def _give_up(self, thread: int) -> None:
+        """Record the thread's current probe as missed, and move on to its next one."""
         self._guard.disable()  # The remaining probes show whether writes are served although reads are not.
         del self._remaining[thread][0]
         quoted = self._last_rejection.get(thread, "").removeprefix(": ")
@@ -200,7 +210,7 @@ class AnyClientProbes:
             return DONE
         now = context.now
         first_tried_at = self._first_tried_at = now if self._first_tried_at is None else self._first_tried_at
-        half = first_tried_at + self._bound // 2
+        all_join_at = first_tried_at + self._bound // 2
         end = first_tried_at + self._bound
         if now >= end:
             self.since = first_tried_at
@@ -209,15 +219,17 @@ class AnyClientProbes:
                 f"no {self._current_f} from any client succeeded within {seconds:g} s{self._last_rejection}",
             )
             return DONE
-        self.uses_all_clients = self.uses_all_clients or now >= half
-        free = [thread for thread in context.free if self.uses_all_clients or thread == self._first_thread]
-        for thread in free:
+        self.uses_all_clients = self.uses_all_clients or now >= all_join_at
+        eligible = [thread for thread in context.free if self.uses_all_clients or thread == self._first_thread]
+        for thread in eligible:
             if now >= self._retry_at.get(thread, 0):
                 request = self._guard.request(thread, self._probes[self._passed_count])
                 self._probe_by_thread[thread] = self._passed_count
                 self._current_f = request.f
                 return replace(request, thread=thread)
-        return Wait(min([end if self.uses_all_clients else half, *(self._retry_at[thread] for thread in free)]))
+        return Wait(
+            min([end if self.uses_all_clients else all_join_at, *(self._retry_at[thread] for thread in eligible)])
+        )
 
     def update(self, update: Update) -> None:
         completion = update.completion

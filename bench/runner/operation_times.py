@@ -1,7 +1,11 @@
 """Narrows each operation's interval to the times that its worker measured.
 
 The runner records an invocation before a worker gets it, and a completion after reading the response. On a busy
-machine, this adds milliseconds in which operations seem to overlap, which can hide a stale read.
+machine, this adds milliseconds in which operations seem to overlap, which can hide a stale read:
+
+                 write x=1     read x
+    runner       0 to 10 ms    8 to 20 ms    concurrent, so the read may return the old value
+    workers      1 to 6 ms     9 to 15 ms    the read must return 1
 """
 
 from collections.abc import Mapping, Sequence
@@ -18,19 +22,20 @@ def narrowed(events: Sequence[Event], spans: Mapping[int, tuple[int, int]]) -> S
     """
     if not spans:
         return events
-    starts: dict[int, int] = {}
-    timed: list[Invocation | Completion] = []
+    measured_starts: dict[int, int] = {}
+    retimed: list[Invocation | Completion] = []
     next_start = max(event.time for event in events)
     for event in reversed(events):
         if isinstance(event, Completion):
-            start, end = spans.get(event.operation, (0, event.time + 1))  # Without a span, the times stay unchanged.
+            # An operation without a span is treated like a late response, so its times stay unchanged.
+            start, end = spans.get(event.operation, (0, event.time + 1))
             if end <= event.time:  # Otherwise the response came after the timeout.
-                starts[event.operation] = start
-            timed.append(replace(event, time=min(end, event.time)))
+                measured_starts[event.operation] = start
+            retimed.append(replace(event, time=min(end, event.time)))
         elif isinstance(event, Invocation):
             # Move the invocation to its measured start, but not past the next invocation. Hence the reverse order.
-            next_start = max(event.time, min(next_start, starts.get(event.operation, 0)))
-            timed.append(replace(event, time=next_start))
-    timed.reverse()
-    timed.sort(key=lambda event: event.time)
-    return [*timed, *(event for event in events if isinstance(event, NemesisEvent))]
+            next_start = max(event.time, min(next_start, measured_starts.get(event.operation, 0)))
+            retimed.append(replace(event, time=next_start))
+    retimed.reverse()
+    retimed.sort(key=lambda event: event.time)
+    return [*retimed, *(event for event in events if isinstance(event, NemesisEvent))]

@@ -1,9 +1,16 @@
-"""Plans the requests after the end of fault injection (the *heal*), and checks liveness from their responses.
+"""Checks liveness: once fault injection has ended (the *heal*), the system must serve its clients again in time.
 
-First, each client must complete the *probes*, one request per operation type. Then come the *absences*: further faults
-that take servers away, with probes during (`until_served`) or after each. The workload's final requests come last. A
-client is *stranded* if its assigned server is gone. `test.requests` replaces all these requests in a shrunk test, and
-the flags in `test.rules` are false only in replays of earlier releases.
+For example, a replicated register promises to recover within 10 s. `Recovery.phases` gives the runner these phases:
+
+    probes   Each client retries each type of operation (a *probe*), and must succeed within 10 s.
+    away     The plan may have further faults (*absences*). For example, n1 is down until some client has
+             passed the probes (`until_served`), which shows that the other servers have recovered too.
+    final    The workload's final requests, such as a read of each key.
+
+`Recovery.liveness` then gives the verdict. A client whose assigned server is gone is *stranded*, and need not succeed.
+
+In a shrunk test, `test.requests` replaces all these requests. The flags in `test.rules` are false only in replays of
+earlier releases.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -54,6 +61,7 @@ class Recovery:
         extended_timeouts: ExtendedTimeouts,
         key_reads: Sequence[Request],
     ) -> None:
+        # The system's liveness bound. None if it has none, or if the faults may exceed its fault model.
         self.promised = None if test.beyond_tolerance else system.fault_model.liveness
         self.bound = test.timeout if self.promised is None else self.promised
         """How long after the heal a client may have to wait (nanoseconds)."""
@@ -76,6 +84,7 @@ class Recovery:
         self._backs_off = test.rules.probes_back_off and (system.fault_model.sockets or system.fault_model.traced)
         self._slow = _only_final(calls) if test.requests else set()
         self._key_reads = key_reads if test.rules.reads_every_key and not test.requests else ()
+
         probes, self._absences = plan_probes(
             test,
             calls,
@@ -86,6 +95,7 @@ class Recovery:
             backs_off=self._backs_off,
             key_reads=self._key_reads,
         )
+        # Only a test with fixed requests or test programs counts as unchecked if it has no probes.
         self._has_probes = any(probes.values()) or not (test.requests or self._runs_programs)
         self._probes = [self._probes_for_each_client(probes)]
         """The probes right after the heal. If these only read, the workload's own follow after the absences."""
@@ -108,16 +118,18 @@ class Recovery:
     def phases(self, is_read: Callable[[Invocation], bool]) -> list[Phase]:
         """The probes, the absences, and the workload's final requests."""
         calls = self._calls
-        probes, *later = self._probes
+        probes, *postponed_probes = self._probes
         absence_phases = [phase for absence in self._absences for phase in absence.phases()]
         if self._test.requests:
             return [Phase("probes", After(calls.settle, probes), probes.deadline), *absence_phases]
-        if later:
-            absence_phases.append(Phase("probes", later[0], later[0].deadline))
+        if postponed_probes:  # The first probes only read, so the workload's own are still to come.
+            absence_phases.append(Phase("probes", postponed_probes[0], postponed_probes[0].deadline))
         elif calls.final and any(absence.fault.until_served for absence in self._absences):
             # The final requests have few tries, so each client first finds the servers that have come back.
             reconnects = self._probes_for_each_client(dict.fromkeys(self._threads, calls.probes[:1]))
             absence_phases.append(Phase("away", reconnects, reconnects.deadline))
+
+        # Failed final reads are retried: until the timeout if the system promises to recover, and otherwise briefly.
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
         timeout = max(self._test.timeout, self.bound)
         if self._test.rules.reads_every_key and self.promised is not None:
@@ -186,11 +198,11 @@ class Recovery:
 
     def _hints(self, probes: Probes) -> Iterator[str]:
         """Yield facts that help to explain the missed probes."""
-        never = [] if self._test.requests else sorted(probes.kinds - self.succeeded_functions)
+        unserved = [] if self._test.requests else sorted(probes.kinds - self.succeeded_functions)
         if not self.succeeded_functions:
             yield "no operation ever succeeded"
-        elif never:
-            yield f"no {' or '.join(never)} ever succeeded (if that is unsupported, choose another --workload)"
+        elif unserved:
+            yield f"no {' or '.join(unserved)} ever succeeded (if that is unsupported, choose another --workload)"
         if error := probes.most_common_error:
             yield f"most common client error: {displayed_error(error)}"
 

@@ -49,15 +49,15 @@ def command(test: Test) -> str:
         or test.requests
         or (test.schedule and not is_schedule_file(test.faults))
     ):
-        of_plan = "from splitbrain import Aim, Outline, Plan, Scene, Stalls; " if test.plan else ""
-        return f"from splitbrain import *; {of_plan}run({test!r})"
+        plan_imports = "from splitbrain import Aim, Outline, Plan, Scene, Stalls; " if test.plan else ""
+        return f"from splitbrain import *; {plan_imports}run({test!r})"
     # If the project's configured defaults would change the test, `--isolated` ignores them.
     isolated = (ISOLATED,) if test.probe is None and changes_tests() else ()
     if implied := runtime_kind_for(test).implied_options:  # Only a running cluster has any.
         return shell.join([*_cluster_command(test, implied), *isolated])
-    spelled = {name: _importable(name) for name in (test.system, test.workload)}
-    folders = os.pathsep.join(dict.fromkeys(folder for _, folder in spelled.values() if folder))
-    words = [spelled[word][0] if word in spelled else word for word in (test.system, *_options(test))]
+    name_and_folder = {name: _importable(name) for name in (test.system, test.workload)}
+    folders = os.pathsep.join(dict.fromkeys(folder for _, folder in name_and_folder.values() if folder))
+    words = [name_and_folder[word][0] if word in name_and_folder else word for word in (test.system, *_options(test))]
     if test.remote is not None:
         words += _remote_options(test.remote)
     line = shell.join(["splitbrain", "run", *words, *isolated])
@@ -101,6 +101,7 @@ def _cluster_command(test: Test, implied: tuple[str, ...]) -> list[str]:
 
 
 def _options(test: Test, without: tuple[str, ...] = ()) -> list[str]:
+    """Return the options that differ from their defaults, such as `["--seed", "1"]`, except the fields `without`."""
     words = []
     defaults = {} if without else _defaults(test)
     for name in dict.fromkeys((*LEADING_OPTIONS, *OPTIONS)):
@@ -114,13 +115,16 @@ def _options(test: Test, without: tuple[str, ...] = ()) -> list[str]:
 
 
 def _defaults(test: Test) -> dict[str, object]:
-    """The values that the command line gives to the options that the command leaves out."""
+    """Return, by field of `Test`, the value at which its option can be left out of the command.
+
+    The system determines the default workload and mode. The other defaults depend on the chosen workload and mode.
+    """
     is_compose_file = is_simulated_compose_file(test.system, test.world)
-    usual = {"world": None, "workload": TESTS} if is_compose_file else defaults_of(test.system)
-    workload = None if test.workload == usual["workload"] else test.workload
-    mode = None if test.world == usual["world"] else test.world
+    system_defaults = {"world": None, "workload": TESTS} if is_compose_file else defaults_of(test.system)
+    explicit_workload = None if test.workload == system_defaults["workload"] else test.workload
+    explicit_mode = None if test.world == system_defaults["world"] else test.world
     # An option deleted from these is printed even at its default value, because passing it has an effect.
-    defaults = dict(defaults_of(test.system, workload, mode, test.options))
+    defaults = dict(defaults_of(test.system, explicit_workload, explicit_mode, test.options))
     if test.world == "simulated":
         defaults["network"] = "loopback"  # what a database's `auto` stands for there
     if test.rules.has_outages and not test.open_ended:
@@ -134,8 +138,8 @@ def _defaults(test: Test) -> dict[str, object]:
     return {
         **defaults,
         "faults": SWARM,
-        "world": usual["world"],
-        "workload": None if workload else defaults["workload"],
+        "world": system_defaults["world"],
+        "workload": None if explicit_workload else defaults["workload"],
     }
 
 

@@ -78,11 +78,15 @@ class Runner:
         outline = plan.outline
         if outline.ends_with_checks:  # An application's checks follow the faults directly, without further requests.
             calls = Calls(calls.faults, probes=())
-        key_reads = reads_of(workload, calls)  # one read per key, if the workload has such reads
+
+        # One read per key, if the workload has such reads. Runs with outages use them for the two decisions below.
+        key_reads = reads_of(workload, calls)
         reads = key_reads if outline.scenarios or any(fault.outage for fault in plan.faults) else ()
-        # A workload with such reads keeps values under keys, so its clients hold nothing that a new one would lack.
+        # Replacing clients at a failover is safe if all state is under keys, so that a new client lacks nothing.
         self._renews_at_failover = bool(reads and outline.outages)
-        reads = reads if outline.reads_first else ()  # If any remain, they replace the first probes.
+        # With `reads_first`, recovery begins with these reads, because writes could hide a lost value.
+        reads = reads if outline.reads_first else ()
+
         self._extended_timeouts = ExtendedTimeouts()
         self._faults, requests = build_fault_phase(test, system, workload, calls, plan)
         self._recovery = Recovery(
@@ -245,7 +249,7 @@ class Runner:
             case FailedOver(unit):
                 self._faults.controller.failed_over(unit, now)
                 if self._renews_at_failover:
-                    # Clients that the old leader still serves would never meet the new one.
+                    # Replace every second idle client. Those that the old leader serves would never meet the new one.
                     for thread in self._pool.free_threads[::2]:
                         self._pool.renew(thread)
             case Undone(unit, since):
@@ -283,9 +287,11 @@ class Runner:
         self._phases[0] = Phase("faults", Each(()), self._phases[0].deadline)
 
     def _invoke_requests(self, now: int) -> None:
+        """Give requests to free threads until the generator waits. Move to the next phase when it is done."""
         self._wait_until = None
         if not self._pool.free_threads and self._only_overdue():
-            # The generator is only called for a free thread, so it cannot end the phase.
+            # Every client is waiting for the heal. The generator normally ends the phase, but it is called only for a
+            # free thread, so end the phase here at its deadline.
             if now < (end := self._faults.controller.deadline(now)):
                 self._wait_until = end
             else:
@@ -302,7 +308,7 @@ class Runner:
                 return
             elif not isinstance(step, Done):
                 raise ContractError(f"workload {self._workload_name} gave {step!r:.80}, not a splitbrain.Request")
-            elif self._pool.open and not self._only_overdue():
+            elif self._pool.open and not self._only_overdue():  # The generator is done, but responses are still due.
                 return
             else:
                 self._end_phase()
@@ -316,6 +322,7 @@ class Runner:
     def _begin_next_phase(self) -> None:
         """Skip the phases that no longer apply, and inject the next phase's fault if it has one."""
         if self._incidents.lost_hosts or self._recovery.first_failure() is not None:
+            # Liveness has failed or cannot be checked, so take no further servers away.
             self._phases[:] = [phase for phase in self._phases if phase.name != "away"]
         # Skip a phase that `follows` a fault which never started.
         while self._phases and self._phases[0].follows not in (None, *self._faults.units):
@@ -335,6 +342,7 @@ class Runner:
 
         if ended.name == "warm-up" and self._warm_up is not None:
             was_disturbed = self._incidents.crashes or self._incidents.lost_hosts or self._faults.units
+            # A failed warm-up is a setup error only if no crash or fault can explain it.
             if self._warm_up.problem and not was_disturbed:
                 raise UsageError(self._warm_up.problem)
             self._warmed_at = self._now if self._warm_up.is_extra else 0

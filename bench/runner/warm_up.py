@@ -1,13 +1,14 @@
 """Verifies that a database and its adapter work before any fault is injected.
 
 Servers may be ready long before the cluster accepts writes, so faults wait for the warm-up. An operation that fails
-without faults also indicates an adapter error, which must not be reported as a bug in the system.
+without faults also indicates an adapter error, which must not be reported as a bug in the system. Warm-up operations
+are part of the history, like all others. `warm_up` chooses one of three request generators:
 
-Warm-up operations are part of the history, like all others.
-
-A *probe* is a factory for requests of one operation type. A *declared store* is a system made with `store()`, whose
-user declares which responses mean `ok`, a `value` or a `missing` key. An `Exchange` is one of its raw responses, with
-the meaning that it was given.
+- `FirstSuccessWarmUp`, for a user's workload, waits for any success.
+- `ProbeWarmUp`, for a bundled workload, tries each *probe*: a factory for requests of one operation type (`f`). For a
+  register, every client writes, and then one client reads that key and runs a compare-and-set on it.
+- `StoreWarmUp` extends that for a system made with `store()`, whose user *declares* which responses mean `ok`, a
+  `value` or a `missing` key. It tests this declaration. An `Exchange` is a raw response with the meaning it was given.
 """
 
 import re
@@ -112,7 +113,7 @@ def warm_up(
     if system.database is None or test.requests or workload.script or not calls.warms_up:
         return None
     declared_limit = 0
-    if system.database.starts_within != Adapter.starts_within:
+    if system.database.starts_within != Adapter.starts_within:  # The adapter overrides the default.
         declared_limit = round(seconds_of("starts_within", system.database.starts_within) * SECOND)
     one_try = 0 if test.workload == TESTS else test.timeout  # A test program's timeout only guards against a hang.
     time_limit = max(declared_limit or FIRST_SUCCESS_TIMEOUT_NS, promised or 0, one_try)
@@ -178,9 +179,11 @@ class FirstSuccessWarmUp(WarmUp):
 
 
 class ProbeWarmUp(WarmUp):
-    """Each client retries a write until it succeeds. One client then tries each other type of probe.
+    """Runs in two stages, whose time limits are in nanoseconds.
 
-    The time limits are `time_limit` for the first writes, and `per_kind` for each other type (nanoseconds).
+    1. All clients concurrently retry a write until it succeeds, for up to `time_limit`. `_script` is None.
+    2. One client tries each other type of probe, for up to `per_kind` each. `_script` is the coroutine that does so:
+       `completion = yield request` sends a request and waits for it.
     """
 
     def __init__(
@@ -291,18 +294,23 @@ class ProbeWarmUp(WarmUp):
             "writes, let each client try all of site.servers(); if some clients need not be served, set liveness=None"
         )
 
-    def _probe_other_kinds(self, first: Update) -> Script:
-        """Retry each probe type until it works. A write after each failure shows whether the system still serves."""
-        written = Request(first.op.f, first.op.key, first.op.input)
+    def _probe_other_kinds(self, served: Update) -> Script:
+        """Retry each probe type until it works, on the client of a successful write.
+
+        A write follows each failure. If writes keep succeeding while the probe fails, the adapter probably lacks that
+        operation, which sets `problem`. If writes fail too, the system is unavailable.
+        """
+        written = Request(served.op.f, served.op.key, served.op.input)
         for probe in self._probes:
             failing_since: int | None = None  # Since when this type has failed while all writes succeeded.
             write_failed_at: int | None = None  # When a write first failed.
+            # The condition only skips the write probe, which has passed already. Other probes loop until they work.
             while (request := _after_write(probe(), written)).f != written.f:
-                probe_result = yield replace(request, thread=first.thread)
+                probe_result = yield replace(request, thread=served.thread)
                 if _is_acceptable(request, probe_result):
                     break
                 write = self._new_write()
-                write_result = yield replace(write, thread=first.thread)
+                write_result = yield replace(write, thread=served.thread)
                 if write_result.outcome != "ok":
                     failing_since = None
                     write_failed_at = write_failed_at or write_result.time
@@ -332,11 +340,10 @@ class ProbeWarmUp(WarmUp):
 
 
 class StoreWarmUp(ProbeWarmUp):
-    """The warm-up of a declared store. It also reads a missing key: if that response were unrecognized, a lost write
-    would pass for a failed read.
+    """Also tests a store's declaration, by reading a missing key and reading back a written value.
 
-    After a failure, each client sends each kind of request, so that one attempt shows all responses to be declared.
-    Otherwise it proves the declaration by reading back a written value.
+    If the response for a missing key were unrecognized, a lost write would pass for a failed read. After a failure,
+    clients send each type of request, so that one error message shows all responses that need to be declared.
     """
 
     def __init__(
@@ -374,6 +381,7 @@ class StoreWarmUp(ProbeWarmUp):
 
     def _confirm_missing_key(self, read: Request) -> Script:
         assert self._successful_write is not None
+        # Collect more samples if the declaration matched only a part of the response.
         if any(exchange.meaning == "missing" and exchange.certainty == "guess" for exchange in self._exchanges):
             for _ in range(MISSING_KEY_READS):
                 yield replace(read, key=self._unwritten_key(), thread=self._successful_write.thread)
@@ -459,7 +467,7 @@ class StoreWarmUp(ProbeWarmUp):
         return requests | {f"{read.f} {OF_MISSING_KEY}": replace(read, key=unwritten)}
 
     def _unwritten_key(self, *reserved: object) -> str:
-        """It is named like the workload's keys, because a store may map those to numbers."""
+        """Return a key that was never written. It is named like the workload's, which a store may map to numbers."""
         written = {op.key for op in self._events if isinstance(op, Invocation) and op.f not in READS}
         names = chain("xyz", (f"k{number}" for number in count(3)))
         return next(name for name in names if name not in written and name not in reserved)
@@ -478,6 +486,7 @@ def _problem_with(completion: Completion, *, is_missing: bool = False) -> str:
 
 def _deduplication_key(line: str, request: Request) -> str:
     """The line without the key, and without numbers other than statuses, so that similar errors are listed once."""
+    # A number directly after ": " is taken for a status.
     return re.sub(rf"\b{re.escape(str(request.key))}\b|(?<!: )(?<!\d)\d+", "", line)
 
 

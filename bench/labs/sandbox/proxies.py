@@ -1,8 +1,13 @@
 """The simulator's side of the sandbox: nodes that pass each event to a confined process, and check its reply.
 
-To the simulator, a `Proxy` is an ordinary node. It forwards an event to the `Guest` method of that name (guest.py), and
-performs the returned sends, timers and writes on its own context. Student classes are never imported here: each message
-class gets a stand-in, built from its *signature*, such as `solution Vote term granted`.
+To the simulator, a `Proxy` is an ordinary node. For example, when s1 receives a Vote:
+
+1. `Proxy.deliver` sends it over a `_Connection` to s1's process, where guest.py runs the student's `on_Vote`.
+2. The reply (`wire.Effects`) lists the handler's sends, timers and disk writes.
+3. `Proxy._handle` checks this untrusted reply against the limits, and performs its actions in the simulator.
+
+Student classes are never imported here. `Sandbox`, which owns the processes, builds a stand-in for each message class
+from its *signature*: the module, name and fields, such as `solution Vote term granted`.
 """
 
 import socket
@@ -106,7 +111,7 @@ class Sandbox:
         return self._channels[name]
 
     def class_of(self, path: str, signature: str) -> type[Message]:
-        """A class with the name and the fields of a student's class of messages, for the nested node at `path`."""
+        """Return the stand-in for a student's message class. `path` names the nested node that it is for, or is ""."""
         if (path, signature) not in self._classes:
             module, qualified, *fields = signature.split()
             name = qualified.rpartition(".")[2]
@@ -158,7 +163,10 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
         return self._role
 
     def probe(self) -> object:
-        """The result of the node's `probe`."""
+        """Return the result of the student's `probe()`, through which lab cases inspect a node.
+
+        Cases poll it often. It is requested only if the last reply did not include it, and decoded only if it changed.
+        """
         self._latest_probe_bytes = self._latest_probe_bytes or self._query("probe")
         if self._latest_probe_bytes != self._decoded_probe_bytes:
             self._decoded_probe = self._decode(self._latest_probe_bytes, "probe")
@@ -218,13 +226,13 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
             self._timers.remove(name)
 
     def _apply_actions(self, ctx: Context, actions: Iterable[wire.Action]) -> None:
-        unpacked = self._sandbox.packer.unpack
+        unpack = self._sandbox.packer.unpack
         for action in actions:
             if type(action) is wire.Send:
-                message = unpacked(action.message)
+                message = unpack(action.message)
                 if action.path:  # A proxy has no nested nodes, so the message's class carries the path.
-                    nested = self._sandbox.class_of(action.path, _signature_of(type(message)))
-                    message = nested(*msgspec.structs.astuple(message))
+                    class_with_path = self._sandbox.class_of(action.path, _signature_of(type(message)))
+                    message = class_with_path(*msgspec.structs.astuple(message))
                 self._outputs += 1
                 if self._outputs > MAX_OUTPUTS_PER_SECOND:
                     raise _storm_error(f"{type(message).__name__} to {action.dst}")
@@ -238,13 +246,13 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
             elif type(action) is wire.Sync:
                 ctx.storage.sync()
             elif type(action) is wire.Put:
-                ctx.storage.put(action.key, unpacked(action.value))
+                ctx.storage.put(action.key, unpack(action.value))
             elif type(action) is wire.Delete:
                 ctx.storage.delete(action.key)
             elif type(action) is wire.Log:
                 ctx.log(action.text)
             elif type(action) is wire.Complete and self._op is not None and self._op.operation == action.operation:
-                ctx.complete(self._op, action.outcome, unpacked(action.output), action.error)
+                ctx.complete(self._op, action.outcome, unpack(action.output), action.error)
 
 
 def _storm_error(last: str) -> ContractError:

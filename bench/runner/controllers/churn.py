@@ -1,18 +1,18 @@
-"""Runs quorum churn: the majority keeps changing, often in the middle of an election or a catch-up.
+"""Runs quorum churn: keeps changing the majority, so that it depends on servers with stale or incomplete state.
 
-    absent           n1 ───────── n3 ── n2 ──────────── n1 ── n2 ────────
-    scene    whole   whole        cut   whole           cut   whole
+A run is a list of *scenes*, each of which takes one server away. For example, n1 leads, n2 follows and n3 is absent.
+`Scene(writes=2, packets=3, leaves="leader", restarts="survivor", stranded=1)` then runs as follows:
 
-A *scene* is one step. In a *whole* scene, clients wait for service, read earlier writes, and write. A scene that is
-*cut short* skips this. Both end at a packet between servers: its sender or receiver leaves, the other may restart, and
-an absent server returns. Each majority thus depends on a server with stale or incomplete state.
+1. `_read_and_write`: clients wait for service, read earlier writes, and write twice.
+2. `_run_scene`: a further write starts, and the controller waits for the third packet between n1 and n2.
+3. `_change_majority`: n3 returns, n2 restarts, and n1 is cut off. n1 gets one *stranded* write, which cannot commit.
 
-Scenes wait no longer than necessary, and know neither the protocol nor the contents of packets.
+A scene with `writes=0` skips part 1, so it can end in the middle of the election that the previous scene caused.
+Counting packets reaches such moments without any knowledge of the protocol. `scene.ends_at` selects which ones count:
+all ("packets"), those that make a server commit ("response"), or also those that elect it ("broadcast").
 
-`scene.writes` is 0 in a scene that is cut short. A scene ends after `scene.packets` packets, and `ends_at` selects
-which ones count: all ("packets"), those that make a server commit ("response"), or also those that elect it
-("broadcast"). *Stranded* writes go to the server that has just left. A read is *pending* at each server where its key
-has not been read since the last write. A request timeout of None means the test's timeout.
+Methods that wait are coroutines (stepped.py): read `yield from` as `await`, and `yield Until(time, condition)` as a
+wait for whichever comes first. In `requests.read(server, timeout)` and the like, None means the test's timeout.
 """
 
 from collections.abc import Callable, Generator, Mapping, Sequence
@@ -36,7 +36,7 @@ from .interface import Until
 from .stepped import UNTIL_UNDONE, SteppedController, Steps
 
 Attempt = Generator[Until, None, bool]
-"""Steps whose return value is whether clients were served."""
+"""A coroutine that returns whether clients were served."""
 
 
 class ChurnController(SteppedController):
@@ -87,18 +87,20 @@ class ChurnController(SteppedController):
     def _run_steps(self) -> Steps:
         """Run the scenes. If service stops, restore all servers. If that fails, leave it to the liveness check."""
         yield from self._sleep(search_tuning.INSTANT_NS)
-        outage_count = 0
+        unserved_count = 0
         for scene in self._scenes:
             if scene.writes and not (yield from self._read_and_write(scene)):
-                outage_count += 1
+                unserved_count += 1
                 yield from self._bring_all_back()
                 if (
                     not (yield from self._read_and_write(scene))
-                    or outage_count == search_tuning.MAX_UNSERVED_MAJORITIES
+                    or unserved_count == search_tuning.MAX_UNSERVED_MAJORITIES
                 ):
                     return
             yield from self._run_scene(scene)
             yield from self._sleep(search_tuning.INSTANT_NS)
+
+        # Look for damage from the last scene: first in the remaining majority, then at every server.
         yield from self._read_and_write(Scene(writes=1))
         yield from self._bring_all_back()
         yield from self._read_everywhere()
@@ -116,11 +118,15 @@ class ChurnController(SteppedController):
         if not (yield from self._until_served(requests.write, self._contactable)):
             return False
         self._longest_wait = max(self._longest_wait, self._now - self._changed_at)
-        if not scene.keeps_key:  # A new leader's first entry replaces stranded ones, so it must stay visible.
+
+        # A new leader's first write replaces the stranded ones. Move on to another key, so that it stays readable.
+        if not scene.keeps_key:
             requests.change_key()
         writers = islice(cycle(self._serving), scene.writes - 1)
         yield from self._await_requests([requests.write(server, self._short_timeout) for server in writers])
-        for server in self._absent:  # It may still believe that it leads. Its read stays open when it returns.
+
+        # An absent server may still believe that it leads. The read stays open when the server returns.
+        for server in self._absent:
             requests.read(server, None)
         yield from self._sleep(requests.latency + search_tuning.MIN_TIMEOUT_NS)
         return True
@@ -147,6 +153,7 @@ class ChurnController(SteppedController):
         def is_served() -> bool:
             return any(attempt.has_succeeded for attempt in attempts)
 
+        # Servers that have served since the last change come first. Each has at most one open attempt.
         for server in cycle(sorted(servers, key=lambda name: name not in self._serving)):
             if is_served() or self._now >= started_at + self._max_wait:
                 break
@@ -158,7 +165,10 @@ class ChurnController(SteppedController):
         return is_served()
 
     def _send_pending_reads(self) -> Steps:
-        """Send pending reads. A second round covers keys on which servers differed, and clients that reconnected."""
+        """Read each key at the servers where it has not been read since its last write.
+
+        A second round covers keys on which servers differed, and clients that reconnected.
+        """
         for _ in range(2):
             reads = (self._requests.read_pending(server, self._short_timeout) for server in self._contactable)
             yield from self._await_requests([read for batch in reads for read in batch])
@@ -194,14 +204,15 @@ class ChurnController(SteppedController):
 
     def _await_trigger(self, scene: Scene) -> Steps:
         """Wait until a server is elected or commits. A commit needs a write, which goes to the likely leader."""
-        count = self.packet_count
+        packet_count = self.packet_count
         yield from self._find_leader() if scene.writes else self._sleep(search_tuning.BACKLOG_DRAIN_NS)
-        count.begin(scene.packets, self._present, self._now, scene.ends_at)
+        packet_count.begin(scene.packets, self._present, self._now, scene.ends_at)
         deadline = self._now + self._election_timeout
-        while not count.is_complete and self._now < deadline:
-            if scene.writes or (scene.ends_at == "response" and count.first_speaker):
-                self._write_at(self._leader if scene.writes else count.first_speaker)
-            yield Until(self._now + search_tuning.PROBE_GAP_NS, lambda: count.is_complete)
+        while not packet_count.is_complete and self._now < deadline:
+            # In an election, the likely winner is the first server that sent any packet (`first_speaker`).
+            if scene.writes or (scene.ends_at == "response" and packet_count.first_speaker):
+                self._write_at(self._leader if scene.writes else packet_count.first_speaker)
+            yield Until(self._now + search_tuning.PROBE_GAP_NS, lambda: packet_count.is_complete)
         yield from self._sleep(search_tuning.INSTANT_NS)
         self._leader = self._acting_leader(scene)
 
@@ -218,7 +229,7 @@ class ChurnController(SteppedController):
         return max(self._present, key=lambda name: (self._is_leader(name), name == self.packet_count.first_sender))
 
     def _count_in_writes(self, packets: int) -> Steps:
-        """A whole scene ends in the middle of two further operations."""
+        """Start a write at the leader and one more request, and wait for this many packets between servers."""
         yield from self._find_leader()
         if serving := sorted(self._serving, key=lambda name: name == self._leader):  # The leader sorts last.
             self._requests.write(serving[-1], None)
@@ -226,7 +237,10 @@ class ChurnController(SteppedController):
         yield from self._await_packets(packets, self._short_timeout)
 
     def _count_in_election(self, packets: int) -> Steps:
-        """Count packets in an election, which the first sender began. If the leader stayed, count in a catch-up."""
+        """Wait for this many packets of an election, or of a catch-up if the leader stayed.
+
+        The first server to send in an election is taken for the new leader.
+        """
         if self._leader in self._absent:
             yield from self._sleep(search_tuning.BACKLOG_DRAIN_NS)
         yield from self._await_packets(packets, self._election_timeout)
@@ -251,19 +265,22 @@ class ChurnController(SteppedController):
         yield from self._sleep(search_tuning.INSTANT_NS)
 
     def _change_majority(self, scene: Scene) -> None:
-        """Remove one server of the last packet. An absent server may return first, and a server may restart."""
+        """Take away the sender or the receiver of the last packet, after any return and restart."""
         leader, follower = self._last_packet_servers()
         departing, survivor = (leader, follower) if scene.leaves == "leader" else (follower, leader)
         self._requests.drop_unsent()
         self._changed_at = self._now
         returning = self._make_room(scene)
         self._restart(scene, survivor, returning)
+
+        # Use the scene's fault type (`by`) if the fault model allows it, and otherwise a partition.
         fault_type = (
             scene.by if scene.by != "partition" and self._may_stop_another(scene.by, returning) else "partition"
         )
         shape = "isolate" if fault_type == "partition" else ""
         self._absent[departing] = self._inject(family=fault_type, shape=shape, on=departing, lasts=UNTIL_UNDONE)
         self._strand_writes(scene, departing)
+
         packets = len(self.packet_count.packets)
         ending = scene.ends_at if self.packet_count.is_complete else "packets"
         self.changes.append(QuorumChange(packets, bool(scene.writes), departing, fault_type, returning, ending=ending))
@@ -282,7 +299,10 @@ class ChurnController(SteppedController):
         return sorted(talkers, key=lambda name: name != self._leader)[:2]
 
     def _may_stop_another(self, fault_type: DepartureFault, returning: str) -> bool:
-        """Whether the fault model allows it. A paused server is back at once, a killed one is not."""
+        """Whether the fault model allows one more killed or paused server.
+
+        The `returning` server runs at once if it was paused, but still counts as stopped if it was killed.
+        """
         servers = self.packet_count.servers
         # A server with `start_attempts` is still starting, and a `blocked` one is paused.
         stopped = [
@@ -294,11 +314,13 @@ class ChurnController(SteppedController):
 
     def _restart(self, scene: Scene, survivor: str, returning: str) -> None:
         """Inject the scene's restart if all servers are running. The fault model counts one as down until it serves."""
-        on = {"nobody": "", "survivor": survivor, "absent": returning, "all": "all"}[scene.restarts]
+        target = {"nobody": "", "survivor": survivor, "absent": returning, "all": "all"}[scene.restarts]
         servers = self.packet_count.servers.values()
-        if on and all(server.up and not server.start_attempts and not server.blocked for server in servers):
+        if target and all(server.up and not server.start_attempts and not server.blocked for server in servers):
             family, delay = ("power", search_tuning.INSTANT_NS) if scene.loses_power else ("kill", 0)
-            self._last_restart = self._inject(family=family, on=on, delay=delay, lasts=search_tuning.QUICK_RESTART_NS)
+            self._last_restart = self._inject(
+                family=family, on=target, delay=delay, lasts=search_tuning.QUICK_RESTART_NS
+            )
 
     def _bring_all_back(self) -> Steps:
         self._outbox += map(Undo, self._absent.values())

@@ -1,4 +1,7 @@
-"""Runs crash-point injection. *Moves* drive servers into rare phases, where `CrashPointSelector` stops them.
+"""Runs crash-point injection, which kills a server or cuts its power just before a file operation (a *crash point*).
+
+Many file operations occur only in rare situations, such as a compaction or a catch-up. This controller provokes them
+with *moves*, one method each. Meanwhile, `CrashPointSelector` decides independently where to stop a server:
 
     moves    depose ────── idle ── burst ─────── restart ──── lag ─────── depose …
     selector       kill kill    kill   power kill       kill         kill
@@ -6,8 +9,8 @@
 Moves need no knowledge of the server. Each starts once all servers are ready and all clients were served. If that does
 not happen, the fault phase ends, so that no further fault repairs the system or hides the cause.
 
-`aim.moves` is one round of moves, and `aim.most` the maximum number of faults at crash points. `test.rules` differs
-from the current behavior only in replays of earlier releases.
+Moves are coroutines (stepped.py): `yield Until(time, condition)` waits for whichever comes first. The flags in
+`test.rules` are false only in replays of earlier releases.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -94,24 +97,27 @@ class CrashPointController(SteppedController):
         yield from self._await_recovery()
 
     def _moves(self) -> Iterator[Move]:
-        """The last restart shows damage that a server notices only when it reads its files again."""
+        """Repeat `aim.moves` for a few rounds, or until the selector has injected its limit of `aim.most` faults.
+
+        A final restart shows damage that a server notices only when it reads its files again.
+        """
         selector = self.selector
         for _ in range(MAX_MOVE_ROUNDS if self._aim.most else 1):
-            before = len(selector.faults)
+            faults_before = len(selector.faults)
             yield from (move for move in self._aim.moves if not (selector.faults and selector.is_done))
-            if len(selector.faults) - before < MIN_FAULTS_PER_ROUND:
+            if len(selector.faults) - faults_before < MIN_FAULTS_PER_ROUND:
                 selector.level += 1  # Also admit crash points that were tried more often, or are less promising.
         if selector.faults and "restart" in self._aim.moves:
             yield "restart"
 
     def _await_recovery(self) -> Steps:
         """Wait at least a second after the last fault, and then until the system has recovered or time runs out."""
-        last = self._disturbed_at
-        yield Until(last + SECOND)
+        disturbed_at = self._disturbed_at
+        yield Until(disturbed_at + SECOND)
         # Let the restarted server get back to the step in which it was stopped.
-        yield Until(last + REJOIN_NS, lambda: not self.selector.interrupted_step)
-        yield Until(last + self._max_wait, lambda: self._disturbed_at != last or self._has_recovered())
-        if self._disturbed_at != last:
+        yield Until(disturbed_at + REJOIN_NS, lambda: not self.selector.interrupted_step)
+        yield Until(disturbed_at + self._max_wait, lambda: self._disturbed_at != disturbed_at or self._has_recovered())
+        if self._disturbed_at != disturbed_at:  # Another fault began or ended meanwhile, so start over.
             yield from self._await_recovery()
 
     def _has_recovered(self) -> bool:
@@ -148,7 +154,10 @@ class CrashPointController(SteppedController):
             yield from self._sleep(SECOND)
 
     def _wait(self) -> Steps:
-        """`_idle` without the skipped time. The later faults and requests keep their numbers and their times."""
+        """Replace `_idle` in a control run, which tests whether a failure needs the time skip.
+
+        It imitates `_idle` in all else, so that later faults and requests keep their ids and times.
+        """
         next(self._unit_ids)
         self._requests.read_all()
         self._disturbed_at = self._now
@@ -158,11 +167,11 @@ class CrashPointController(SteppedController):
 
     def _oversleep(self) -> Steps:
         """In a control run, skip all the time while a server is down, so that all its data is old when it starts."""
-        stop = self._aim.at_changes or "power"  # the fault type used at crash points before file changes
+        fault_type = self._aim.at_changes or "power"  # the fault type used at crash points before file changes
         self._inject(
-            family=stop,
+            family=fault_type,
             on=self._leader() or self._server_names[0],
-            delay=INSTANT_NS if stop == "power" else 0,
+            delay=INSTANT_NS if fault_type == "power" else 0,
             lasts=2 * DOWNTIME_NS,
         )
         yield from self._sleep(DOWNTIME_NS)
@@ -193,20 +202,20 @@ class CrashPointController(SteppedController):
         if len(self._server_names) < 3:
             return
         follower = [name for name in self._server_names if name != self._leader()][-1]
-        away = self._inject(family="kill", on=follower, lasts=UNTIL_UNDONE)
+        kill_id = self._inject(family="kill", on=follower, lasts=UNTIL_UNDONE)
         yield from self._burst()
         if "idle" in self._aim.moves:
             yield from self._idle()
         elif "wait" in self._aim.moves:
             yield from self._wait()
-        self._outbox.append(Undo(away))
+        self._outbox.append(Undo(kill_id))
         yield from self._sleep(SECOND)
 
     def _depend(self) -> Steps:
-        """The cluster must rely on the server that was stopped last, so that the others cannot hide its damage.
+        """Make the cluster rely on the server that was stopped last, so that the others cannot hide its damage.
 
-        With three servers: it takes writes together with one partner. Then that partner is cut off, the third server
-        comes back, and the survivor restarts. Only its files have those writes now.
+        For example, that `survivor` is n1. It takes writes with n3 (`partners`) while n2 (`behind`) is cut off. Then n3
+        is cut off, n2 returns, and n1 restarts. Within the new majority, only n1's files have those writes.
         """
         survivor = self.selector.last_server
         if len(self._server_names) < 3 or not survivor:
@@ -214,8 +223,10 @@ class CrashPointController(SteppedController):
         others = [name for name in self._server_names if name != survivor]
         behind = others[: len(others) // 2]
         partners = others[-(len(others) // 2) :]
+
         first_partition = self._inject(family="partition", shape="isolate", on=",".join(behind), lasts=UNTIL_UNDONE)
         yield from self._await_successes(BURST_OPERATIONS // 5)
+
         second_partition = self._inject(family="partition", shape="isolate", on=",".join(partners), lasts=UNTIL_UNDONE)
         self._outbox.append(Undo(first_partition))
         for _ in range(2):  # The first restart may only repair or remove files, and the second finds what is left.

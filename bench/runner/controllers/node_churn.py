@@ -1,11 +1,13 @@
-"""Adapts quorum churn (churn.py) to Python nodes and asyncio services.
+"""Adapts quorum churn, which keeps changing the majority, to Python nodes and asyncio services. Read churn.py first.
 
 Their clients choose a server themselves and retry, so a request cannot target a server. However, the simulator sees
-what each handler sends. A scene can therefore end just as a server is elected or commits, before its peers know.
+what each handler sends, so a server can be cut off just as it is elected or commits, before its peers know.
 
-A *scene* is one step, at whose end a server leaves the majority and an absent one returns. `scene.writes` is 0 if the
-step does not wait for service. Its flags (nemesis/scene.py) each enable one method here, such as `races` for `_race`.
-An *armed* fault waits for a trigger event. A request timeout of None means the test's timeout.
+`_run_scene` performs one such change, a *scene*. For example, `Scene(races=True, ends_at="broadcast", hides=True)`
+makes several servers start an election at once, isolates the winner as it announces itself, and then cuts it off from
+the clients too. `scene.writes` is 0 if the scene does not first wait for service.
+
+Read `yield from` as `await`. A request timeout of None means the test's timeout.
 """
 
 from collections.abc import Mapping, Sequence
@@ -25,7 +27,7 @@ from .interface import Until
 from .stepped import UNTIL_UNDONE, Steps
 
 _SIDE_FAULT_NS: Final = UNTIL_UNDONE - 1
-"""The duration of other faults that the controller ends. Only one fault per scene lasts `UNTIL_UNDONE`."""
+"""Like `UNTIL_UNDONE`, for faults other than a departure. The shrinker counts scenes by that exact duration."""
 
 
 class NodeChurnController(ChurnController):
@@ -72,7 +74,7 @@ class NodeChurnController(ChurnController):
         return True
 
     def _complete(self, request: TargetedRequest) -> Attempt:
-        """One request at a time reuses one client, which already knows the leader."""
+        """Wait for the request. Sending one at a time reuses one client, which already knows the leader."""
         yield Until(self._now + self._max_wait, lambda: request.is_over)
         self._requests.drop_unsent()
         return request.has_succeeded
@@ -92,7 +94,7 @@ class NodeChurnController(ChurnController):
         self._requests.write(self._contact, None)
 
     def _strand_writes(self, scene: Scene, departing: str) -> None:
-        """These writes go to the server that their clients know, which is usually the one that has just left."""
+        """Start writes that should not commit: clients usually send them to the server that has just left."""
         idle = self._clients - self._requests.in_flight
         for _ in range(min(scene.stranded, idle - search_tuning.SPARE_CLIENTS)):
             self._start_write(scene)
@@ -103,17 +105,22 @@ class NodeChurnController(ChurnController):
     # The faults
 
     def _run_scene(self, scene: Scene) -> Steps:
+        # 1. Cause traffic, and set up the faults that act on it.
         self._set_message_faults(scene.message_faults)
         if scene.races:
             yield from self._race()
         else:
             self._start_requests(scene)
-        armed = self._apply_rule(scene)
+        armed_fault_ids = self._apply_rule(scene)
         if scene.interrupts_writes:
-            armed.append(self._arm_kill_between_writes())
+            armed_fault_ids.append(self._arm_kill_between_writes())
+
+        # 2. Wait for the packet that ends the scene.
         yield from self._await_ending(scene)
-        self._outbox += map(Undo, armed)
+        self._outbox += map(Undo, armed_fault_ids)
         self._leader = self._acting_leader(scene)
+
+        # 3. Change the majority.
         if scene.loses_quorum:
             yield from self._lose_quorum()
         if scene.splits and self._minority_size >= 2:
@@ -134,7 +141,7 @@ class NodeChurnController(ChurnController):
         self._strand_writes(scene, leader)
 
     def _make_room(self, scene: Scene) -> str:
-        """Servers that left together return together."""
+        """Bring a server back if necessary, along with any that left with it in a `_split`."""
         before = dict(self._absent)
         returning = super()._make_room(scene)
         self._absent = {name: fault for name, fault in before.items() if fault != before.get(returning)}
@@ -158,7 +165,10 @@ class NodeChurnController(ChurnController):
                 )
 
     def _await_ending(self, scene: Scene) -> Steps:
-        """Keep a write in flight, because a client may give up during an election and leave nothing to commit."""
+        """Wait up to one failover time for the packet that ends the scene.
+
+        A write is kept in flight, because a client may give up during an election and leave nothing to commit.
+        """
         self.packet_count.begin(scene.packets, self._present, self._now, scene.ends_at)
         for _ in range(search_tuning.WRITE_ATTEMPTS):
             yield Until(
@@ -171,7 +181,11 @@ class NodeChurnController(ChurnController):
         yield from self._sleep(search_tuning.INSTANT_NS)
 
     def _apply_rule(self, scene: Scene) -> list[int]:
-        """Start the scene's standing rule. Returns the faults that end with the scene."""
+        """Start the extra fault that `scene.rule` names. Return the ids of the faults to undo when the scene ends.
+
+        "restart" restarts servers just after they send one class of reply, such as a vote. "redeliver" repeats old
+        replies of that class, and "admin" requests an administrative operation.
+        """
         # The scene has an index into the reply classes seen so far. The result is "" if there are none yet.
         message_class = self.packet_count.reply_class(scene.reply_class)
         self._redeliver(message_class if scene.rule == "redeliver" else "")
@@ -184,7 +198,10 @@ class NodeChurnController(ChurnController):
         return []
 
     def _redeliver(self, message_class: str) -> None:
-        """The fault outlasts its scene if the next has the same rule: it knows only the messages since its start."""
+        """Redeliver old messages of this class only, or of none for "".
+
+        An active fault for the class is kept, because a new one would not know the earlier messages.
+        """
         if message_class in self._redeliveries:
             return
         self._outbox += map(Undo, self._redeliveries.values())
@@ -208,7 +225,7 @@ class NodeChurnController(ChurnController):
         return self._arm_kill(Trigger(moment="writes", node=servers, n=search_tuning.RARE_WRITES, after=self._now))
 
     def _arm_kill(self, trigger: Trigger) -> int:
-        """The server is back at once, so the messages on their way still reach it."""
+        """Kill the server at which the trigger fires. It is back at once, so messages in flight still reach it."""
         fault = Fault(
             unit=next(self._unit_ids), family="kill", on="trigger", at=trigger, lasts=search_tuning.INSTANT_NS
         )

@@ -1,19 +1,20 @@
-"""Runs outages: faults during which the run waits for a failover (nemesis/planning/outages.py).
+"""Runs outages: faults that take a server away until another one has taken over (nemesis/planning/outages.py).
 
-    calm ──▶ (onset) ──▶ away ──▶ recovery
+The failover time is not known in advance, so an outage advances through stages as the system reacts. For example:
 
-The calm lasts until clients were served. The server is then away until shortly after a failover, or until the fault's
-maximum duration. If the test has few operations, they are spread over these stages. Other faults may wait for the
-trigger events `outage`, `failover` and `return` (nemesis/planning/combinations.py). An outage that is triggered by a
-`return` normally skips the calm.
+    calm       Clients work until 8 operations have succeeded. Then the leader is killed.
+    onset      Only in real time: the fault is starting. Clients keep working, because in a running cluster
+               their operations may be the only sign that it has.
+    away       A new leader appears after 4 s. The fault continues for half as long again, or for the fault's
+               `linger` if that is longer. Without a failover, or with `linger=0`, it runs for its full duration.
+    recovery   The server is back. In a simulation, it gets a third of its downtime to rejoin.
 
-In real time, a fault takes a while to start, and in a running cluster it counts only once a symptom appears. Clients
-keep working during this onset, because their operations may be the only sign of the fault.
+A test has a limited number of operations, which clients could use up before the failover. Each stage therefore slows
+them down, and keeps a `reserve` for the later stages. The fractions below are tuning choices: a larger reserve tests
+the later stages more, and the current one less.
 
-A fault's `linger` is how long it continues after the failover; with 0, it ignores failovers. A test is `open_ended` if
-the user set no time, and `is_counted` if the user set a number of operations instead. The plan's `Outline` has the
-length of the fault phase (`time`), the time within which the system's timers expire (`scale`), and the fraction of the
-operations reserved for other faults (`for_schedule`).
+`OutageController` starts and ends the faults, `Outage` tracks the current one, and `OutageRequests` applies the pace.
+Other faults can be triggered by an outage's start, its failover or the server's return (outage_triggers.py).
 """
 
 from collections.abc import Sequence
@@ -58,14 +59,19 @@ class Stage:
     reserve: int
 
     def next_operation_at(self, last: int, left: int) -> int:
-        """The earliest time of the operation after the one at the time `last`, if `left` operations are left."""
-        steps = max(0, left - self.reserve) + 1
-        even_gap = (self.end - last) // steps
+        """Return the earliest time of the next operation. The previous one began at `last`, and `left` remain.
+
+        The operations above the reserve are spread up to `end`. With 99 of them and 10 s to go, the gap is 100 ms. If
+        `since` was only 40 ms before `last`, it is 10 ms instead (`GAP_GROWTH`).
+        """
+        gap_count = max(0, left - self.reserve) + 1
+        even_gap = (self.end - last) // gap_count
         if self.since is None or even_gap <= 0:
             return last + even_gap
         elapsed = max(last - self.since, MILLISECOND)
-        growth: float = (1 + (self.end - last) / elapsed) ** (1 / steps) - 1  # the least that reaches the end
-        return last + min(even_gap, int(elapsed * max(GAP_GROWTH, growth)))
+        # Solves `elapsed * (1 + min_growth) ** gap_count == elapsed + time to go`, so that the operations last.
+        min_growth: float = (1 + (self.end - last) / elapsed) ** (1 / gap_count) - 1
+        return last + min(even_gap, int(elapsed * max(GAP_GROWTH, min_growth)))
 
 
 @dataclass(frozen=True)
@@ -90,8 +96,8 @@ def recovery_time(downtime: int) -> int:
 class OutageController:
     """A `FaultController` that runs a plan's outages one at a time, with the faults that they trigger.
 
-    The fault phase lasts for the outline's time, plus the outages if the test is `open_ended`. If the test
-    `is_counted`, it continues until no operation has succeeded for the test's `time`.
+    The fault phase lasts for `outline.time`. If the user set no time (`test.open_ended`), outages extend it. If they
+    set a number of operations instead (`test.is_counted`), it continues until none has succeeded for `test.time`.
 
     Attributes:
         total_duration: The duration of all finished outages.
@@ -114,7 +120,6 @@ class OutageController:
         self._triggers = OutageTriggers(plan)
         self._next_outage: Fault | None = None
         self._last_request_at = 0
-        """The time of the last request."""
         self._end = outline.time
         self._is_counted = test.is_counted
         self._extended_end = 0  # In a counted test, the last success plus the test's time.
@@ -173,6 +178,7 @@ class OutageController:
         lasts = fault.lasts if unit.nodes or unit.grudge else 0  # A fault that hit no node or link ends at once.
         if self._has_missed_failover:
             lasts = min(lasts, fault.linger)
+        # Under the user's time limit, an outage gets half of the remaining time, but at least its `linger`.
         max_duration = lasts if self._test.open_ended else max(fault.linger, (self._end - now) // 2)
         self._is_shortened = max_duration < lasts
         self.current.begin(unit, now, min(lasts, max_duration), self._operations_left)
@@ -200,6 +206,7 @@ class OutageController:
             "recovery", None, self._wake_at, self._operations_left // 3 if outage.was_noticed else self._operations_left
         )
         if self._test.open_ended:
+            # Give the other faults back the time that the outage and its recovery took, apart from the `linger`.
             self._end += max(0, self._wake_at - outage.start - outage.fault.linger)
 
     def crashed(self, ignore_reason: str) -> None:
@@ -227,7 +234,7 @@ class OutageController:
         return max(0, self._unused_operations - self._reserved_operations)
 
     def _reserve(self) -> None:
-        """Give the next outage an equal share of the operations that the schedule does not need."""
+        """Give the next outage an equal share of the operations. Other faults keep the fraction `for_schedule`."""
         if self._outline.for_schedule is not None:
             for_outages = max(0, self._unused_operations - int(self._outline.for_schedule * self._test.operations))
             self._reserved_operations = self._unused_operations - for_outages // max(1, self._remaining_outages)
@@ -259,7 +266,7 @@ class OutageController:
                 self._wake_at = now + delay
                 return []
             return self._inject(now)
-        # The recovery is over.
+        # The recovery is over. An outage that this one's return has triggered normally skips its calm.
         following = self._next_outage
         self.current = self._next_outage = None
         if following is None:
@@ -294,6 +301,7 @@ class OutageController:
         unit = outage.fault.unit
         if outage.has_failed_over or self._has_missed_failover or not waited or not outage.fault.linger:
             return
+        # `in_outage`: another outage triggered this one. `scale` is the time within which the system's timers expire.
         if outage.fault.in_outage or (self._is_one_of_many and (self.finished_count or waited <= self._outline.scale)):
             return  # The servers that remained may have had no reason to take over, or been unable to.
         self._has_missed_failover = True
@@ -356,7 +364,7 @@ class Outage:
         self._writes = 0
         """The number of writes that have succeeded since the failover."""
         self._unserved: dict[int, tuple[int, str]] = {}
-        """For each thread, the time and the f of its first operation that no success has followed."""
+        """For each thread still waiting for a success in the `away` stage: its first attempt's time and type."""
 
     @property
     def was_noticed(self) -> bool:
@@ -364,7 +372,7 @@ class Outage:
         return self.has_failed_over or bool(self._unserved)
 
     def may_begin(self, left: int) -> bool:
-        """Whether clients were served, or have tried for long enough."""
+        """Whether the calm is over: enough operations succeeded, or only the reserve is `left`."""
         return self._successes >= MIN_SUCCESSES or left <= self.stage.reserve
 
     def take_start_delay(self) -> int:
@@ -381,8 +389,8 @@ class Outage:
         self.start = now
         self.by_roles = unit.deposes
         # An outage that hit the leader `deposes` it. A short one then saves more operations for after the failover.
-        saves = self._short_outage is not None and unit.deposes
-        self.stage = Stage("away", now, now + lasts, 3 * left // 5 if saves else left // 4)
+        saves_operations = self._short_outage is not None and unit.deposes
+        self.stage = Stage("away", now, now + lasts, 3 * left // 5 if saves_operations else left // 4)
 
     def failed_over(self, now: int, left: int) -> None:
         """Reschedule the end after a failover.
@@ -413,19 +421,23 @@ class Outage:
             self._latency = completion.time - op.time
             self._succeeded(update.thread, op.f, completion.time or op.time, left)
 
-    def _succeeded(self, thread: int, f: str, now: int, left: int) -> None:
+    def _succeeded(self, thread: int, f: str, now: int, operations_left: int) -> None:
         self._successes += 1
         if self.stage.name == "calm":
+            # Restart with small gaps, so that the calm of a working system ends quickly.
             self.stage = Stage("calm", now, self.stage.end, self.stage.reserve)
+
         if self.stage.name == "away" and self.has_failed_over and f not in READS:
             self._writes += 1
             if self._short_outage is not None and self._writes == self._short_outage.writes:
-                self.stage = Stage("away", None, now, left)  # End the outage now.
-        since, first = self._unserved.get(thread, (now, f))
-        if f in READS and first not in READS:
+                self.stage = Stage("away", None, now, operations_left)  # End the outage now.
+
+        # Without roles, a success counts as a failover if this client and a majority of all were stalled until now.
+        waiting_since, waiting_f = self._unserved.get(thread, (now, f))
+        if f in READS and waiting_f not in READS:
             return  # A server may serve reads without a leader.
-        if not self.by_roles and now - since >= STALL_NS:
-            stalled = sum(now - time >= STALL_NS for time, _ in self._unserved.values())
-            if 2 * stalled > self._clients:
-                self.failed_over(now, left)
+        if not self.by_roles and now - waiting_since >= STALL_NS:
+            stalled_clients = sum(now - time >= STALL_NS for time, _ in self._unserved.values())
+            if 2 * stalled_clients > self._clients:
+                self.failed_over(now, operations_left)
         self._unserved.pop(thread, None)

@@ -1,8 +1,12 @@
 """The fault schedule's clock. It pauses while faults must wait, which delays all later faults equally.
 
-Faults wait during an outage (outage.py), and in real time until clients are served again (`FaultPacer`).
-
 For example, after a pause from 2 s to 5 s, a fault scheduled at 4 s starts at 7 s on the runtime's clock.
+
+The clock pauses for two reasons:
+
+- An outage is in progress: a fault that lasts until a failover, however long that takes (outage.py).
+- In real time, `FaultPacer` finds that clients were served too little. At `limit`, the caller ends all faults and calls
+  `wait_for_service`. The clock resumes once `succeeded` has reported enough service.
 """
 
 from typing import Final
@@ -80,12 +84,13 @@ class PlanClock:
             self._pacer.end(self._time_without_outages)
 
     def succeeded(self, upcoming: int | None) -> None:
-        """An operation has succeeded. If that ends a wait, the clock catches up as far as the `upcoming` fault."""
+        """Record a successful operation. `upcoming` is the schedule time of the next fault, if there is one."""
         if self._pacer is None or self._outages.is_server_away:
             return
-        has_waited = self._pacer.waiting
+        was_waiting = self._pacer.waiting
         self._pacer.record_success(self._time_without_outages)
-        if has_waited and not self._pacer.waiting and upcoming is not None:
+        if was_waiting and not self._pacer.waiting and upcoming is not None:
+            # The wait is over. Make up for lost time by jumping to the next fault, but not past the runtime's clock.
             self._delay -= max(0, min(self._delay, upcoming - self.time))
 
     @property

@@ -1,14 +1,17 @@
-"""Runs scenarios (nemesis/planning/scenarios.py): their outages in sequence, and the client requests.
-
-    faults                ▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓                         ▓▓▓▓▓▓▓
-                          outage        failover       return
-    clients   round  read all  write      round        round     read all  write
-
-The next outage begins only when clients were served again. Otherwise it might repair a system that is stuck.
-The requests of clients never depend on a fault that has not begun, so that a further fault changes nothing before it.
+"""Runs scenarios: sequences of outages, with a few well-timed client requests (nemesis/planning/scenarios.py).
 
 An *outage* takes servers away until a failover, and then for its `linger`; with 0, for its whole duration. In a
-*round*, one client reads and writes a key, and then others (*witnesses*) read it.
+*round*, one client reads and writes a key, and then others (*witnesses*) read it. For example:
+
+    faults                         ▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓                      ▓▓▓▓▓▓▓
+                                   outage    failover  return
+    clients   round  read all  write  write  round           round  read all  write
+
+The next outage begins only when clients were served again. Otherwise it might repair a system that is stuck. The
+requests never depend on a fault that has not begun, so that a further fault changes nothing before it.
+
+Start at `_run_steps`, a coroutine that `actions` resumes. `yield Until(time, condition)` waits for whichever comes
+first. Calls such as `rounds.write(now)` only give the clients a task; `rounds.is_done` tells when it is finished.
 """
 
 from collections import deque
@@ -124,7 +127,7 @@ class ScenarioController:
         while True:
             random = stream(self._seed, "nemesis", "calm", stream_name)
             yield from self._calm(random)
-            if not self._rounds.is_done:
+            if not self._rounds.is_done:  # Clients were not served, which ends the fault phase.
                 return
             self._rounds.write(self._now, writes=self._writers)
             yield Until(self._now + 1 + int(random.random() * self._rounds.latency))  # into the middle of that write
@@ -174,6 +177,8 @@ class ScenarioController:
             start_traffic(start)
             yield Until(end, self._is_over)
             return
+
+        # Wait for the failover with few requests or none. If it is late, try a round.
         if traffic == "rest":
             rounds.rest(start)
         else:
@@ -182,11 +187,13 @@ class ScenarioController:
         if not self._has_failed_over_or_ended():
             rounds.round(self._now)
             yield Until(end, self._has_failed_over_or_ended)
+
+        # Test the new leader while the old one is still away.
         if self._has_failed_over and not self._is_over():
-            failover = self._now
-            rounds.round(failover)
-            yield Until(failover + self._scale // 2, lambda: rounds.is_done or self._is_over())
-            yield Until(failover + outage.linger if outage.linger else end, self._is_over)
+            failed_over_at = self._now
+            rounds.round(failed_over_at)
+            yield Until(failed_over_at + self._scale // 2, lambda: rounds.is_done or self._is_over())
+            yield Until(failed_over_at + outage.linger if outage.linger else end, self._is_over)
 
     def _is_current(self, unit: int) -> bool:
         return self._current is not None and self._current.fault.unit == unit

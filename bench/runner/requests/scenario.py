@@ -35,7 +35,9 @@ def plain_writes(calls: Calls) -> tuple[Callable[[], Request], ...]:
 
 
 class Rounds:
-    """A generator that works on one task at a time. A new task replaces the previous one.
+    """A request generator that works on one task at a time. The controller sets the task, for example with `round`.
+
+    A finished task becomes "rest", which sends any remaining witness reads and then nothing.
 
     `reads` has a read for each key, and `writes` are factories for plain writes. A request that must succeed is retried
     by another client after `pace`, and then at growing intervals up to `max_gap`. Times are in nanoseconds.
@@ -126,6 +128,7 @@ class Rounds:
                 return self._witness(context)
         step = self._required_request(context)  # The task is "read all" or "round".
         if isinstance(step, Request):
+            # Schedule the retry now, because a response may never come. A success resets both values.
             self._due, self._gap = context.now + self._gap, min(BACKOFF_FACTOR * self._gap, self._max_gap)
         return step
 
@@ -152,7 +155,7 @@ class Rounds:
         self._reader = None
 
     def _required_request(self, context: Context) -> Step:
-        """The request that has to succeed next."""
+        """Return the request that must succeed next. In a round, that is the key's read if needed, then its write."""
         if self._task == "read all":
             return next(iter(self._unread.values()))
         if self._writes and (read := self._unread.get(self._planned_write().key)):
@@ -166,7 +169,7 @@ class Rounds:
             self._reader = thread
             if self._task == "read all" and not self._unread:
                 self._task = "rest"
-        elif self._task == "round":
+        elif self._task == "round":  # Its write has succeeded, so only the witnesses remain.
             self._task = "rest"
             self._last_key = op.key
             self.latency = min(completion.time - op.time, self._pace)
