@@ -4,7 +4,7 @@ For example, after a pause from 2 s to 5 s, a fault scheduled at 4 s starts at 7
 
 The clock pauses for two reasons:
 
-- An outage is in progress: a fault that lasts until a failover, however long that takes (outage.py).
+- An outage is in progress: a fault that waits for a failover, so its length is not known in advance (outage.py).
 - In real time, `FaultPacer` finds that clients were served too little. At `limit`, the caller ends all faults and calls
   `wait_for_service`. The clock resumes once `succeeded` has reported enough service.
 """
