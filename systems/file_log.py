@@ -1,24 +1,20 @@
-"""Files and directories as a log of changes in a node's storage, so that a power cut can keep or lose each change.
+"""Models a file system as a log of changes, so that a simulated power failure can lose any that were not synced.
 
-The rules are those of fsync(2) and rename(2):
+Each change is one key in the node's key-value `Storage`. Files and directories have inode-like numbers:
 
-- A sync of a file makes its content durable, and not its name. A sync of a directory makes the names in it durable.
-- A rename is atomic: after a power cut the file has its old name or its new one.
-- A sync is a barrier (storage.py).
+    file = log.new_file()                            # 2, because the root directory is 1
+    log.name(Entry(ROOT, "data", file))              # stores the key "000000000001 names"
+    log.write(file, start=0, data=b"abc", size=3)    # stores "000000000002 2 0 3": file, start, size
+    log.to_sync(file)                                # returns only the second key, for the caller to make durable
 
-This module does no I/O. A runtime logs a program's file operations, and builds real files from the result:
+After a power failure, a new `FileLog` replays the surviving keys. Here the name "data" may be lost, because ROOT was
+never synced. The rules are those of fsync(2) and rename(2):
 
-    disk = Disk()
-    log = FileLog(NodeStorage(disk, "", sync=lambda: None))
-    file = log.new_file()
-    log.name(Entry(ROOT, "data", file))
-    log.write(file, start=0, data=b"abc", size=3)
-    disk.finish(disk.mark(log.to_sync(file)))
-    disk = after_kill(disk, "kill", draw)  # nemesis/injection/disk_after_kill.py
-    found = FileLog(NodeStorage(disk, "", sync=lambda: None))  # `tree` may lack the name: ROOT was not synced
+- A sync of a file makes its content durable, but not its name. A sync of a directory makes the names in it durable.
+- A directory update (`Names`), such as a rename, is atomic. It survives only with the earlier updates that it `needs`.
+- A change that follows a sync survives only if the synced changes do (storage.py).
 
-Each change has one storage key. A write's key, such as `000000000002 5 0 3`, holds the sequence number, the file, the
-offset and the new size. A directory update has a key such as `000000000001 names`.
+This module does no I/O. A runtime logs a program's file operations, and builds real files from the result.
 """
 
 from collections import defaultdict
@@ -98,6 +94,8 @@ class FileLog:
         names = Names(entries, needs)
         key = self._put("names", names)
         self.tree.apply(names)
+
+        # Record which later syncs will make this update durable.
         self._needs[key] = needs
         for entry in entries:
             self._unsynced[entry.directory].add(key)
@@ -129,18 +127,17 @@ class FileLog:
         self._needs.clear()
 
     def _earlier(self, entries: Sequence[Entry]) -> Iterator[str]:
-        """The changes of names that a file system writes before this one, so that no file is lost in a rename.
-
-        After `rename("log", "old")`, a new file "log" cannot be on the disk without the rename. A directory is removed
-        only after the files have left it, and a file enters a directory only after the directory has a path.
-        """
+        """Yield the keys of the updates that must reach the disk before this one, so that a rename loses no file."""
         is_move = len({entry.directory for entry in entries}) > 1
         for entry in entries:
+            # Changes of one name stay in order: a new "log" cannot be on the disk without `rename("log", "old")`.
             yield self._latest[entry.directory].get(entry.name, "")
             replaced = self.tree.find(entry.directory, entry.name)
-            if all(replaced != other.number for other in entries):  # It is removed, not just renamed.
+            # A directory is removed (not just renamed) only after its files have left it.
+            if all(replaced != other.number for other in entries):
                 yield from self._latest.get(replaced, {}).values()
-            if is_move and entry.number != GONE:  # The destination of the move. GONE marks the name that it removes.
+            # A file moves into another directory only after that directory has a path. The GONE entry is the source.
+            if is_move and entry.number != GONE:
                 yield from (self._latest[above].get(name, "") for above, name in self.tree.path_to(entry.directory))
 
     def _put(self, label: str, change: Names | bytes) -> str:

@@ -1,4 +1,9 @@
-"""ovsdb-server: the Raft-based database of Open vSwitch, accessed through JSON-RPC (RFC 7047)."""
+"""The adapter and client for ovsdb-server, the Raft-based database of Open vSwitch.
+
+A request is a JSON-RPC transaction (RFC 7047): a list of steps such as `{"op": "select", "table": "register", …}`, with
+one result for each. The tables `register` and `element` hold the workloads' data. `tick` prevents stale reads, and
+`done` prevents duplicate writes. `Refused` means that an operation had no effect, and `Unknown` that it may have one.
+"""
 
 import json
 import subprocess
@@ -162,23 +167,32 @@ class Session:
 
     def _compare_and_set(self, number: int, key: str, old: Value, new: Value) -> bool:
         where = [["key", "==", key]]
-        rows = [] if old is None else [{"value": old}]
-        wait = {"op": "wait", "table": "register", "where": where, "columns": ["value"], "until": "==", "rows": rows}
+        expected_rows = [] if old is None else [{"value": old}]
+        wait = {
+            "op": "wait",
+            "table": "register",
+            "where": where,
+            "columns": ["value"],
+            "until": "==",
+            "rows": expected_rows,
+        }
         put: dict[str, Any] = {"op": "insert", "table": "register", "row": {"key": key, "value": new}}
         if old is not None:
             put = {"op": "update", "table": "register", "where": where, "row": {"value": new}}
         # A `wait` with timeout 0 is an assertion: it aborts the transaction with "timed out" if the rows differ.
         results = self._once(number, {**wait, "timeout": 0}, put)
         if any(result and result.get("error") == "timed out" for result in results):
-            # The comparison failed on this server's local state, which may be stale. Confirm it through Raft.
-            earlier = _select("done", [["operation", "==", number]], ["operation"])
-            attempts, current, *_ = self._transact(
-                earlier, _select("register", where, ["value"]), DELETE_TICKS, INSERT_TICK
+            # The comparison failed, but only on this server's state. A read through Raft tells three cases apart:
+            # - The operation is in `done`: it succeeded, and only the server's retry of it failed.
+            # - The value is `old` after all: the server was stale, so False would be wrong.
+            # - Otherwise the value really differs.
+            select_done = _select("done", [["operation", "==", number]], ["operation"])
+            done, current, *_ = self._transact(
+                select_done, _select("register", where, ["value"]), DELETE_TICKS, INSERT_TICK
             )
-            # The value is `old` after all, so False would be wrong.
-            if not attempts["rows"] and current["rows"] == rows:
+            if not done["rows"] and current["rows"] == expected_rows:
                 raise Refused("another value, as this server sees it")
-            return bool(attempts["rows"])  # True if the comparison failed only in the server's retry of a commit.
+            return bool(done["rows"])
         _require_success(results)
         return True
 

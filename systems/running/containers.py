@@ -1,11 +1,16 @@
-"""Discovers a containerized cluster by querying its engine, given a compose file or a cluster file's recipe.
+"""Asks Docker or Podman (the *engine*) which containers form a running cluster, and which faults are safe for them.
 
-A *recipe* is the command that controls the servers, such as `docker compose`. A node's *target* is its service or
-container name.
+For a compose file with three etcd services and a web application, the result (`Found`) has the client "etcd", the three
+servers' addresses and containers, their login, and any risk of killing them. There are three entry points:
 
-There are three entry points: `of_compose_file`, `of_recipe` for a cluster file with a plain Docker or Podman recipe,
-and `through_shell` for one such as `ssh db1 docker`. The *extension* is a compose file's `x-splitbrain` section. An
-`Occupied` is a running container with its processes, and a `Member` is a container's id, name and client ports.
+- `of_compose_file` recognizes the servers by their programs. The file's *extension*, its `x-splitbrain` section, may
+  override the result with `keys` such as `client`, `nodes` and `password`.
+- `of_recipe` is for a cluster file (TOML). That file names each node's service or container (its *target*), and the
+  command that controls them (the *recipe*), such as `docker compose`.
+- `through_shell` does the same for a recipe that needs a shell, such as `ssh db1 docker`.
+
+A `Container` is the output of `docker inspect`. `Occupied` adds the processes of a running one, and `Member` keeps only
+its ID, name and client ports.
 """
 
 import json
@@ -81,6 +86,7 @@ def of_recipe(recipe: str, targets: Mapping[str, str], directory: Path) -> Found
             containers = [each for each in engine.inspect(ids.decode().split()) if each.label("oneoff") != "True"]
             return _of_targets(engine, targets, named(containers))
         containers = engine.inspect(targets.values())
+        # If the containers belong to a compose project, add its other containers.
         if project := next((each.label("project") for each in containers), ""):
             siblings = members_of(project, engine.inspect(engine.labelled(f"project={project}")))
             containers += [each for each in siblings if all(each.id != other.id for other in containers)]
@@ -129,9 +135,11 @@ def _keys(engine: Engine, path: Path, containers: Mapping[str, Container], alone
 def _of_project(engine: Engine, containers: Mapping[str, Container], keys: dict[str, Any], choice: str) -> Found:
     """Choose the client and the servers of a compose project. `keys` override the login found in containers."""
     services = keys.pop("services", None)
-    occupied = _occupied(engine, containers)
-    chosen = _of_services(occupied, services) if services else occupied
+    running = _occupied(engine, containers)
+    chosen = _of_services(running, services) if services else running
     keys["client"] = client = client_for(list(chosen.values()), choice or str(keys.get("client", "")))
+
+    # Use the servers that the user has listed, or else those that run the client's database.
     if isinstance(keys.get("nodes"), dict):
         targets = {node: target_of(str(keys.get("target", "")), node) for node in keys["nodes"]}
         try:
@@ -140,11 +148,12 @@ def _of_project(engine: Engine, containers: Mapping[str, Container], keys: dict[
             return Found(None, dict.fromkeys(VERBS, str(error)), keys)
     else:
         servers = {name: chosen[name] for name in servers_among(chosen, client)}
-        cluster = _of_programs(engine, servers, containers, occupied, client)
+        cluster = _of_programs(engine, servers, containers, running, client)
     assert cluster.containers is not None
     ids = {member.id for member in cluster.containers.servers.values()}
     return replace(
-        cluster, keys=login_of(engine, [each for each in containers.values() if each.id in ids], client) | keys
+        cluster,
+        keys=login_of(engine, [container for container in containers.values() if container.id in ids], client) | keys,
     )
 
 
@@ -166,31 +175,35 @@ def _of_programs(
 ) -> Found:
     """Describe a cluster whose addresses come from the ports on which the servers listen."""
 
-    def ports(each: Occupied) -> tuple[int, ...]:
+    def ports(running: Occupied) -> tuple[int, ...]:
         """Return a server's client port, all ports of a possible proxy, and none for other containers."""
-        if each in servers.values():
-            return (port_of(engine, each, client),)
-        if each.container.on_host or not may_be_proxy(each, client_named(client).port):
+        if running in servers.values():
+            return (port_of(engine, running, client),)
+        if running.container.on_host or not may_be_proxy(running, client_named(client).port):
             return ()
-        return tuple(engine.listening(each.container) or sorted(each.container.published))
+        return tuple(engine.listening(running.container) or sorted(running.container.published))
 
     ports_by_name = _at_once(ports, occupied)
     members = {
-        name: Member(each.container.id, each.container.name, ports_by_name[name]) for name, each in occupied.items()
+        name: Member(running.container.id, running.container.name, ports_by_name[name])
+        for name, running in occupied.items()
     }
+    # Prefer the address that is published on the host to the one inside the container network.
     nodes = {
-        name: each.container.published.get(ports_by_name[name][0])
-        or Address(each.container.name, ports_by_name[name][0])
-        for name, each in servers.items()
+        name: running.container.published.get(ports_by_name[name][0])
+        or Address(running.container.name, ports_by_name[name][0])
+        for name, running in servers.items()
     }
-    return _found(engine, {name: each.container for name, each in servers.items()}, members, all_containers, nodes)
+    return _found(
+        engine, {name: running.container for name, running in servers.items()}, members, all_containers, nodes
+    )
 
 
 def _of_targets(engine: Engine, targets: Mapping[str, str], containers: Mapping[str, Container]) -> Found:
     """Describe a cluster whose nodes and addresses a file lists."""
     servers = {}
     for node, target in targets.items():
-        matches = [each for name, each in containers.items() if name == target or each.is_called(target)]
+        matches = [candidate for name, candidate in containers.items() if name == target or candidate.is_called(target)]
         if not matches:
             hint = (
                 f"found {', '.join(containers)}"
@@ -199,10 +212,12 @@ def _of_targets(engine: Engine, targets: Mapping[str, str], containers: Mapping[
             )
             raise UsageError(f"the engine has no container for {target} ({hint})")
         servers[node] = matches[0]
-    others = _occupied(engine, {name: each for name, each in containers.items() if each not in servers.values()})
+    others = _occupied(
+        engine, {name: candidate for name, candidate in containers.items() if candidate not in servers.values()}
+    )
     # Leave proxies out, because clients may need them.
-    non_proxies = {name: each.container for name, each in others.items() if not each.runs(PROXIES)}
-    members = {name: Member(each.id, each.name) for name, each in (non_proxies | servers).items()}
+    non_proxies = {name: candidate.container for name, candidate in others.items() if not candidate.runs(PROXIES)}
+    members = {name: Member(candidate.id, candidate.name) for name, candidate in (non_proxies | servers).items()}
     return _found(engine, servers, members, containers, {})
 
 
@@ -213,7 +228,12 @@ def _found(
     all_containers: Mapping[str, Container],
     nodes: Mapping[str, Address],
 ) -> Found:
-    ended = {name: each for name, each in all_containers.items() if not each.runs and each not in servers.values()}
+    """Assemble the result. `members` has the servers, and the other running containers to record."""
+    ended = {
+        name: container
+        for name, container in all_containers.items()
+        if not container.runs and container not in servers.values()
+    }
     containers = Containers(
         engine=engine.command,
         project=next(iter(servers.values())).label("project"),
@@ -221,7 +241,7 @@ def _found(
         others={name: member for name, member in members.items() if name not in servers},
         ended=tuple(ended),
     )
-    failed = ", ".join(name for name, each in ended.items() if each.described["State"]["ExitCode"])
+    failed = ", ".join(name for name, container in ended.items() if container.described["State"]["ExitCode"])
     notes = (f"{failed}: it failed or was killed; if it is a server, start it before the test",) if failed else ()
     return Found(
         containers,
@@ -248,12 +268,12 @@ def _placements(engine: Engine, servers: Mapping[str, Container]) -> dict[str, P
         node: Placement(
             engine=engine.line,
             identity=identity,
-            id=each.id,
-            name=each.name,
-            networks={name: network.get("IPAddress", "") for name, network in each.networks.items()},
-            published={port: address.port for port, address in each.published.items()},
+            id=container.id,
+            name=container.name,
+            networks={name: network.get("IPAddress", "") for name, network in container.networks.items()},
+            published={port: address.port for port, address in container.published.items()},
         )
-        for node, each in servers.items()
+        for node, container in servers.items()
     }
 
 

@@ -1,8 +1,13 @@
-"""Builds a system under test for an existing cluster, from a URL, a cluster file or a compose file.
+"""Builds the `System` for a cluster that is already running, from a URL, a cluster file (TOML) or a compose file.
 
-All three are converted to the keys of a cluster file, from which `_cluster` builds the description. A *recipe* is the
-tool that controls the servers, such as `docker compose`, and a *target* is a node's name in that tool. `refusals` say
-why a fault cannot be injected. `kill_risk` is None only if kills were shown to be safe.
+1. The input is converted to the keys of a cluster file. For example, `etcd://a:2379` gives the `client` "etcd" and
+   the `nodes` `{"a:2379": "a:2379"}`.
+2. `_cluster` validates the keys, and works out the shell commands that inject faults. They derive from the `recipe`,
+   a tool such as `docker compose`, and the `target`, a node's name in that tool.
+3. `system_of` adapts the bundled system of the same database to these servers.
+
+In the resulting `RunningCluster`, `refusals` say why a fault cannot be injected, and `kill_risk` is None only if kills
+were shown to be safe. Its `masked` hides secrets in a text, and `unmasked` puts them back.
 """
 
 import json
@@ -123,8 +128,8 @@ def _toml(text: str) -> dict[str, Any]:
     data = tomllib.loads(text)
     if "client" not in data or not data.get("nodes"):
         raise UsageError('a cluster file needs client = "NAME" and [nodes] with name = "host:port"')
-    shell = ("commands", "recipe", "target")  # A shell expands the variables in these when it runs them.
-    return {key: value if key in shell else interpolated(value, os.environ) for key, value in data.items()}
+    shell_keys = ("commands", "recipe", "target")  # A shell expands the variables in these when it runs them.
+    return {key: value if key in shell_keys else interpolated(value, os.environ) for key, value in data.items()}
 
 
 def _url(url: str) -> dict[str, Any]:
@@ -176,7 +181,9 @@ def _cluster(source: str, directory: Path, data: Mapping[str, Any], found: Found
         kill_risk=Risk(UNSEEN),
         **times,
     )
-    # True unless the recipe is a plain Docker or Podman command and `{node}` is the target's only placeholder.
+
+    # Find the servers' containers. The engine can be run without a shell only if the recipe is a plain Docker or Podman
+    # command, and `{node}` is the target's only placeholder.
     needs_shell = not engine_of(file.recipe) or "{" in target_of(file.target, "")
     if file.recipe and needs_shell:
         cluster = _by_other_tool(cluster, file, found)
@@ -204,6 +211,7 @@ def _by_other_tool(cluster: RunningCluster, file: _File, found: Found | None) ->
         recipes_and_targets[node] = recipe, target
     try:
         if tool_of(file.recipe) == "kubectl":
+            # Pin the current context and namespace, so that a later switch cannot redirect the faults.
             options = pinning_options(next(iter(recipes_and_targets.values()))[0], directory)
             commands = commands_of(f"{file.recipe} {options}".strip(), file.target, file.commands)
             cluster = msgspec.structs.replace(cluster, commands=commands)
@@ -224,8 +232,8 @@ def _by_other_tool(cluster: RunningCluster, file: _File, found: Found | None) ->
 
 def _in_containers(cluster: RunningCluster, found: Found, custom: Mapping[str, str]) -> RunningCluster:
     """Add commands that act on the containers. Faults with `custom` commands are the user's responsibility."""
-    replaced = {*custom, *["kill"] * ("start" in custom)}  # A custom `start` makes the kill fault custom too.
-    refusals = {verb: reason for verb, reason in found.refusals.items() if verb not in replaced}
+    custom_verbs = {*custom, *["kill"] * ("start" in custom)}  # A custom `start` makes the kill fault custom too.
+    refusals = {verb: reason for verb, reason in found.refusals.items() if verb not in custom_verbs}
     if custom.get("cut") == "":
         refusals["cut"] = 'the file has cut = ""'
     if found.containers is None:

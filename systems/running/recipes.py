@@ -1,10 +1,13 @@
-"""The shell commands that inject and undo faults in an existing cluster.
+"""Builds the shell commands that inject and undo faults in an existing cluster.
 
-A *verb* names a command, such as `kill` or `start`. A *recipe* is a tool invocation, such as `docker compose -p shop`,
-from which the commands are derived. The user's custom commands (`own`) override them.
+The user names the tool that controls the servers (the *recipe*), and a node's name in it (the *target*). `commands_of`
+derives a command for each *verb*, such as "kill" or "start". With `sudo systemctl` and `db@{node}`, "start" is:
 
-A *target* is a node's name in the tool. The recipe `sudo systemctl` with the target `db@{node}` gives the `start`
-command `sudo systemctl start db@{node}`. `filled` replaces the remaining placeholders when the command runs.
+    {tool} start {target}             in `RECIPES`
+    sudo systemctl start db@{node}    after `commands_of`
+    sudo systemctl start db@n1        after `filled`, when the command runs
+
+The user's custom commands (`own`) override these. The verb "cut" starts a partition, and "mend" ends it.
 """
 
 import re
@@ -90,27 +93,27 @@ def tool_of(recipe: str) -> str:
 
 
 def engine_of(recipe: str) -> tuple[str, ...]:
-    """Return the engine command of a container recipe, such as `sudo docker`.
+    """Return the words that run Docker or Podman: `sudo docker compose -p shop` gives `("sudo", "docker")`.
 
-    Return () for other recipes, and for recipes that need a shell or go through another program, such as ssh.
+    Return () for other tools, and for recipes that need a shell or go through another program, such as ssh.
     """
     if tool_of(recipe) not in ENGINES:
         return ()
-    is_plain = re.fullmatch(r"(sudo( -\w+)* )?[\w./-]*", recipe[: _tool(recipe).start()])
+    has_plain_prefix = re.fullmatch(r"(sudo( -\w+)* )?[\w./-]*", recipe[: _tool(recipe).start()])
     return (
         tuple(without_compose(recipe).split())
-        if is_plain and re.fullmatch(r"[\w\s./:@=-]+", without_compose(recipe))
+        if has_plain_prefix and re.fullmatch(r"[\w\s./:@=-]+", without_compose(recipe))
         else ()
     )
 
 
 def local_engine_of(recipe: str) -> tuple[str, ...]:
     """Like `engine_of`, but also allow variables or another user, as in `DOCKER_HOST=… sudo -u ci docker`."""
-    before = re.match(r"(env )?(\w+=[\w./:@-]* )*(sudo( -u [\w-]+| -\w+)* )?", recipe)
-    words = before[0].split() if before else []
-    engine = engine_of(" ".join(recipe.split()[len(words) :]))
+    prefix = re.match(r"(env )?(\w+=[\w./:@-]* )*(sudo( -u [\w-]+| -\w+)* )?", recipe)
+    prefix_words = prefix[0].split() if prefix else []
+    engine = engine_of(" ".join(recipe.split()[len(prefix_words) :]))
     # No shell runs the result, so a leading `NAME=value` needs `env`.
-    return (*["env"] * ("=" in "".join(words[:1])), *words, *engine) if engine else ()
+    return (*["env"] * ("=" in "".join(prefix_words[:1])), *prefix_words, *engine) if engine else ()
 
 
 def without_compose(recipe: str) -> str:
@@ -138,6 +141,7 @@ def filled(template: str, values: Mapping[str, object]) -> str:
 def _with_own(
     recipe_commands: Mapping[str, str], own: Mapping[str, str], placeholders: tuple[str, ...]
 ) -> dict[str, str]:
+    """Merge in the custom commands. Require an undo for each fault, and only standard or listed `placeholders`."""
     if unknown := sorted(own.keys() - VERBS):
         raise UsageError(f"unknown command {unknown[0]!r}: choose from {', '.join(VERBS)}")
     commands = {**recipe_commands, **{verb: text.strip() for verb, text in own.items()}}
@@ -173,7 +177,10 @@ def _recipe(recipe: str, target: str) -> dict[str, str]:
 
 
 def _tool(recipe: str) -> re.Match[str]:
-    """Find the last tool in the recipe, such as systemctl in `docker exec box systemctl`. Skip option values."""
+    """Find the recipe's last tool that is not an option's value. Group 1 of the match is its key in RECIPES.
+
+    That is systemctl in `docker exec box systemctl`, but docker in `docker --context podman`.
+    """
     if not (tools := list(_TOOL.finditer(recipe))):
         known = f"docker compose, {', '.join(RECIPES)}"
         raise UsageError(

@@ -1,10 +1,13 @@
-"""Finds where a container's server stores its data, and whether the data survives a crash.
+"""Finds where a container's server stores its data, and whether killing it could destroy the user's data.
 
-A kill counts as safe only for a known server that the container starts directly. A startup script might empty a folder
-or create a new cluster each time that it runs.
+    container command                risk
+    redis-server --appendonly yes    none, provided that the caller finds its log on a disk
+    redis-server --save ""           certain: the keys are only in memory
+    ./start.sh                       possible: a script might empty a folder or create a new cluster at each start
 
-A risk that `is_certain` destroys data or a server. Any other risk only means that a kill is not known to be safe.
-`flags_of` gives every flag two dashes, so `-D` appears as `--D`. `values_of` adds the environment variables.
+`storage_of` finds the server program, and calls that database's function with the command's `words` from the program
+on. `engine.ask` runs a Docker or Podman command. `flags_of` parses flags into a dictionary, and gives each two dashes,
+so `-D` appears as `--D`. `values_of` adds the environment variables.
 """
 
 import posixpath
@@ -52,7 +55,8 @@ def storage_of(engine: Engine, server: Container) -> Storage:
     index = next((index for index, word in enumerate(words) if PurePosixPath(word).name in _SERVERS), None)
     storage = Storage() if index is None else _SERVERS[PurePosixPath(words[index]).name](engine, server, words[index:])
     settings = " ".join((*server.command, *map("=".join, server.variables.items())))
-    is_conditional = re.search(r"\b(if|case) |\|\|", " ".join(server.command))  # A script may bootstrap only once.
+    # A script with a condition may run a dangerous command only at its first start, so that risk is not certain.
+    is_conditional = re.search(r"\b(if|case) |\|\|", " ".join(server.command))
     if _NEW_GALERA.search(settings) and not is_conditional:
         return Storage(storage.folders, _founds_galera())
     # At index 0 the server is started directly. Behind a script, only a certain, unconditional risk still holds.
@@ -78,19 +82,24 @@ def _without_entry_point(server: Container) -> list[str]:
         text = words[2].replace("\\\n", " ").strip()
         with suppress(ValueError):
             inner = shlex.split(text)
-            is_single = not re.search(r"[;&|\n`]|\$\((?!cat )", text)  # `$(cat FILE)` only reads, so it is allowed.
+            is_single_command = not re.search(
+                r"[;&|\n`]|\$\((?!cat )", text
+            )  # `$(cat FILE)` only reads, so it is allowed.
             # Drop a leading `exec`. A longer script keeps its shell as first word, so that it is not a direct start.
-            return inner[inner[:1] == ["exec"] :] if is_single else [words[0], *inner]
+            return inner[inner[:1] == ["exec"] :] if is_single_command else [words[0], *inner]
     return words
 
 
 def _redis(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
     if "--sentinel" in words:
         return Storage()
-    file = words[1] if len(words) > 1 and not words[1].startswith("-") else ""
-    text = engine.text(server, _path(server, file)) if file else ""
+    config_file = words[1] if len(words) > 1 and not words[1].startswith("-") else ""
+    config_text = engine.text(server, _path(server, config_file)) if config_file else ""
     settings = {}
-    for line in (*text.splitlines(), *" ".join(words).split(" --")[1:]):  # Each flag acts as an extra line of the file.
+    for line in (
+        *config_text.splitlines(),
+        *" ".join(words).split(" --")[1:],
+    ):  # Each flag acts as an extra line of the file.
         name, _, value = line.strip().partition(" ")
         settings[name.lower()] = value.strip("\"' \t")
     folders = [_path(server, settings.get("dir", ""))]
@@ -99,8 +108,8 @@ def _redis(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
         if not engine.has_on_disk(server, log):  # before Redis 7 it is one file
             log = f"{folders[0]}/{settings.get('appendfilename', 'appendonly.aof')}"
         return Storage(folders, witnesses=[log])
-    sees_all = "include" not in settings and (text or not file)  # No configuration file is left unread.
-    if sees_all and (settings.get("save"), settings.get("appendonly", "no")) == ("", "no"):
+    has_read_all_settings = "include" not in settings and (config_text or not config_file)
+    if has_read_all_settings and (settings.get("save"), settings.get("appendonly", "no")) == ("", "no"):
         return Storage(folders, Risk(IN_MEMORY, is_certain=True))
     return Storage(folders, Risk("is not started with `appendonly yes`, so a kill may lose its newest keys"))
 

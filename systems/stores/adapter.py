@@ -1,8 +1,14 @@
-"""The adapter that `store` builds.
+"""The `Adapter` behind `store()`: starts a key-value store's servers and clients from the user's templates.
 
-The first server of a group starts with the `bootstrap` arguments, and the others with the `join` arguments. These
-replace `{join}`, or else are appended to the command. A store can also be joined by a "join" *request*, which
-`request_join` sends. A *channel* carries requests to one server.
+For example, `store("kvd --id {name}", bootstrap="--new", join="--join {first.name}", …)` starts:
+
+    kvd --id n1 --new        the first server of its group
+    kvd --id n2 --join n1    each other server
+    kvd --id n2              after a restart
+
+These extra arguments are appended, unless a `{join}` field places them. A store can also be joined by a "join" request
+to its first server (`request_join`). `Fields.fill` fills a template for one server (`site`), and a `Channel` carries
+requests to one server.
 """
 
 import shlex
@@ -31,7 +37,7 @@ CommandLine: TypeAlias = str | Callable[[Site], str | Sequence[object]]
 
 @dataclass(eq=False, kw_only=True)
 class StoreAdapter(Adapter):
-    """See `store` for the fields. `command` has an entry for each group, and `kinds` are the client's requests."""
+    """Holds the arguments of `store`. `command` is keyed by group. `kinds` are the declared requests, such as "cas"."""
 
     command: Mapping[str, CommandLine]
     client: StoreProtocol | type

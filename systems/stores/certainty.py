@@ -1,15 +1,19 @@
-"""Decides whether a declaration states the meaning of a response, or only suggests it.
+"""Rates how sure the client of a `store()` can be that it understood a response, to prevent false violations.
+
+The user declares patterns that recognize responses. A loose match may be wrong, as when an error is taken for an
+acknowledgement, and the write then appears lost:
 
     declaration            response                  meaning    certainty
     ok="STORED"            STORED                    ok         certain
     ok="STORED"            STORED on one replica     ok         guess
+    ok="STORED"            202 STORED                ok         ambiguous
     (none)                 200 leadership lost       ok         guess
     missing="not found"    503 leader not found      missing    guess
 
-The client acts on a guess, but bench/checking/responses/ never lets a violation rest on an unconfirmed one.
+A violation may rest on a guess only if other responses of the run confirm it, and never on an ambiguous response.
 
-Other responses of the run can confirm a guess, but never an "ambiguous" response. A pattern is a status (int), a phrase
-(str), a regular expression or a function. `affirming_patterns` leaves out negated matches such as `NOT_STORED`.
+`protocol` holds the declaration. A pattern is a status (int), a phrase (str), a regular expression or a function.
+`affirming_patterns` is `matching_patterns` without negated matches, such as `NOT_STORED` for "STORED".
 """
 
 import re
@@ -53,6 +57,7 @@ def _acknowledgement_certainty(protocol: StoreProtocol, response: Response) -> C
 
 
 def _value_certainty(protocol: StoreProtocol, response: Response) -> Certainty:
+    """Rate a read's value. `protocol.value` extracts it, and may also match by accident inside an error message."""
     extractor = protocol.value
     if extractor is None or extractor == "{value}" or callable(extractor):
         return "certain"
@@ -66,7 +71,7 @@ def _value_certainty(protocol: StoreProtocol, response: Response) -> Certainty:
 
 
 def _is_definite(pattern: Pattern, response: Response) -> bool:
-    """Only a status or a function can declare that a server error is a result."""
+    """Whether a match of `missing` or `mismatch` is certain. Text in a 5xx response is not: it may be any error."""
     if isinstance(pattern, int) or callable(pattern) or response.status == HTTPStatus.NOT_FOUND:
         return True
     if (response.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR:
@@ -77,15 +82,19 @@ def _is_definite(pattern: Pattern, response: Response) -> bool:
 def _rejection_certainty(protocol: StoreProtocol, response: Response) -> Certainty:
     """A rejection usually also names the leader, so its phrase need not be the whole response."""
     patterns = matching_patterns(protocol.not_leader, response)
-    phrases = [pattern for pattern in patterns if isinstance(pattern, str) and not is_whole_response(pattern, response)]
-    # The protocol itself defines the rejection (a redirect, say), or more than a partial phrase has matched.
-    if not phrases or phrases != patterns:
+    partial_phrases = [
+        pattern for pattern in patterns if isinstance(pattern, str) and not is_whole_response(pattern, response)
+    ]
+    # Certain if the protocol itself defines the rejection (a redirect, say), or any match is not a partial phrase.
+    if not partial_phrases or partial_phrases != patterns:
         return "certain"
+
+    # Ambiguous if the text also matches `ok`.
     acknowledgements = [] if protocol.ok is None or response.is_error else affirming_patterns(protocol.ok, response)
     if any(isinstance(pattern, str | re.Pattern) for pattern in acknowledgements):
         return "ambiguous"
     # A part of an identifier, such as "retry" in `DO_NOT_RETRY`, is only a guess.
-    whole_word_patterns = (rf"(?<!_){phrase_expression(phrase).pattern}(?!_)" for phrase in phrases)
+    whole_word_patterns = (rf"(?<!_){phrase_expression(phrase).pattern}(?!_)" for phrase in partial_phrases)
     return (
         "certain"
         if any(re.search(pattern, response.text, re.IGNORECASE) for pattern in whole_word_patterns)

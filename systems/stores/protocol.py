@@ -1,8 +1,16 @@
-"""The base of the built-in store clients: request templates and response interpretation. No I/O.
+"""Holds a user's description of a key-value store's requests and responses, and interprets responses by it. No I/O.
 
 In `Lines(read="get {key}", write="set {key} {value}", value="VALUE {value}", missing="NONE")`, `read` and `write` are
-request *templates*, `value` extracts a read's result, and `missing` is a *pattern* that recognizes a response. A string
-pattern is called a *phrase*. STORED_VALUE matches the values that clients write, such as `7`, or `7_8_` after appends.
+request *templates*, `value` extracts a read's result, and `missing` is a *pattern* that recognizes a response:
+
+    request    response    `interpret`    `result`
+    read       VALUE 7     "value"        "7"
+    read       NONE        "missing"      None
+    read       BUSY        "unknown"      raises UnrecognizedError
+    write      OK          "ok"           True
+
+A string pattern is called a *phrase*. STORED_VALUE matches the values that clients write, such as `7`, or `7_8_` after
+appends. `failure_words` finds words such as "error" and "timeout".
 """
 
 import re
@@ -119,8 +127,11 @@ class StoreProtocol:
         return self._matches_outside_value(self.not_leader, response)
 
     def interpret(self, kind: Kind, response: Response, names_other_server: Callable[[], object]) -> Meaning:
-        """Return the meaning of the response to any request but `status`."""
-        # An empty response can be both a failed read and a successful write. For writes, `ok` decides.
+        """Return the meaning of the response to any request but `status`.
+
+        `names_other_server()` says whether the response mentions another server. `Http` needs that for redirects.
+        """
+        # `unknown=""` applies only to reads, because the same store may acknowledge a write with an empty response.
         if any(kind == "read" or pattern != "" for pattern in matching_patterns(self.unknown, response)):
             return "unknown"
         return "not_leader" if self.is_rejection(response, names_other_server) else self._meaning(kind, response)
@@ -168,6 +179,8 @@ class StoreProtocol:
         value = self.value_in(response)
         if STORED_VALUE.fullmatch(value):
             return "value"
+
+        # No client wrote this text. Unless it is empty or looks like a message, pass it on as a corrupt value.
         if self._is_other_message(response):
             return "unknown"
         is_error_message = failure_words(value) and _MESSAGE.fullmatch(value)  # as in `ERR value unavailable`
@@ -181,15 +194,15 @@ class StoreProtocol:
         return prefix.lower() not in response.text.lower() and bool(_MESSAGE.fullmatch(response.text))
 
     def _matches_outside_value(self, pattern: Pattern, response: Response) -> bool:
-        """A phrase never matches stored data: with `missing="404"`, the response `VALUE 404` is still a value."""
+        """Whether the pattern matches more than stored data. With `missing="404"`, `VALUE 404` is still a value."""
         patterns = matching_patterns(pattern, response)
         if not patterns:
             return False
         value = self.value_in(response)
         if value == "0" or (value.isdigit() and response.text.startswith(value)):
-            return True  # a default, or a code as in `404 not found`
+            return True  # The number is not data, but a default or an error code, as in `404 not found`.
         stored_values = value.split("_") if STORED_VALUE.fullmatch(value) else []
-        return any(each not in stored_values for each in patterns)
+        return any(alternative not in stored_values for alternative in patterns)
 
     def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
         """Many servers report failures as `200 {"success": false}`. In doubt the outcome is unknown, which is safe."""

@@ -1,7 +1,13 @@
-"""Translates operations into Maelstrom requests, and replies into outcomes.
+"""Translates the workload's operations into Maelstrom requests, and the replies into outcomes.
 
-For example, in the workload `lin_kv`, a read of the key y becomes `{"type": "read", "key": 1}`. The reply `{"type":
-"read_ok", "value": 3}` completes it with the output 3. `REQUESTS` defines this for every operation type.
+For example, in the workload `lin_kv`, a read of the key y becomes `{"type": "read", "key": 1}`. Its reply may be:
+
+    {"type": "read_ok", "value": 3}    outcome "ok", with the output 3
+    {"type": "error", "code": 11}      outcome "fail": it had no effect
+    {"type": "read_ok"}                a protocol violation, because `value` is missing
+
+Start at the table `REQUESTS` at the end, which drives both `request` and `parse_reply`. Its entries read as
+`RequestKind(request builder, reply fields, output extractor)`. `op.f` is an operation's name, such as "read".
 """
 
 from collections.abc import Callable, Iterable, Mapping

@@ -1,7 +1,13 @@
-"""Carries the messages between the nodes, clients and services of a Maelstrom program.
+"""The network of a Maelstrom test: carries JSON messages between nodes, clients and services such as `lin-kv`.
 
-A message passes through `route_output`, `send` (faults and latency), a timer, and `_deliver`. At each stage,
-`injector.fire` starts any fault that waits for that event. `injector.armed` lists the waiting faults.
+When n1 prints `{"src": "n1", "dest": "n2", "body": {"type": "vote"}}`:
+
+1. `route_output` parses the line.
+2. `send` applies the faults of the link from n1 to n2, chooses a latency, and sets a timer.
+3. The timer calls `_deliver`, which writes the message to the standard input of n2.
+
+A fault may wait for an event, such as "n1 sends a vote". `injector.armed` lists the waiting faults. `injector.fire`
+reports an event, and so may start one of them. Events for the runner, such as completions, go to `reports`.
 """
 
 import zlib
@@ -113,6 +119,8 @@ class Router:
         sender = self._nodes.get(src)
         if self.injector.armed and sender is not None:
             self.injector.fire("before_send", type_, sender)
+
+        # Count the message. `sender` is None for a client or a service.
         if self.flood is not None and sender is not None:
             self.flood.count_message(src, type_, self.now)
 
@@ -126,7 +134,7 @@ class Router:
         if self.packet_count and self._services.keys().isdisjoint((src, dst)):
             self._count_send(self.packet_count, src, dst)
 
-        # Draw the message's faults and latency.
+        # Seed the random choices with the message's link, type and number, so that other messages do not affect them.
         link = self.links.link(src, dst)
         key = self._keys.get((src, dst, type_))
         if key is None:
@@ -134,17 +142,18 @@ class Router:
 
         identity, number = key
         key[1] = number + 1
-        parcel = (next(self._parcel_numbers), body, "", self.now)  # "" is the path of a nested node: there are none.
+        # A parcel is (sequence number, body, nested node path, send time). Programs have no nested nodes.
+        parcel = (next(self._parcel_numbers), body, "", self.now)
         delays = link.copies(parcel, type_, identity, number, self._seed) if link.faulty else [0]
-        if isinstance(delays, str):  # "drop" or "hold"
+        if isinstance(delays, str):  # A fault has stopped the message, and the result is "drop" or "hold".
             self._add_trace_event(delays, link, body, self.now)
             return
 
         is_instant = self.links.involve_client(src, dst) or not self._delays
         latency = 0 if is_instant else pick(self._delays, identity, number, self._seed)
-        # `delays` has the original's extra delay, then each duplicate's delay after the original.
-        for extra in (0, *delays[1:]):
-            self._timers.call(latency + delays[0] + extra, self._deliver, link, parcel)
+        # Schedule each copy. `delays` has the original's extra delay, then each duplicate's delay after the original.
+        for duplicate_delay in (0, *delays[1:]):
+            self._timers.call(latency + delays[0] + duplicate_delay, self._deliver, link, parcel)
         if self.injector.armed and sender is not None:
             self.injector.fire("after_send", type_, sender)
 

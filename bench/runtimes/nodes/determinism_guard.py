@@ -1,9 +1,12 @@
-"""Raises an error when a handler in the simulator uses the machine's clock, randomness or threads.
+"""Stops simulated nodes from using the real clock, randomness or threads, with which a run could not be replayed.
 
-While handlers run, modules such as `time` have their `__class__` replaced. In the handlers' thread, looking up a
-forbidden function then returns a stub that raises ContractError. Other threads and the modules' contents are
-unaffected. A bytecode scan finds references taken earlier (`from time import time`) and functions that cannot be
-replaced (`datetime.now`).
+For example, a node's handler that calls `time.time()` gets a ContractError that recommends `ctx.now`. There are two
+independent checks:
+
+- At run time, `hold` changes the class of modules such as `time` to `_Guarded`, which intercepts attribute lookups. In
+  a thread that is inside `with Guard()`, `time.time` is then a stub that raises. Other threads get the real function.
+- Before a node runs, `check_code` scans its bytecode. This finds uses that the first check cannot see: names that were
+  imported earlier (`from time import time`), and methods of C classes (`datetime.now`).
 """
 
 import datetime
@@ -50,7 +53,7 @@ _handling: Final[set[int]] = set()
 """The IDs of the threads that are currently running handlers."""
 
 _holders: Final[set[object]] = set()
-"""The simulations and single-step guards that currently need the modules guarded."""
+"""The callers of `hold` that have not called `release` yet. The modules stay `_Guarded` while there are any."""
 
 
 class Guard:
@@ -59,7 +62,7 @@ class Guard:
     def __init__(self) -> None:
         self._is_nested = False
         self.lasting = False
-        """Whether the owner has called `hold` for the whole run, so that each step can skip it."""
+        """Set by a simulation that calls `hold` once for its whole run. Otherwise each `with` block does so."""
 
     def __enter__(self) -> None:
         thread = get_ident()
@@ -75,7 +78,7 @@ class Guard:
     def __exit__(self, *_: object) -> None:
         try:
             self._leave()
-        except KeyboardInterrupt:
+        except KeyboardInterrupt:  # Finish the interrupted cleanup, or the thread would stay guarded.
             self._leave()
             raise
 
@@ -146,13 +149,13 @@ def check_code(node: type[Node]) -> None:
     for function, references in _functions(node):
         for value in references:
             is_thread = isinstance(value, type) and issubclass(value, threading.Thread)
-            entry = (
+            forbidden = (
                 _FORBIDDEN_CALLABLES.get(threading.Thread if is_thread else value)
                 if isinstance(value, _CALLABLE)
                 else None
             )
-            if entry:
-                name, advice = entry
+            if forbidden:
+                name, advice = forbidden
                 raise ContractError(f"{function.__qualname__} calls {name}, which is nondeterministic: {advice}")
 
 

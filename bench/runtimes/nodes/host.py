@@ -1,7 +1,13 @@
-"""Hosts one node in any runtime: its memory, disk and timers, and the `Context` passed to its handlers.
+"""Holds the state of one Python node (`Host`), and implements the `ctx` that its handlers use (`NodeContext`).
 
-A handler's *outputs* are the messages, timers and completions that it requests. They are buffered until the runtime
-releases them. An *epoch* is the period from one boot of a node to the next.
+A handler's messages, timers and completions, called its *outputs*, are only buffered here. For example:
+
+    ctx.storage.put("vote", src)    # writes to `host.disk`
+    ctx.storage.sync()              # sets `host.mark`, and returns at once
+    ctx.send(src, Granted())        # appends to `host.outputs`
+
+After the handler, the runtime queues the outputs in `host.held`, and releases them when the sync has finished. So the
+reply never leaves before the vote is durable, although the handler did not block.
 
 A node may contain other nodes (`Node.subnodes`). Each is a `Part` with a path such as "raft" or "raft/log", which
 prefixes its timer names and storage keys.
@@ -104,7 +110,7 @@ class Host:
     )  # fmt: skip
 
     start_attempts = 0
-    """A node serves as soon as it is started."""
+    """Required by the fault injector. It stays 0, because a Python node serves as soon as it is started."""
 
     def __init__(self, name: str, make: Callable[[], Node], seed: int, reference_clock: Clock, is_client: bool) -> None:
         self.name = name
@@ -116,14 +122,14 @@ class Host:
         self.wrong: FaultyClock | None = None
         """The same object as `clock` once a clock fault has hit the node."""
         self._reference_clock = reference_clock
-        self.epoch = -1  # The first boot makes it 0.
+        self.epoch = -1  # The number of boots before the current one. The first boot makes it 0.
         self.disk = Disk()
         self.links: dict[str, Link] = {}  # Outgoing links by destination. The runtime fills it.
         self.lines: list[str] = []  # The node's log.
         self.syncs = 0
         """The number of syncs started, which keys the random duration of the next."""
         self.tickets = 0
-        """The number of timers set. A ticket distinguishes a timer from an older one of the same name."""
+        """The number of timers set. Each gets the next number as its *ticket*, so a replaced timer is recognized."""
         self.open: int | None = None
         """The ID of a client's pending operation."""
         self.let_go: Callable[[], None] = _nothing
@@ -237,8 +243,8 @@ class NodeContext:
     @property
     def uptime(self) -> int:
         """The time on the node's clock, without its jumps."""
-        wrong = self._host.wrong
-        return self._host.clock.now - (0 if wrong is None else wrong.step)
+        faulty_clock = self._host.wrong
+        return self._host.clock.now - (0 if faulty_clock is None else faulty_clock.step)
 
     @property
     def random(self) -> random.Random:
@@ -260,13 +266,13 @@ class NodeContext:
 
     def set_timer(self, name: str, delay: int, *args: Value) -> None:
         """Cancel any timer of this name now, and set a new one that starts when the outputs are released."""
-        key, function = self._part.timers.get(name) or self._part.timer(name)
+        full_name, handler = self._part.timers.get(name) or self._part.timer(name)
         if type(delay) is not int or delay < 0:
             raise ContractError(f"timer {name!r}: the delay is {delay!r}, not a number of nanoseconds (int, 0 or more)")
         host = self._host
         ticket = host.tickets = host.tickets + 1
-        host.timers[key] = (ticket, self._part, function, args)
-        host.outputs.append((SET_TIMER, key, ticket, delay))
+        host.timers[full_name] = (ticket, self._part, handler, args)
+        host.outputs.append((SET_TIMER, full_name, ticket, delay))
 
     def cancel_timer(self, name: str) -> None:
         """Cancel a timer, even one that is still among the buffered outputs."""

@@ -1,8 +1,15 @@
-"""Links between nodes: how long a message takes, and which faults act on it.
+"""Decides the fate of each message between two nodes: its latency, and whether a fault drops, holds or duplicates it.
 
-Draws are keyed: each is a function of the seed and of which message it is (sender, receiver, class, and how many of
-that class went over the link before). A message's fate therefore does not depend on any other message, and removing
-one fault leaves the draws of all the others alone.
+The runtime keeps a `Link` for each direction. `cut` (a partition) and `disturb` (a message fault) start a fault, and
+`restore` ends it. In between, the runtime calls `copies` for each message:
+
+    "drop"      the message is lost
+    "hold"      the link stores it, and `restore` returns it later
+    [0]         deliver it after its normal latency
+    [30, 50]    deliver it 30 ns late, and a duplicate 50 ns after that
+
+Random choices are *keyed draws*: hashes of the seed and of the message's identity, such as "the third Vote from s1 to
+s2". They use no shared generator, so removing one fault while shrinking leaves the other draws unchanged.
 """
 
 import zlib
@@ -22,7 +29,7 @@ QUANTILE_MASK = 4095
 """A bit mask that selects one of a distribution's 4,096 quantiles."""
 
 JITTER_MASK = 1023
-"""A mask: delays differ by up to this many nanoseconds from a quantile, so that ties are rare."""
+"""The runtime varies each latency by up to this many nanoseconds (a bit mask), so that ties are rare."""
 
 MAX_DUPLICATE_DELAY_NS = 20_000_000
 """The default maximum delay of a duplicate after its original, in nanoseconds."""
@@ -102,7 +109,7 @@ class Link:
         self.faulty = True
 
     def tap(self, unit: int) -> None:
-        """Let this fault observe each message from now on."""
+        """Mark the link for a redelivery fault, for which the simulator stores messages to send them again."""
         self.taps.add(unit)
         self.faulty = True
 
@@ -165,36 +172,39 @@ class Link:
         return "hold"
 
     def copies(self, parcel: "Parcel", name: str, key: int, n: int, root: int) -> list[int] | str:
-        """Apply the link's faults to the n-th message of a key, whose class is `name`.
+        """Apply the link's faults to a message. Return "drop", "hold", or the delays of its copies (see the module).
 
-        Returns "drop", "hold", or a list: the original's extra delay, then each duplicate's delay after the original.
+        `name` is the message's class, `key` its identity hash from `key_of`, `n` its number among the messages of that
+        class on this link, and `root` the network's seed.
         """
         if self.cuts:
             return self.drop(parcel)
         if self._hold_if_link_held(parcel):
             return "hold"
 
-        extra = 0
-        copies = []
+        extra_delay = 0
+        duplicate_delays = []
         for unit, (fault, effect) in self.rules.items():
-            # `root` is the network's seed. Draw 0 decides whether the fault hits, and draw 1 the length of its delay.
-            # An empty `fault.type` matches every class.
-            follows = self.ordered and unit in self.held  # Nothing may overtake the messages that this fault holds.
-            if not follows and (fault.type not in ("", name) or chance(key, n, root, unit, 0) >= fault.rate):
+            # Skip a fault that is for another class ("" means all), or whose draw misses. But on an ordered link, a
+            # fault that already holds a message must hold all later ones, or they would overtake it.
+            must_hold = self.ordered and unit in self.held
+            if not must_hold and (fault.type not in ("", name) or chance(key, n, root, unit, 0) >= fault.rate):
                 continue
             effect.count += 1
             self.affected.append((unit, name, parcel[3]))
-            amount = chance(key, n, root, unit, 1)
+            delay_fraction = chance(key, n, root, unit, 1)  # The final 1 selects a second, independent draw.
             if fault.family == "messages.loss":
                 return "drop"
             if fault.family == "messages.hold":
                 self.held.setdefault(unit, []).append(parcel)
                 return "hold"
             if fault.family == "messages.delay":
-                extra += int(amount * fault.delay)
+                extra_delay += int(delay_fraction * fault.delay)
             else:
-                copies.append(int(amount * (fault.delay or MAX_DUPLICATE_DELAY_NS)))  # messages.duplicate
-        return [extra, *copies]
+                duplicate_delays.append(
+                    int(delay_fraction * (fault.delay or MAX_DUPLICATE_DELAY_NS))
+                )  # messages.duplicate
+        return [extra_delay, *duplicate_delays]
 
 
 @lru_cache(4096)

@@ -1,9 +1,11 @@
-"""Adapts asyncio's own event loop to a node. The loop waits on simulated sockets (network/) and time (scheduler.py).
+"""Patches asyncio, so that a simulated node runs the real event loop on simulated sockets and virtual time.
 
-The tables at the end list the patched functions; patches/install.py explains them.
+For example, when a node calls `asyncio.run`, `_new_loop` gives the loop a simulated selector and clock. The tables at
+the end map each patched function to its replacement. A replacement is used only inside a node, and receives that node's
+`Machine` (its per-process state) before the usual arguments. The `REAL_` constants are the originals.
 
-Each replacement receives the calling node's `Machine`, then the usual arguments. A machine is `dead` once its node has
-been killed, and the exception `PowerCut` then unwinds its code.
+All nodes share one real process, so a kill cannot simply end it. Instead, `machine.dead` is set, and the exception
+`PowerCut` unwinds the node's tasks (`terminate_tasks`).
 """
 
 import asyncio
@@ -145,7 +147,7 @@ def _unwind(coroutine: Any) -> None:
 
 
 class _CountingEof:
-    """A truthy replacement for `StreamReader._eof` that counts reads at EOF, which never reach the kernel."""
+    """Replaces the True in `StreamReader._eof`, to count reads after EOF, which the simulated socket never sees."""
 
     def __init__(self, buffer: bytearray) -> None:
         self._buffer = buffer

@@ -1,11 +1,14 @@
-"""PostgreSQL logical replication, through the streaming protocol and the test_decoding plugin.
+"""Runs the `watch` workload on PostgreSQL, which checks that logical replication delivers every change in order.
 
-A writer cannot learn the log position of its commit. Each transaction therefore ends by emitting a logical message
-under a lock, and that message's position is its revision. Each stream reads from a copy of one replication slot, which
-compaction advances.
+The workload's client, `Watcher`, needs three methods of `Table`:
 
-`Watcher` runs the `watch` workload on a `Feed`. Its `change` writes a key (None deletes it) and returns the revision.
-`changes` yields (revision, key, value), or just the first remaining revision if `compact` has discarded `start`.
+- `change("x", 7)` writes a key (None deletes it), and returns the write's *revision*, an increasing number.
+- `changes(start)` yields (revision, key, value) from `start` on, or only the oldest revision if `start` was discarded.
+- `compact(revision)` discards the earlier changes.
+
+A writer cannot learn the log position (LSN) of its commit. So each transaction ends by emitting a logical message,
+whose position is its revision. The replication slot `kept` retains the log. Each stream reads from a temporary copy of
+that slot, and `compact` advances the original.
 """
 
 import os
@@ -83,15 +86,17 @@ class Table:
     def changes(self, start: int) -> Iterator[Change | int]:
         copy = "pg_copy_logical_replication_slot('kept', 'copy' || pg_backend_pid(), true)"
         with self._reading, os_errors(psycopg.Error):
-            [(slot, first, advanced)] = self._sql(f"select slot_name, lsn - '0/0', lsn > at from {copy}, origin")
-            if advanced and first > start:
-                yield int(first)
+            [(slot, oldest, is_compacted)] = self._sql(f"select slot_name, lsn - '0/0', lsn > at from {copy}, origin")
+            if is_compacted and oldest > start:
+                yield int(oldest)
                 return
-            for number, change in enumerate(self._replicate(f"SLOT {slot} LOGICAL {_format_lsn(start)}")):
-                if number or change[0] >= start:  # the commit of the revision before `start` may lie after `start`
+            for index, change in enumerate(self._replicate(f"SLOT {slot} LOGICAL {_format_lsn(start)}")):
+                # Skip the first change if it is too old: its revision may precede `start` while its commit follows it.
+                if index or change[0] >= start:
                     yield change
 
     def _replicate(self, source: str) -> Iterator[Change]:
+        """Collect each transaction's rows, and yield them when its final message reveals their revision."""
         rows = []
         for body in self._copied(f"START_REPLICATION {source}"):
             # An XLogData message is "w", three 64-bit fields (first the log position), and the plugin's output.

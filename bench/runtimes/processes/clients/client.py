@@ -1,7 +1,10 @@
-"""A client of a database, as the bench sees it: it hands one operation at a time to its worker.
+"""The main process's side of a database client. The driver runs in a *worker* process, because it may hang.
 
-The *worker* is the process that runs the database driver, and `line` is the pipe to it. The runner calls `discard` when
-an operation times out.
+1. `invoke` sends an operation over the worker's pipe, `line`, and returns at once.
+2. When the worker responds, the mailbox calls `_read`, which queues a `Completed` event for the runner.
+3. If the operation times out first, the runner calls `discard`, which kills the worker and starts another.
+
+`recorder.sent` and `recorder.timed` note each operation's server and its start and end times for the report.
 """
 
 import pickle
@@ -28,9 +31,10 @@ from .worker import OperationRequest, Raised, Sending, WorkerLocation, packed
 
 
 class Client:
-    """`contact` returns the server for the next connection. Completions and unexpected errors go to `mailbox`.
+    """Runs one operation at a time. `contact` returns the `Site` (address and settings) of the server to use.
 
-    With `timers`, a worker may survive the timeout of its operation. The next operation waits for the `Cancellation`.
+    With `timers`, as in simulated mode, `discard` first asks the worker to cancel the operation, which is cheaper than
+    replacing it. The next operation waits until this `Cancellation` has ended.
     """
 
     _pending_operation: int | None
@@ -73,13 +77,13 @@ class Client:
             self._start()
         site = self._contact()
         changed_site = None if site is self._site else packed(site)
-        order: OperationRequest = astuple(op), changed_site, self._must_reconnect
+        request: OperationRequest = astuple(op), changed_site, self._must_reconnect
         self._pending_operation = op.operation
         self._site = site
         self._must_reconnect = False
         self._recorder.sent(op.operation, self._server)
         with suppress(OSError):  # `_read` reports the end of the worker
-            self._worker.line.send_bytes(pickle.dumps(order))
+            self._worker.line.send_bytes(pickle.dumps(request))
 
     def discard(self) -> None:
         """Cancel the pending operation, or replace its worker. A worker that has responded is kept."""

@@ -1,8 +1,12 @@
-"""Starts and ends the workers in which an adapter talks to servers (worker.py).
+"""Starts and kills *workers*, the processes that run an adapter's database driver on behalf of the main process.
 
-A *worker* runs a database driver for one client, or for calls such as `ready` (`Caller`). A *launcher* process loads
-the adapter once and forks the workers. An adapter that sets `shares_memory` gets threads instead. A `WorkerLocation`
-names the network that a worker enters, and "the bench" is Splitbrain's main process.
+    launcher = launcher_of(adapter)      # starts a process that loads the adapter once
+    worker = launcher.start(location)    # forks it; `location` names the network that the worker enters
+    worker.line.send(request)            # `line` is the pipe to the worker
+    worker.end()                         # kills it, even if its driver hangs
+
+An adapter that sets `shares_memory` gets threads instead of processes. `Caller` uses a worker for blocking calls such
+as `ready`. The code at the other end of the pipes is in worker.py.
 """
 
 import os
@@ -32,7 +36,7 @@ from .worker import Call, Interrupt, Raised, WorkerCode, WorkerLocation
 T = TypeVar("T")
 
 GRACE_SECONDS: Final = 10.0
-"""Seconds that a call may take longer than its site allows, before its worker is ended."""
+"""The seconds by which a call may exceed the operation timeout before its worker is killed."""
 PRELOADED: Final = ("splitbrain.bench.runtimes.processes.shims.seccomp", "encodings.idna")
 """The modules that a worker would otherwise import before its first connection.
 
@@ -67,16 +71,16 @@ class LauncherProcess(Protocol):
     descriptors: socket.socket
 
     def line(self, end: socket.socket) -> MessagePipe:
-        """The line to a worker that gets the other end of this socket."""
+        """Wrap the main process's end of a socket pair as a message pipe."""
 
     def wait(self) -> None:
         """Wait for the end of the process, whose sockets are closed."""
 
 
 def launcher_of(adapter: WorkerCode, *by_name: Callable[[], WorkerCode], variables: Mapping[str, str] = {}) -> Launcher:
-    """The launcher that suits the adapter. `by_name` loads it in another process, if it cannot be sent there.
+    """Return a thread or process launcher for the adapter. Worker processes get the environment `variables`.
 
-    Workers that are processes have the `variables` in their environment.
+    `by_name` are fallbacks for an adapter that cannot be pickled: functions that import it in the launcher process.
     """
     return (
         ThreadLauncher(adapter)
@@ -86,7 +90,7 @@ def launcher_of(adapter: WorkerCode, *by_name: Callable[[], WorkerCode], variabl
 
 
 class _Child:
-    """The launcher as an ordinary child of the bench."""
+    """A `LauncherProcess` that is an ordinary subprocess."""
 
     def __init__(self, variables: Mapping[str, str]) -> None:
         control, child_control = socket.socketpair()
@@ -115,7 +119,7 @@ class _Child:
 
 
 class ProcessLauncher:
-    """Workers are processes, and end with the bench. Raises ContractError if they cannot load the adapter."""
+    """Forks workers, which exit with the main process. Raises ContractError if the adapter cannot be loaded."""
 
     def __init__(self, process: LauncherProcess, adapter: WorkerCode, *by_name: Callable[[], WorkerCode]) -> None:
         self._numbers = count()
@@ -124,7 +128,7 @@ class ProcessLauncher:
         self._control = process.control
         self._descriptors = process.descriptors
         try:
-            # Send the pickled adapter. If that fails, try each loader until one succeeds.
+            # Send the pickled adapter. Raise only if that and every fallback return an error message.
             problem = self._load(partial(WorkerCode, *adapter))
             if problem and all(self._load(fallback) != "" for fallback in by_name):
                 raise ContractError(
@@ -170,7 +174,7 @@ class ProcessLauncher:
 
 
 class ThreadLauncher:
-    """Workers are threads of the bench. One is ended by closing its connection, which its driver may not notice."""
+    """Runs workers as threads. A thread cannot be killed, so `end` only closes its pipe and its connection."""
 
     def __init__(self, adapter: WorkerCode) -> None:
         self._adapter = adapter
@@ -209,12 +213,15 @@ class Caller:
         """Caches each function's last single-site call, because pickling a site is slower than many calls."""
 
     def __call__(self, function: Callable[..., T], *sites: Site | list[Site]) -> T:
-        """`function(database, *sites)`. Raises its errors, declared ones as Refused or Unknown; OSError if it hangs."""
-        first = sites[0][0] if isinstance(sites[0], list) else sites[0]
+        """Return `function(adapter, *sites)`, computed in the worker. A `Site` describes one server.
+
+        Re-raises its errors, as Refused or Unknown if the adapter declares them so. Raises OSError if it hangs.
+        """
+        first_site = sites[0][0] if isinstance(sites[0], list) else sites[0]
         self._worker = self._worker or self._start()
         # A function that takes a list of sites compares servers.
-        compares = isinstance(sites[0], list)  # It may wait a whole timeout for the servers, and then ask them.
-        seconds = (2 if compares else 1) * first.timeout + GRACE_SECONDS
+        compares_servers = isinstance(sites[0], list)  # It may wait a whole timeout for the servers, and then ask them.
+        seconds = (2 if compares_servers else 1) * first_site.timeout + GRACE_SECONDS
         try:
             self._worker.line.send_bytes(self._message(function, sites))
             if not self._worker.line.poll(seconds):

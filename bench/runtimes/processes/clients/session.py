@@ -1,7 +1,11 @@
-"""Executes one client's operations on its connection, and converts errors into outcomes.
+"""Executes one client's operations through an adapter's connection, and converts errors into outcomes.
 
-An adapter raises `Refused` if an operation certainly had no effect, `Unreachable` (a `Refused`) if it was never sent,
-and `Unknown` if it may take effect.
+    the adapter raises    meaning               outcome    the connection is
+    Refused               it had no effect      "fail"     kept
+    Unreachable           it was never sent     "fail"     closed
+    Unknown, OSError      it may take effect    "info"     closed, unless the driver reconnects by itself
+
+The session also works out which server handled each operation, for reports.
 """
 
 import socket
@@ -55,17 +59,17 @@ class Connector(Protocol):
 
 
 class Clock(Protocol):
-    """The module `time`, or the virtual time of a worker in the bench."""
+    """The module `time`, or a virtual clock."""
 
     def monotonic_ns(self) -> int: ...
     def sleep(self, seconds: float, /) -> None: ...
 
 
 class Session:
-    """Connects to `site` when it has no connection. `sends_to` is told the server before each operation is sent.
+    """One client's connection, opened on demand. The caller first sets `site`, the server's address and settings.
 
-    `server` is the server of the last operation, "" if the client has not said which. `span` is when the adapter was
-    called for it and when it returned, by the machine's monotonic clock (nanoseconds).
+    `sends_to` is called with the server's name just before an operation is sent. After `execute`, `server` names the
+    server that handled it ("" if unknown), and `span` has its start and end on the monotonic clock, in nanoseconds.
     """
 
     def __init__(
@@ -120,9 +124,11 @@ class Session:
     def _execute(self, op: Invocation) -> Result:
         monotonic_ns, sleep = self._clock.monotonic_ns, self._clock.sleep
         now = monotonic_ns() / SECOND
-        before = self._last_request_seconds
+        previous_request_at = self._last_request_seconds
         self._last_request_seconds = now
-        if now - before > self._database.longest_silence:  # The server may have closed the idle connection.
+        if (
+            now - previous_request_at > self._database.longest_silence
+        ):  # The server may have closed the idle connection.
             self.renew()
 
         started = monotonic_ns()
@@ -171,6 +177,7 @@ class Session:
             self.exchanges = tuple(getattr(connection, "store_exchanges", ()))
 
     def _connect(self) -> Connection:
+        """Connect, wrapping `site.dial`, the function that opens sockets, to record which servers it reaches."""
         assert self.site is not None
         self._dialled = set()
         return self._connector.connect(replace(self.site, dial=partial(self._dial, self.site.dial)))

@@ -1,10 +1,15 @@
-"""The launcher's process, which loads an adapter and its driver once, and the workers that it forks.
+"""Runs database drivers in *worker* processes, so that each can have its own network and can be killed if it hangs.
 
-A worker enters the network of its node before any code of the adapter runs. So all its sockets are there, whichever
-thread or language opens them. The launcher starts no thread and never connects, so it is safe to fork.
+One launcher process (`launch`) loads the adapter, and forks a worker for each client. It starts no thread and never
+connects, so it is safe to fork. A worker first enters its client's network, so that every socket of the driver is in
+there. It then handles requests (`serve`) from "the bench", Splitbrain's main process, on a pipe called `line`:
 
-A *worker* runs the driver for one client. Its `line` is the pipe to "the bench", Splitbrain's main process. A *traced*
-worker runs in virtual time, and may be reused after a timeout (`Cancel`, `Idle`).
+    request             reply
+    OperationRequest    OperationResponse, possibly after the notices `Sending` and `ProgramExited`
+    Call                the result of an adapter function such as `ready`
+    Cancel              `Idle`, if the worker can be reused after its operation has timed out
+
+An unexpected error is returned as `Raised`. `Cancel` is only for *traced* workers, which run in simulated mode.
 """
 
 import gc
@@ -45,14 +50,14 @@ EXIT_GRACE_SECONDS: Final = 0.5
 
 
 class WorkerCode(NamedTuple):
-    """The code that workers run. The two differ in a running cluster, or if only server groups define `connect`."""
+    """`connector` opens connections, and `database` has the other adapter methods. Usually they are one object."""
 
     connector: Connector
     database: Adapter
 
 
 class WorkerLocation(NamedTuple):
-    """Where a worker is."""
+    """The network that a worker must enter. With the defaults, it stays in the machine's own."""
 
     namespaces: Sequence[str] = ()
     """The files of its namespaces."""
@@ -68,7 +73,7 @@ OperationRequest: TypeAlias = tuple[tuple[Any, ...], Site | None, bool]
 Requests and responses are plain tuples, because pickling a class takes longer than pickling all their values.
 """
 OperationResponse: TypeAlias = tuple[Outcome, Value, str | None, str, tuple[int, int], tuple[Exchange, ...]]
-"""The outcome, the output and the error of an operation, and its server, span and exchanges (`Session`)."""
+"""(outcome, output, error, server name, (start time, end time), raw requests and responses of a `store()` client)"""
 
 
 class Call(NamedTuple):
@@ -111,7 +116,7 @@ def main() -> None:
 
 
 def call_bench() -> None:
-    """Serve the bench, which listens at the local socket that the argument names. A traced program inherits nothing."""
+    """The entry point in simulated mode. No sockets are inherited there, so connect to the path in `sys.argv[1]`."""
     ends = [socket.socket(socket.AF_UNIX), socket.socket(socket.AF_UNIX)]
     for end in ends:
         end.connect(sys.argv[1])
@@ -162,7 +167,8 @@ def serve(
     incoming.register(line, select.POLLIN)
 
     def sends_to(server: str) -> None:
-        if incoming.poll(0) or reader.unread:  # the bench has given up the operation, or has hung up
+        # Called just before the driver sends. Input now means that the operation was cancelled, or the pipe closed.
+        if incoming.poll(0) or reader.unread:
             raise EOFError
         if server != reported_server:
             line.send(Sending(server))
@@ -260,17 +266,19 @@ def _unpacked(site: Site) -> Site:
     return replace(site, tls=resolve("splitbrain.systems.running.settings:tls_context")(site.settings))
 
 
-def _fork(adapter: WorkerCode, location: WorkerLocation, line: Line, others: Iterable[Line | socket.socket]) -> int:
-    launcher = os.getpid()
+def _fork(
+    adapter: WorkerCode, location: WorkerLocation, line: Line, launcher_sockets: Iterable[Line | socket.socket]
+) -> int:
+    launcher_pid = os.getpid()
     if pid := os.fork():
         return pid
     try:
-        for inherited in others:
+        for inherited in launcher_sockets:
             inherited.close()
         os.set_inheritable(line.fileno(), False)
         os.setpgid(0, 0)
         enter_network(location)
-        die_with(launcher)  # after the move, because new credentials cancel it
+        die_with(launcher_pid)  # after the move, because new credentials cancel it
         serve(adapter, line, is_traced=bool(location.address))
     except BenchError as error:
         reply_with_error(line, error)
@@ -308,12 +316,12 @@ def _end_workers(workers: Iterable[int]) -> None:
         _kill(pid)
 
 
-def _pickled_response(session: Session, order: OperationRequest) -> bytes:
-    response = execute_request(order, session)
+def _pickled_response(session: Session, request: OperationRequest) -> bytes:
+    response = execute_request(request, session)
     try:
         return pickle.dumps(response)
     except Exception:
-        _, _, f, *_, node = order[0]
+        _, _, f, *_, node = request[0]
         problem = f"client {node} returned {response[1]!r:.80} for {f}"
         raise ContractError(f"{problem}: return None, a number, a string, or a list or dictionary of these") from None
 

@@ -1,10 +1,14 @@
-"""Holds TCP data in one direction in the switch, while the other direction keeps flowing.
+"""Implements the fault `links.hold` for raw frames: delays TCP data in one direction, while the other keeps flowing.
 
-Acknowledgements pass, because they belong to the other direction. Held data is never acknowledged on the receiver's
-behalf, so the sender keeps it and nothing can be lost. Non-TCP frames pass.
+The network switch passes each frame of that direction to `take`, and later forwards the frames from `release`. Suppose
+that a segment from A to B carries bytes 100-149, and also acknowledges data from B:
 
-This implements the fault `links.hold`. The `Valve` decides which connections are held, counts the held segments for the
-report, and limits the rate at which they are released.
+1. `take` queues it, and returns a copy without the data, so that B still gets its acknowledgement.
+2. A gets no acknowledgement, so it sends bytes 100-179. The first 50 overlap the queue, and only 150-179 are added.
+3. After the fault, `release` yields both segments.
+
+The `Valve` decides which connections are held, counts the held segments for the report, and limits the release rate.
+`segment.part(start, stop)` is a copy with a slice of the data. Times are nanoseconds.
 """
 
 from collections.abc import Iterator
@@ -47,7 +51,7 @@ class Backlog:
         # The sender retransmits held data, so queue only the bytes that are not queued yet.
         queued_until = self._ends.get(segment.connection, segment.sequence)
         overlap = (queued_until - segment.sequence) % SEQUENCE_MODULUS
-        follows_gap = overlap > SEQUENCE_MODULUS // 2  # The difference was negative.
+        follows_gap = overlap > SEQUENCE_MODULUS // 2  # Sequence numbers wrap, so this is a negative overlap.
         if not size or overlap < size or follows_gap:  # A bare FIN or RST, or new data.
             self._waiting.append(segment.part(overlap, size) if 0 < overlap < size else segment)
             self._ends[segment.connection] = (segment.sequence + size) % SEQUENCE_MODULUS

@@ -1,10 +1,11 @@
-"""The faults on one direction between two nodes, for networks that pass on the bytes of connections.
+"""Applies network faults to a byte stream in one direction. The TCP proxies and the simulated network use it.
 
-The bytes of one read are called a packet. A packet that a wire would lose is delivered later, because TCP would send
-it again.
+The bytes of one read count as a *packet*. For each, the caller asks whether a partition resets the connection
+(`rejects`) or blocks the packet (`stops`), and when to deliver it (`due`). A stream cannot lose bytes, so a lost TCP
+packet is instead delivered at least 200 ms late, as after a retransmission.
 
-The proxies and the tracer's network use this class. A `Rule` is an active packet fault with its generator and hit
-count. The `Valve` implements `links.hold`.
+`unit` is a fault's ID. Each fault counts the packets that it affects, to show that it had an effect. A `Rule` holds a
+packet fault with its random generator and that count. The `Valve` implements the fault `links.hold`.
 """
 
 from collections import Counter
@@ -114,7 +115,7 @@ class Link:
             elif fault.family == "packets.delay":
                 due += fault.delay + int(random.uniform(-1, 1) * fault.jitter)
             elif random.random() >= fault.rate or (is_datagram and fault.family == "packets.reset"):
-                continue
+                continue  # This loss or reset fault misses the packet.
             elif is_datagram or fault.family == "packets.reset":
                 rule.count += 1
                 return None

@@ -1,12 +1,15 @@
-"""A TCP proxy for each direction between two nodes, on the loopback interface.
+"""A helper process that injects network faults without privileges, by proxying TCP connections on loopback.
 
     python -m splitbrain.bench.runtimes.processes.networks.proxies FILE_DESCRIPTOR
 
-Each direction has its own port, which leads to the other node. link.py decides what faults do to its packets.
+To reach n2, n1 connects to the proxy port for (n1, n2). `connect` then opens a connection to n2, and runs two tasks for
+each direction:
 
-A *packet* is the data of one read. Each direction of a connection has two tasks: `forward` reads packets and queues
-them with their due time, and `deliver` writes them. A link's *valve* implements the fault `links.hold`: it holds some
-connections, and may afterwards limit the rate (*pace* the link).
+1. `forward` reads a chunk, called a *packet*, asks the link's faults when it is due, and queues it.
+2. `deliver` waits for that time and for the end of any partition, and writes the packet.
+
+The last step also passes the link's `valve`, which implements the fault `links.hold`. It blocks some connections, and
+may afterwards limit the rate. The main process calls the methods of `ProxyMesh` over the socket FILE_DESCRIPTOR.
 """
 
 import asyncio
@@ -36,7 +39,7 @@ Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 class ProxiedLink(Link):
-    """One direction between two nodes, at which the tasks of connections wait."""
+    """The faults on one direction between two nodes, with methods to wait for them. `unit` is a fault's ID."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -74,13 +77,14 @@ class ProxiedLink(Link):
         self.valve.count(connection)
 
     async def write(self, connection: asyncio.StreamWriter, chunk: bytes) -> None:
-        """Write a packet once it is no longer held. While the link is paced, the oldest packet passes first."""
+        """Write a packet once the valve lets it pass, in several parts if the rate is limited."""
         valve = self.valve
         while True:
             now = time.monotonic_ns()
             if valve.holds(connection):
                 await self._changed.wait()
                 continue
+            # While the valve is active, only the oldest packet that is not held may pass. `admit` says how many bytes.
             if valve.idle(now) or connection is next(other for other in self._waiting if not valve.holds(other)):
                 size = valve.admit(len(chunk), now)
                 if not connection.is_closing():

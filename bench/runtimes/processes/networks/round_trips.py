@@ -1,9 +1,10 @@
-"""Finds reads that completed sooner than the link faults allowed their server to hear from a majority.
+"""Finds reads that were too fast to have been confirmed by a majority, even if their values happened to be current.
 
-Such a read was not confirmed by a quorum, even if its value happened to be current. All bounds favour the server: links
-are instant unless a fault slows them, and messages may travel through other servers.
+For example, a fault delays all packets to and from s1 by 100 ms. A round trip to any other server then takes at least
+200 ms, so s1 cannot have consulted a majority for a read that it served in 5 ms.
 
-For example, if all links of s1 delay packets by 100 ms, a read that s1 serves in 5 ms is too early.
+`begin` and `end` record the link faults, and `check_read` computes the fastest possible round trips. To avoid false
+alarms, links count as instant unless a fault slows them, and messages may travel through other servers.
 """
 
 from collections.abc import Mapping, Sequence
@@ -31,7 +32,7 @@ class RoundTrips:
         """The numbers of the reads that came too early."""
 
     def begin(self, src: str, dst: str, unit: int, now: int, fault: Fault | None = None) -> None:
-        """A fault is in force on the link from now on; None stands for a cut."""
+        """Record the start of the fault with the ID `unit`, with its minimum delay. `fault` is None for a partition."""
         # These block the whole link. A hold's rate is the share of connections that it holds, and 0 also means all.
         if fault is None or fault.reject or (fault.family == "links.hold" and fault.rate in (0, 1)):
             delay = inf
@@ -43,15 +44,16 @@ class RoundTrips:
 
     def end(self, src: str, dst: str, unit: int, now: int) -> None:
         """A fault is about to end."""
-        for obstacle in self._faults.get((src, dst), ()):
-            if obstacle.unit == unit:
-                obstacle.stop = now
+        for fault in self._faults.get((src, dst), ()):
+            if fault.unit == unit:
+                fault.stop = now
 
     def check_read(self, operation: int, server: str, invoked: int, completed: int) -> None:
         """Add a quorum read to `early` if no round trip to a majority fits between its invocation and completion."""
         request_arrivals = self._earliest_arrivals(server, invoked)
-        replies = sorted(self._earliest_arrivals(other, time)[server] for other, time in request_arrivals.items())
-        majority_replied_at = replies[len(replies) // 2]  # `replies` includes the server's own, which is instant.
+        reply_times = sorted(self._earliest_arrivals(other, time)[server] for other, time in request_arrivals.items())
+        # The median reply completes a majority. The list includes the server's own reply, which is instant.
+        majority_replied_at = reply_times[len(reply_times) // 2]
         if majority_replied_at > completed:
             self.early.append(operation)
 
@@ -68,10 +70,11 @@ class RoundTrips:
         return reached
 
     def _arrival(self, src: str, dst: str, sent: float) -> float:
+        """Return the earliest arrival over the direct link, for a message that is ready at the time `sent`."""
         arrival = sent
-        for obstacle in self._faults.get((src, dst), ()):
-            if obstacle.start <= sent < obstacle.stop:
+        for fault in self._faults.get((src, dst), ()):
+            if fault.start <= sent < fault.stop:
                 # The sender could also wait for the fault's end, and send then.
-                arrival = max(arrival, min(sent + obstacle.delay, obstacle.stop))
-                sent = obstacle.stop if obstacle.delay == inf else sent  # A blocked message meets the later faults.
+                arrival = max(arrival, min(sent + fault.delay, fault.stop))
+                sent = fault.stop if fault.delay == inf else sent  # A blocked message meets the later faults.
         return arrival

@@ -1,8 +1,10 @@
-"""Shifts the clocks of a running program.
+"""Makes the clocks of a running program jump or drift, through a preloaded library (clock.c).
 
-A preloaded library (clock.c) reads the settings from a shared control file. Each of `_CLOCKS` shows `real + gained +
-(real - anchor) * rate / 1e9`, and the wall clock adds `offset`. `anchor` is the real time of the last change, and
-`gained` is the drift until then.
+After `shim.set(offset=5 * 10**9, rate=1.1)`, the program's wall clock is 5 s ahead, and its clocks run 10% fast.
+
+This module only writes 64-bit words to a memory-mapped control file. From these, the library computes each clock as
+`real + gained + (real - anchor) * rate / 1e9`, plus `offset` for the wall clock. Here `rate` is in parts per billion,
+`anchor` is the real time of the last change, and `gained` is the drift until then.
 """
 
 import time
@@ -22,9 +24,13 @@ _CLOCKS: Final = (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC, time.CLOCK_MONOTONI
 _MONOTONIC: Final = 1  # Its index in `_CLOCKS`.
 _SEQUENCE, _SKEWED_READS, _ATTACHED, _STATES = range(4)
 _OFFSET, _RATE, _GAINED, _ANCHOR, _STATE_WORDS = 0, 1, 2, 6, 10
-"""Word indices in the control file and in each of its two states, as in clock.c.
+"""Word indices in the control file, which must match clock.c:
 
-A change is written to the unused state. The sequence number is odd meanwhile, and then selects the new state.
+    file:   sequence number, skewed reads, attached programs, state 0, state 1
+    state:  offset, rate, gained for each of the four clocks, anchor for each of them
+
+This is a seqlock. A change makes the sequence number odd, fills the unused state, and makes the number even again. The
+current state is `sequence // 2 % 2`, so readers never see half of a change.
 """
 
 

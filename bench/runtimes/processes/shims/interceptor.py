@@ -1,6 +1,11 @@
-"""Handles the system calls that seccomp.py intercepts: stalls syncs, and redirects connections to proxies.
+"""Intercepts a server's system calls, to stall its syncs before a power failure or to redirect it to a proxy.
 
-The kernel intercepts the calls, so this works for static and Go programs, and needs no privileges.
+1. The server starts behind `Interceptor.prefix`, which installs a seccomp filter (seccomp.py). The filter's
+   *listener*, a file descriptor, is sent to the control socket here.
+2. When the server calls `fsync` or `connect`, the kernel suspends it and reports the call on the listener.
+3. `_handle_call` lets the call continue, leaves it suspended, or connects the server's socket to a proxy itself.
+
+This needs no privileges and, unlike LD_PRELOAD, also works for static and Go programs. See seccomp_unotify(2).
 """
 
 import ctypes
@@ -74,15 +79,15 @@ class Interceptor:
         poll = select.poll()
         poll.register(self._control_socket, select.POLLIN)
         while True:
-            for number, events in poll.poll():
-                if number in listeners and events & select.POLLHUP:  # All processes with this filter have exited.
-                    poll.unregister(number)
-                    listeners.remove(number)
-                    os.close(number)
-                elif number in listeners:
+            for descriptor, events in poll.poll():
+                if descriptor in listeners and events & select.POLLHUP:  # All processes with this filter have exited.
+                    poll.unregister(descriptor)
+                    listeners.remove(descriptor)
+                    os.close(descriptor)
+                elif descriptor in listeners:
                     if events & select.POLLIN:
                         with suppress(OSError, BenchError):  # the caller was killed or interrupted meanwhile
-                            self._handle_call(number)
+                            self._handle_call(descriptor)
                 elif received := socket.recv_fds(self._control_socket, 16, 1)[1]:
                     listeners.add(received[0])
                     poll.register(received[0], select.POLLIN)
@@ -92,25 +97,27 @@ class Interceptor:
                     return
 
     def _handle_call(self, listener: int) -> None:
-        identity, thread, call, *arguments = _CALL.unpack(fcntl.ioctl(listener, _NOTIF_RECV, bytes(_CALL.size)))
+        call_id, thread, syscall, *arguments = _CALL.unpack(fcntl.ioctl(listener, _NOTIF_RECV, bytes(_CALL.size)))
         error = None
-        if call == self._connect_syscall:
+        if syscall == self._connect_syscall:
             try:
                 error = self._redirect(thread, *arguments[:3])
             except OSError as failure:
                 error = failure.errno
         elif self.stalled:
             return  # Without a response, the sync never returns.
+
+        # Respond with a struct seccomp_notif_resp: ID, return value, negated errno, flags.
         flags = _CONTINUE if error is None else 0
-        fcntl.ioctl(listener, _NOTIF_SEND, struct.pack("=QqiI", identity, 0, -(error or 0), flags))
+        fcntl.ioctl(listener, _NOTIF_SEND, struct.pack("=QqiI", call_id, 0, -(error or 0), flags))
 
     def _redirect(self, thread: int, descriptor: int, pointer: int, length: int) -> int | None:
-        """Connect the caller's socket to the proxy. Return the errno, or None to let the original call proceed."""
+        """Handle `connect(descriptor, pointer, length)`. Return an errno (0 is success), or None to let it proceed."""
         assert self._route is not None
         with ExitStack() as stack:
             memory = stack.enter_context(Path(f"/proc/{thread}/mem").open("rb", buffering=0))
-            # A sockaddr_in or sockaddr_in6: the family, the port, and the address at offset 4 or 8. The mask bounds the
-            # read.
+            # Read the requested sockaddr_in or sockaddr_in6 from the caller's memory, up to 255 bytes. It has the
+            # family, the port, and the address at offset 4 or 8. Only IPv4 addresses are redirected.
             address = bytearray(os.pread(memory.fileno(), length & 0xFF, pointer))
             family = int.from_bytes(address[:2], sys.byteorder)
             if family != socket.AF_INET and (family != socket.AF_INET6 or address[8:20] != _IPV4_MAPPED_PREFIX):
@@ -120,7 +127,8 @@ class Interceptor:
             target = self._route(requested)
             if target == requested:
                 return None
-            # Connecting a duplicate of the caller's descriptor connects its socket.
+
+            # Copy the caller's descriptor into this process. Connecting the copy connects the caller's socket.
             status = Path(f"/proc/{thread}/status").read_text()
             pid = int(status.split("Tgid:")[1].split()[0])
             process = pidfd_open(pid)

@@ -2,8 +2,9 @@
 
     python seccomp.py SOCKET KIND[,KIND] COMMAND...
 
-The filter's listener is sent to SOCKET. This file runs as a script before each start of a server, so it imports only
-the standard library.
+KIND is "syncs" or "connects". The script installs a kernel filter that suspends these calls and reports them on a
+descriptor, the *listener*. It sends that to SOCKET, where interceptor.py handles the calls, and then executes COMMAND.
+It runs before each start of a server, so it imports only the standard library.
 """
 
 import ctypes
@@ -45,28 +46,30 @@ _NO_NEW_PRIVS, _SET_MODE_FILTER, _NEW_LISTENER = 38, 1, 8
 
 
 def program(machine: Architecture, kinds: Collection[str]) -> bytes:
-    """The filter in BPF. It hides io_uring, through which a program could sync and connect unseen.
+    """Assemble the BPF filter. It also disables io_uring, through which a program could sync and connect unseen.
 
-    An instruction is (opcode, instructions to skip if true, to skip if false, operand). Loads read `seccomp_data`,
-    which has the call's number at offset 0, the architecture at 4, and the arguments from 16.
+    An instruction is (opcode, instructions to skip if true, to skip if false, operand). So the pair `(_IF_EQUAL, 0, 1,
+    42), _NOTIFY` means "if the loaded value is 42, intercept the call; otherwise go on".
+
+    Loads read `seccomp_data`, which has the call's number at offset 0, the architecture at 4, and arguments from 16.
     """
     # Allow all calls of another architecture, whose numbers differ. Otherwise, load the call's number.
-    steps = [(_LOAD, 0, 0, 4), (_IF_EQUAL, 1, 0, machine.audit), _ALLOW, (_LOAD, 0, 0, 0)]
-    steps += [(_IF_EQUAL, 0, 1, _IO_URING_SETUP), _ENOSYS]
+    instructions = [(_LOAD, 0, 0, 4), (_IF_EQUAL, 1, 0, machine.audit), _ALLOW, (_LOAD, 0, 0, 0)]
+    instructions += [(_IF_EQUAL, 0, 1, _IO_URING_SETUP), _ENOSYS]
     if "connects" in kinds:
-        steps += [(_IF_EQUAL, 0, 1, machine.connect), _NOTIFY]
+        instructions += [(_IF_EQUAL, 0, 1, machine.connect), _NOTIFY]
     if "syncs" in kinds:
         for call in machine.syncs:
-            steps += [(_IF_EQUAL, 0, 1, call), _NOTIFY]
+            instructions += [(_IF_EQUAL, 0, 1, call), _NOTIFY]
         for call, argument, bits in machine.flagged:
-            steps += [
+            instructions += [
                 (_IF_EQUAL, 0, 4, call),
                 (_LOAD, 0, 0, 16 + 8 * argument),
                 (_IF_BITS, 0, 1, bits),
                 _NOTIFY,
                 _ALLOW,
             ]
-    return b"".join(struct.pack("HBBI", *step) for step in (*steps, _ALLOW))
+    return b"".join(struct.pack("HBBI", *instruction) for instruction in (*instructions, _ALLOW))
 
 
 def install(path: str, kinds: str) -> None:

@@ -1,13 +1,17 @@
-"""The disk of a simulated service: a real directory, and a log of the changes that could survive a power cut.
+"""Logs a simulated service's file operations, so that a kill can lose those that were not synced.
 
-Programs write to real files. After each handler and before each sync, the changes are logged in the node's storage
-(systems/file_log.py). On restart, the directory is rebuilt from the entries that survived the kill. Files that neither
-Python nor SQLite has opened stay unchanged.
+The program uses real files in a real directory. Patched file functions report each successful operation to `Files`:
 
-A *file number* is a simulated inode number, which is stable across boots. `fd` is a real file descriptor.
+    the program calls      method        change in the log
+    open("a", "w")         opened        Entry(ROOT, "a", 2): the name "a" refers to the new file number 2
+    write(…)               log_writes    the changed bytes, found later by comparing the file with its last content
+    os.rename("a", "b")    renamed       Entry(ROOT, "a", GONE) and Entry(ROOT, "b", 2), atomically
+    os.fsync(fd)           unsynced      pending writes; it returns the changes that the caller must make durable
 
-The patched file functions call methods such as `opened` and `renamed` after the real operation has succeeded. An
-`Entry(directory, name, number)` binds a name to a file number, or removes the name if the number is `GONE`.
+The log (`FileLog`) is kept in the node's simulated `Storage`, where a kill may drop unsynced changes. At the next boot,
+`_restore` rebuilds the directory from the rest. Files that neither Python nor SQLite has opened are not tracked.
+
+A file's `number` is a simulated inode number, which is stable across boots. `fd` is a real file descriptor.
 """
 
 import os
@@ -34,7 +38,7 @@ class Files:
     """A node's directory, `root`, during one boot, and its change log in `storage`.
 
     `date` returns the node's time in nanoseconds since 1970. `dates` has the timestamps by file number. `in_use`
-    returns whether a client has reached the service yet. For `clears_sync_flags`, see `CompatFlags`.
+    returns whether a client has reached the service yet. `clears_sync_flags` is false only to replay old runs.
     """
 
     def __init__(
@@ -71,7 +75,7 @@ class Files:
         return path.startswith(self._root_prefix) or path == str(self.root)
 
     def sync_initial_writes(self) -> None:
-        """Called as a handler begins. Once the service is in use, make the initial writes to a new disk durable."""
+        """Make the startup writes durable once the service is in use, as a real kernel's writeback would have."""
         if self.is_new and self._in_use():
             self.is_new = False
             if self._log.has_unsynced:
@@ -163,15 +167,15 @@ class Files:
     def renamed(self, source: str, path: str) -> None:
         """Record a rename, which replaces any file at `path`."""
         number = self._inodes.get(lstat(path).st_ino)
-        before, after = self._directory_and_name(source), self._directory_and_name(path)
-        if number is not None and number == self._tree.find(*after):
+        old_location, new_location = self._directory_and_name(source), self._directory_and_name(path)
+        if number is not None and number == self._tree.find(*new_location):
             return  # Renaming between two links to the same file does nothing.
         if number is None:
-            self._log_entries(Entry(*after, GONE))  # An untracked file has replaced any tracked one.
+            self._log_entries(Entry(*new_location, GONE))  # An untracked file has replaced any tracked one.
             return
         kind = self._tree.kind_of(number)
         target = self._tree.targets.get(number, "")
-        self._log_entries(Entry(*before, GONE), Entry(*after, number, kind, target))
+        self._log_entries(Entry(*old_location, GONE), Entry(*new_location, number, kind, target))
 
     def removed(self, path: str) -> None:
         """Record the removal of a directory entry."""
@@ -242,13 +246,13 @@ class Files:
     def _log_entries(self, *entries: Entry) -> None:
         """Log changes to directory entries, after any pending writes."""
         self.log_writes()
-        before = [self._tree.find(entry.directory, entry.name) for entry in entries]
-        if all(number == entry.number for number, entry in zip(before, entries, strict=True)):  # Nothing changes.
+        old_numbers = [self._tree.find(entry.directory, entry.name) for entry in entries]
+        if all(number == entry.number for number, entry in zip(old_numbers, entries, strict=True)):  # Nothing changes.
             return
         self._record_line(self._log.name(*entries), entries[0].directory)
         for entry in entries:
             self._touch(entry.directory)
-        for number in before:
+        for number in old_numbers:
             self._forget(number)
 
     def _record_line(self, key: str, number: int) -> None:

@@ -1,8 +1,15 @@
-"""Gives a service's objects sequential hashes, so that sets of them have the same order in every process.
+"""Makes sets of objects iterate in the same order in every simulated run, by replacing address-based hashes.
 
-By default, Python hashes objects by address. A server that iterates over a set of connections would then use a
-different order in each run with the same seed. A *numbered* class uses `sequential_hash` instead: the first `Task` that
-a node hashes gets 1, the second 2, and so on. An object that may already be in a set or dict must keep its hash.
+By default, Python hashes an object by its address, so `for writer in set_of_writers` would differ between runs with the
+same seed. To *number* a class is to set its `__hash__` to `sequential_hash`: the first instance that a node hashes gets
+1, the second 2, and so on. Classes are numbered in four places:
+
+- `install`: common classes of the standard library.
+- `number_objects`: the classes of the tested program, after each of its modules is imported.
+- `_new_class`: the classes that the program defines later, inside functions.
+- `number_library`: the classes of installed packages, when a node imports them.
+
+An existing object may already be in a set or dict, so its hash must not change. `_store_hash` pins its old one.
 """
 
 import asyncio
@@ -52,17 +59,17 @@ _modules: Final[set[str]] = set()
 
 def sequential_hash(instance: Any) -> int:
     """Hash an object by the order in which its node first hashed the instances of its class."""
-    known = _numbers.get(id(instance))
-    if known is not None:
-        return known[1]
+    stored = _numbers.get(id(instance))
+    if stored is not None:
+        return stored[1]
     kind = type(instance)
     machine = here.machine  # The running node, or None in Splitbrain's own code.
-    if (hidden := _shadowed_hash(kind)) is not _address_hash:
-        return int(hidden(instance))
+    if (shadowed_hash := _shadowed_hash(kind)) is not _address_hash:
+        return int(shadowed_hash(instance))
     if machine is None:
         # Remember the address hash, so that a node does not assign another one later.
         return _store_hash(instance, _address_hash(instance)) if kind.__weakrefoffset__ else _address_hash(instance)
-    # Its deletion cannot be observed without a weak reference. Keep it alive, so that its address is not reused.
+    # The class allows no weak references. Keep the object alive instead, so that its address is not reused.
     if not kind.__weakrefoffset__:
         return machine.pinned_hashes.setdefault(id(instance), (instance, len(machine.pinned_hashes)))[1]
     name = kind.__qualname__
@@ -100,6 +107,7 @@ def number_library(name: str, *, grown: bool = False) -> None:
     if not kinds:
         return
 
+    # Pin the hashes of existing instances before their classes change.
     for instance in _instances_of(kinds):
         if id(instance) not in _numbers and _shadowed_hash(type(instance), kinds) is _address_hash:
             _store_hash(instance, _address_hash(instance))
@@ -132,15 +140,19 @@ def _store_hash(instance: Any, value: int) -> int:
 
 
 def _shadowed_hash(kind: type, numbered: Container[int] = ()) -> Any:
-    """Return the `__hash__` that numbering shadows, such as that of `str` if a numbered class is mixed into it."""
-    inherited = hidden = _address_hash
+    """Return the `__hash__` that the class would have without numbering.
+
+    For `class Name(NumberedMixin, str)`, that is `str.__hash__`, which must stay in use so that equal names have equal
+    hashes. `numbered` has the IDs of further classes that are about to be numbered.
+    """
+    inherited = shadowed = _address_hash
     for base in reversed(kind.__mro__):
         own = vars(base).get("__hash__", inherited)
         if own is sequential_hash or id(base) in numbered:
-            hidden = inherited
+            shadowed = inherited
         else:
             inherited = own
-    return hidden
+    return shadowed
 
 
 def _callable_hash(callable: Any) -> int:
@@ -229,11 +241,13 @@ def _new_class(machine: Machine, kind: Any, **options: Any) -> None:
     A class with a decorator is left alone: `dataclass` would not give it a hash by value any more.
     """
     REAL_INIT_SUBCLASS.__get__(None, kind)(**options)
+
+    # For a class inside a function, find the program's innermost frame, and the class bodies that its code contains.
     frame: Any = sys._getframe() if "<locals>" in kind.__qualname__ else None
     while frame is not None and PROGRAM_MARKER not in frame.f_globals:
         frame = frame.f_back
     bodies = [] if frame is None else [constant for constant in frame.f_code.co_consts if type(constant) is CodeType]
-    # The body of a decorated class starts at the decorator's line, so it does not match.
+    # That frame is executing the `class` line. A decorated class's body starts at its decorator, so it does not match.
     if any(body.co_qualname == kind.__qualname__ and body.co_firstlineno == frame.f_lineno for body in bodies):
         _number_class(kind)
 

@@ -1,9 +1,9 @@
-"""The global interpreter state that is private to each simulated process: modules, environment and event loop.
+"""Lets simulated nodes share one Python process, while each has its own modules, environment and event loop.
 
-It is swapped only when a different node runs, or when the simulator returns to the runner.
-
-All nodes run in one real Python process. Each has *private* copies of the program's modules, and shares the libraries.
-The global `modules` is `sys.modules`.
+If the tested program has a global `cache`, s1 and s2 must each see their own. So each node imports *private* copies of
+the program's modules, and only libraries are shared. Before another node runs, its `Interpreter.activate` swaps these
+copies into `sys.modules` (imported here as `modules`), like a context switch. `bench_interpreter` holds the state of
+Splitbrain itself.
 """
 
 import asyncio
@@ -29,7 +29,7 @@ class Interpreter:
         self._modules: dict[str, ModuleType] = {}
         self._names: tuple[str, ...] = ()
         self._loaded = 0
-        """The size of `sys.modules` when `_modules` was last known to be complete."""
+        """The size of `sys.modules` at the last scan or swap. A different size reveals new imports cheaply."""
         self._environment: dict[Any, Any] = (
             bench_interpreter._environment.copy() if environment is None else environment
         )
@@ -46,9 +46,9 @@ class Interpreter:
 
     def find_modules(self) -> None:
         """Rescan `sys.modules` for private modules. This interpreter must be active."""
-        unknown = {name: modules[name] for name in [*filterfalse(SHARED_MODULES.__contains__, modules)]}
-        SHARED_MODULES.update(name for name, module in unknown.items() if is_shared(module))
-        self._modules = {name: module for name, module in unknown.items() if name not in SHARED_MODULES}
+        candidates = {name: modules[name] for name in [*filterfalse(SHARED_MODULES.__contains__, modules)]}
+        SHARED_MODULES.update(name for name, module in candidates.items() if is_shared(module))
+        self._modules = {name: module for name, module in candidates.items() if name not in SHARED_MODULES}
         self._names = tuple(self._modules)
         self._loaded = len(modules)
 
@@ -61,7 +61,8 @@ class Interpreter:
 
         if len(modules) != old._loaded:
             old.find_modules()
-        if old._names != self._names:  # With equal names, the update below replaces them all.
+        # Remove the old private modules. If both have the same names, `update` overwrites them anyway.
+        if old._names != self._names:
             for name in old._names:
                 modules.pop(name, None)
         modules.update(self._modules)

@@ -1,6 +1,8 @@
-"""Copies a service's own data, so that reports can show the changes of each step.
+"""Takes a snapshot of a simulated service's variables, so that reports can show how each event changed them.
 
-It looks at the globals of the program's modules and at the variables of `main`, and skips objects of libraries.
+It copies the globals of the program's modules, and the locals of its main coroutine. The program's own objects become
+dictionaries, and library objects are omitted. For example, a global `state` with the attributes `term = 3`, `log = [7]`
+and `lock = asyncio.Lock()` gives `{"state": {"term": 3, "log": (7,)}}`.
 """
 
 import re
@@ -46,12 +48,17 @@ _OMITTED: Final = object()
 
 
 def _copy(value: Any, own: frozenset[str], seen: set[int], ancestors: tuple[int, ...]) -> object:
-    """Copy a value, or return `_OMITTED`. `own` names the program's modules; the other arguments hold object ids."""
+    """Copy a value recursively, or return `_OMITTED`.
+
+    `own` names the program's modules. `seen` has the IDs of objects to skip, and `ancestors` those of the containers
+    that lead to this value, outermost first.
+    """
     if issubclass(type(value), _PLAIN):
         return _DIRECTORY.sub("…/", value) if type(value) is str and "/splitbrain-" in value else value
     if len(ancestors) == MAX_DEPTH or id(value) in seen or issubclass(type(value), type):
         return _OMITTED
-    if id(value) in ancestors:  # Copying a cycle again could take exponential time.
+    # A cycle. Skip its members from now on, because copying them again could take exponential time.
+    if id(value) in ancestors:
         seen.update(ancestors[ancestors.index(id(value)) :])
         return _OMITTED
     try:
@@ -75,7 +82,7 @@ def _copy_parts(value: Any, own: frozenset[str], seen: set[int], ancestors: tupl
         plain = frozenset(item for item in value if isinstance(item, _PLAIN))
         return plain if plain or not value else _OMITTED
     elif type(value).__module__ in own:
-        seen.add(id(value))  # objects refer to each other
+        seen.add(id(value))  # Copy each of the program's objects only once, however many others refer to it.
         items = [*_attributes(value)]
     else:
         return _OMITTED

@@ -1,6 +1,13 @@
-"""The kernel's side of sockets and pipes: buffers, connection states and readiness.
+"""Simulates the kernel's side of sockets and pipes: `Stream` for TCP and pipes, and `DatagramEndpoint` for UDP.
 
-`recv`, `send` and `accept` never wait, and raise BlockingIOError instead. `read`, `write` and `retry` can wait.
+Data travels from a stream `a` to its peer `b` as follows:
+
+1. `a.send` buffers it, and `a.flush` transmits the buffer as one `Data` segment.
+2. `b.on_segment` queues the data, and marks `b` as readable, which wakes its event loop.
+3. `b.recv` returns it, and from time to time sends a `WindowUpdate`. Without these, `a` stops after `WINDOW_BYTES`.
+
+`recv`, `send` and `accept` never wait, and raise BlockingIOError (EAGAIN) instead. `read`, `write` and `retry` add the
+waiting, in virtual time: `scheduler.wait(seconds, condition)` suspends the thread, and is false after a timeout.
 """
 
 import struct
@@ -115,7 +122,10 @@ class Endpoint:
                 self.watches.append(watch)
 
     def retry(self, event: int, call: Callable[[], T], timeout: float | None = None, flags: int = 0) -> T:
-        """Repeat a call until it does not block, if the file is blocking or Python has a `timeout` (seconds) for it."""
+        """Return `call()`. While it would block, wait for `event` (READ or WRITE) and call it again.
+
+        `timeout` is the socket's `settimeout` in seconds. Without one, a non-blocking call raises instead of waiting.
+        """
         scheduler = self.network.machine.scheduler
         while True:
             try:
@@ -281,7 +291,7 @@ class Stream(Endpoint):
         if received or len(data) > size or type(data) is memoryview:
             data = self._gather(data, size)
         if not received and not (self._read_closed or self.error):
-            self.set_ready(self.ready & WRITE)
+            self.set_ready(self.ready & WRITE)  # No longer readable.
 
         self._consumed += len(data)
         if self._consumed >= WINDOW_UPDATE_BYTES and not self._read_closed and self.transmit is not None:
@@ -326,11 +336,11 @@ class Stream(Endpoint):
 
         if size:
             if not self.written:
-                self.network.written.append(self)
+                self.network.written.append(self)  # The network will call `flush`.
             self.written.append(data if type(data) is bytes else bytes(data))
             self._in_flight += size
             if size == room:
-                self.set_ready(self.ready & READ)
+                self.set_ready(self.ready & READ)  # The window is full, so it is no longer writable.
             if not self.peer:  # Data within one node arrives at once.
                 self.flush()
         return size

@@ -1,9 +1,15 @@
-"""The network stack of one boot of a node: ports, connections and file descriptors.
+"""The simulated network stack of one node: its file descriptors, bound ports and connections.
 
-Data between two sockets of one node arrives at once. Data for other nodes travels in messages (segments.py).
+It routes traffic to *endpoints*, which hold the buffers of sockets: a `Stream` (TCP) or a `DatagramEndpoint` (UDP). For
+example, when s1 connects to s2:7000:
 
-If the servers were written to share one machine, `addresses.ports` has a port for each. 127.0.0.1 with such a port then
-leads to that server (its `owner`) from any node. Otherwise `ports` is empty, and loopback traffic stays in its node.
+1. On s1, `connect` gives the connection a unique name, and sends a `Syn` message through the simulator.
+2. On s2, `receive` finds the listener on port 7000, creates a stream with the same name, and replies with `SynAck`.
+3. Each later segment carries that name, by which `receive` finds its stream.
+
+Two sockets of one node are linked directly. Loopback traffic normally stays in its node, unless the servers were
+written to share one machine. `addresses.ports` then has a port for each server, its `owner`, and any node reaches that
+server at 127.0.0.1 with that port.
 """
 
 import os
@@ -114,10 +120,12 @@ class Network:
         for other in self._bound.get((endpoint.kind, port), ()):
             pair = endpoint, other
             overlaps = other.address[0] == host or ANY_ADDRESS in (other.address[0], host)
-            apart = other.family != endpoint.family and any(sock.has_option(IPV6_V6ONLY, IPPROTO_IPV6) for sock in pair)
-            reused = not _listens(other) and all(sock.has_option(SO_REUSEADDR) for sock in pair)
-            shared = all(sock.has_option(SO_REUSEPORT) for sock in pair)
-            if other is not endpoint and overlaps and not (apart or reused or shared):
+            separate_families = other.family != endpoint.family and any(
+                sock.has_option(IPV6_V6ONLY, IPPROTO_IPV6) for sock in pair
+            )
+            reuses_address = not _listens(other) and all(sock.has_option(SO_REUSEADDR) for sock in pair)
+            reuses_port = all(sock.has_option(SO_REUSEPORT) for sock in pair)
+            if other is not endpoint and overlaps and not (separate_families or reuses_address or reuses_port):
                 raise os_error(EADDRINUSE)
 
     def _bind_path(self, endpoint: Endpoint, path: Any) -> None:
@@ -222,6 +230,8 @@ class Network:
         peer = self._remote_node(host, port)
         if host == ANY_ADDRESS:
             host = LOOPBACK
+
+        # Choose the source address. A socket that is bound to loopback normally cannot reach another node.
         source_host, source_port = stream.address or (ANY_ADDRESS, self._free_port(SOCK_STREAM))
         if peer and source_host.startswith("127.") and not self.machine.addresses.ports:
             raise os_error(EINVAL)
@@ -243,6 +253,7 @@ class Network:
             self.send(peer, Syn(stream.name, port, source_port))
             return
 
+        # The destination is on this node.
         listener = self._receiver(SOCK_STREAM, host, port)
         if _listens(listener):
             self._connect_locally(stream, listener, stream.address)
@@ -259,8 +270,8 @@ class Network:
         host, port = self.resolve(address)
         host = LOOPBACK if host == ANY_ADDRESS else host
         if endpoint.address is None:
-            own = host if host.startswith("127.") else self.machine.address
-            self.bind(endpoint, (own, 0))
+            local_host = host if host.startswith("127.") else self.machine.address
+            self.bind(endpoint, (local_host, 0))
         endpoint.remote = host, port
 
     def _connect_locally(self, stream: Stream, listener: Stream, source: Any) -> None:
@@ -309,8 +320,8 @@ class Network:
             self.send(peer, Datagram(port, endpoint.address[1], data))
             return
 
-        own = endpoint.address[0]
-        source = (host if own == ANY_ADDRESS else own), endpoint.address[1]
+        bound_host = endpoint.address[0]
+        source = (host if bound_host == ANY_ADDRESS else bound_host), endpoint.address[1]
         receiver = self._receiver(SOCK_DGRAM, host, port, source)
         if isinstance(receiver, DatagramEndpoint):
             receiver.arrive(data, source)
@@ -338,8 +349,8 @@ class Network:
             self.send(source, refused)
 
     def _accept(self, source: str, syn: Syn) -> None:
-        own = self.machine.address
-        listener = self._receiver(SOCK_STREAM, own, syn.port)
+        local_host = self.machine.address
+        listener = self._receiver(SOCK_STREAM, local_host, syn.port)
         if not _listens(listener):
             self._warn_loopback_listener(SOCK_STREAM, syn.port)
             self.send(source, refusal(syn))  # type: ignore[arg-type]
@@ -347,7 +358,7 @@ class Network:
         stream = self.connections[syn.connection] = Stream(self, listener.family, syn.connection)
         stream.peer = source
         stream.transmit = partial(self.send, source)
-        stream.address = (own, syn.port)
+        stream.address = (local_host, syn.port)
         stream.remote = (self.machine.addresses.of(source), syn.source)
         stream.connected()
         self.send(source, SynAck(syn.connection))
