@@ -29,10 +29,6 @@ from checker_suite.plot import plot
 from checker_suite.rows import SERIES, Row, Series
 from checker_suite.targets import evaluate
 
-GO_PORCUPINE_NOTE = """
-Go Porcupine: version 1.3.0 with a hash of states, measured earlier on another machine that was busy, on histories of
-the same shape from another generator; CPU time of its check alone, on one core."""
-
 Results = dict[tuple[str, int, str], Cell]
 
 
@@ -77,8 +73,6 @@ def main(
         for series in SERIES:
             if only in series.name:
                 run(series, limits, quick, peer_checker, Path(folder), results)
-    if results:
-        click.echo(GO_PORCUPINE_NOTE)
     targets = [] if quick else list(evaluate(results))
     if targets:
         click.echo(table.target_table(targets))

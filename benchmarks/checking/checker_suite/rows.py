@@ -1,4 +1,4 @@
-"""The benchmark's series of histories, with Go Porcupine's results for similar ones."""
+"""The benchmark's series of histories."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -37,7 +37,6 @@ class Series:
     Attributes:
         input_kind: The input when timing starts. `table.MEASURED_STEPS` lists the kinds.
         quick: The largest parameter value that `--quick` includes.
-        published: Go Porcupine's results by parameter value.
         model: The `--model` for the input kind `command`.
     """
 
@@ -47,7 +46,6 @@ class Series:
     input_kind: str
     histories: Mapping[int, History]
     quick: int
-    published: Mapping[int, str]
     plotted: bool = True
     model: str = ""
 
@@ -90,13 +88,13 @@ def _crashed(shape: Shape, *crashed: int) -> dict[int, History]:
 def _process(name: str, title: str, history: Shape | Object, model: str, quick: bool = True) -> Series:
     """A series that times the whole command on six seeds of a history."""
     seeds: dict[int, History] = {seed: replace(history, seed=seed) for seed in range(1, 7)}
-    return Series(f"process-{name}", title, "seed", "command", seeds, int(quick), {}, plotted=False, model=model)
+    return Series(f"process-{name}", title, "seed", "command", seeds, int(quick), plotted=False, model=model)
 
 
 def _container(model: str) -> Series:
     sizes: dict[int, History] = {size: Object(f"{model}, unique", size, 8) for size in (10_000, 100_000)}
     title = f"{model}, unique values, 8 clients"
-    return Series(f"container-{model}", title, "operations", "command", sizes, 10_000, {}, plotted=False, model=model)
+    return Series(f"container-{model}", title, "operations", "command", sizes, 10_000, plotted=False, model=model)
 
 
 SERIES: Final = (
@@ -107,7 +105,6 @@ SERIES: Final = (
         "columns",
         _lengths(UNIQUE, 1_000, 10_000, 100_000, 1_000_000, 10_000_000),
         10_000,
-        {1_000: "0.05-0.06 s, 19-23 MB", 10_000: "1.73 s, 852 MB", 100_000: "over 8 GB after 10.4 s"},
     ),
     Series(
         "times",
@@ -116,7 +113,6 @@ SERIES: Final = (
         "times",
         _lengths(UNIQUE, 10_000, 1_000_000),
         10_000,
-        {},
         plotted=False,
     ),
     Series(
@@ -126,7 +122,6 @@ SERIES: Final = (
         "columns",
         _lengths(FIVE, 1_000, 10_000, 100_000, 1_000_000),
         10_000,
-        {1_000: "0.009 s", 10_000: "0.43 s, 279 MB", 100_000: "over 8 GB"},
     ),
     Series(
         "clients",
@@ -135,7 +130,6 @@ SERIES: Final = (
         "columns",
         _clients(replace(UNIQUE, operations=1_000), 1, 5, 10, 20, 50),
         10,
-        {1: "0.001-0.005 s", 5: "0.003 s", 10: "0.05-0.06 s", 20: "63.6 s, 3.3 GB", 50: "undecided after 60 s"},
     ),
     Series(
         "five-clients",
@@ -144,7 +138,6 @@ SERIES: Final = (
         "columns",
         _clients(replace(FIVE, operations=10_000), 5, 10, 20, 50),
         10,
-        {5: "0.040 s, 40 MB", 10: "0.43 s, 279 MB", 20: "undecided after 20 s, 4.8 GB"},
     ),
     Series(
         "five-20",
@@ -153,7 +146,6 @@ SERIES: Final = (
         "columns",
         _lengths(replace(FIVE, clients=20), 1_000, 100_000),
         1_000,
-        {1_000: "6.6 s, 596 MB"},
         plotted=False,
     ),
     Series(
@@ -163,7 +155,6 @@ SERIES: Final = (
         "columns",
         _lengths(Shape(0, cas=True), 10_000, 1_000_000),
         10_000,
-        {10_000: "0.72 s, 394 MB"},
         plotted=False,
     ),
     Series(
@@ -173,7 +164,6 @@ SERIES: Final = (
         "columns",
         _crashed(replace(UNIQUE, operations=100_000), 0, 10, 30),
         -1,
-        {},
         plotted=False,
     ),
     Series(
@@ -183,15 +173,6 @@ SERIES: Final = (
         "columns",
         _crashed(replace(UNIQUE, operations=1_000, clients=5, stale=True), 0, 2, 4, 6, 8, 10, 15, 30),
         4,
-        {
-            0: "0.0085 s",
-            2: "0.008-0.017 s",
-            4: "0.039-0.046 s",
-            6: "0.042-0.13 s",
-            8: "1.1 s, 150 MB",
-            10: "3.9-6.5 s, 361-434 MB",
-            15: "undecided after 30 s, 1.4 GB",
-        },
     ),
     Series(
         "crashed-evidence",
@@ -200,7 +181,6 @@ SERIES: Final = (
         "history",
         _crashed(replace(UNIQUE, operations=3_000, clients=5, stale=True), 0, 30),
         -1,
-        {},
         plotted=False,
     ),
     Series(
@@ -210,7 +190,6 @@ SERIES: Final = (
         "history",
         _crashed(replace(FIVE, operations=3_000, clients=5, stale=True), 0, 30),
         -1,
-        {},
         plotted=False,
     ),
     Series(
@@ -220,7 +199,6 @@ SERIES: Final = (
         "columns",
         {stale: Shape(100_000, stale=bool(stale)) for stale in (0, 1)},
         -1,
-        {0: "over 8 GB"},
         plotted=False,
     ),
     Series(
@@ -230,7 +208,6 @@ SERIES: Final = (
         "columns",
         {stale: replace(FIVE, operations=100_000, stale=bool(stale)) for stale in (0, 1)},
         -1,
-        {0: "over 8 GB"},
         plotted=False,
     ),
     Series(
@@ -240,7 +217,6 @@ SERIES: Final = (
         "history",
         {stale: Shape(100_000, stale=bool(stale)) for stale in (0, 1)},
         -1,
-        {0: "over 8 GB"},
         plotted=False,
     ),
     Series(
@@ -250,7 +226,6 @@ SERIES: Final = (
         "history",
         {stale: replace(FIVE, operations=100_000, stale=bool(stale)) for stale in (0, 1)},
         -1,
-        {0: "over 8 GB"},
         plotted=False,
     ),
     Series(
@@ -260,7 +235,6 @@ SERIES: Final = (
         "columns",
         {keys: Shape(100_000, keys=keys) for keys in (1_000, 100, 10, 1)},
         1_000,
-        {1_000: "0.15-0.19 s, 94-106 MB", 100: "0.17-0.22 s, 101-112 MB", 10: "0.42 s, 241 MB", 1: "over 8 GB"},
     ),
     Series(
         "strings",
@@ -269,7 +243,6 @@ SERIES: Final = (
         "history",
         {size: Strings(size, 20) for size in (1_000, 10_000)},
         1_000,
-        {1_000: "undecided after 30 s, 4.4 GB"},
         plotted=False,
     ),
     Series(
@@ -279,7 +252,6 @@ SERIES: Final = (
         "file",
         {size: Shape(size, keys=1_000) for size in (10_000, 100_000, 1_000_000)},
         10_000,
-        {1_000_000: "2.4-3.0 s, 950-1,140 MB for the check alone"},
         plotted=False,
     ),
     *map(_container, ("queue", "stack", "priority-queue")),

@@ -20,7 +20,7 @@ def heading(series: Series, contenders: Sequence[str]) -> str:
     columns = "".join(f"{each:>19}" for each in contenders)
     ratios = "".join(f"{each:>9}" for each in contenders if each != RIVAL)
     gap = " " * (len(columns) - 2)
-    head = f"{series.varies:>14}{columns}    {ratios}  Go Porcupine"
+    head = f"{series.varies:>14}{columns}    {ratios}"
     return f"\n{series.title} ({MEASURED_STEPS[series.input_kind]})\n{'':14}{gap}  faster than porcupine-py\n{head}"
 
 
@@ -28,7 +28,7 @@ def line(row: Row, cells: dict[str, Cell]) -> str:
     """A row: time and memory of every contender, and how many times faster than porcupine-py it is."""
     columns = "".join(f"{_cell(cell):>19}" for cell in cells.values())
     ratios = "".join(f"{_speedup(cells, each):>9}" for each in cells if each != RIVAL)
-    return f"{row.x:>14,}{columns}    {ratios}  {row.series.published.get(row.x, '')}".rstrip()
+    return f"{row.x:>14,}{columns}    {ratios}".rstrip()
 
 
 def _cell(cell: Cell) -> str:
