@@ -95,8 +95,7 @@ class Recovery:
             backs_off=self._backs_off,
             key_reads=self._key_reads,
         )
-        # Only a test with fixed requests or test programs counts as unchecked if it has no probes.
-        self._has_probes = any(probes.values()) or not (test.requests or self._runs_programs)
+        self._has_probes = any(probes.values())
         self._probes = [self._probes_for_each_client(probes)]
         """The probes right after the heal. If these only read, the workload's own follow after the absences."""
         if reads:

@@ -96,6 +96,12 @@ def test_a_correct_shard_that_recovers_late_passes_without_a_caveat() -> None:
     assert {(record.grade, record.caveats) for record in records("recovers_late")} == {("valid", ())}
 
 
+def test_liveness_is_not_reported_as_met_without_probes() -> None:
+    for record in records("recovers_late", workload=f"{__name__}:omits_z"):
+        assert not record.liveness.met
+        assert not record.liveness.promised
+
+
 def test_a_key_that_stays_unreadable_is_named_after_the_liveness_bound() -> None:
     for record in records("never_recovers"):
         assert (record.grade, record.reason_code) == ("vacuous", "unread-keys")
