@@ -85,7 +85,7 @@ def shows_disk(event: Event, context: RowContext) -> bool:
 
 
 def ordered_changes(event: Event, keys: Sequence[str]) -> list[Change]:
-    """Return an event's changes, field by field. Those of the `keys` come first, and those of embedded nodes last."""
+    """Return an event's changes, field by field. Those of the `keys` come first. Otherwise, memory precedes disk."""
     return _by_relevance([field for change in event.changes for field in field_changes(change)], keys)
 
 

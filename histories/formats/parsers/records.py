@@ -1,6 +1,7 @@
 """Detects a file's syntax (JSON, YAML, a log or a table), and reads it as records: dicts of uninterpreted fields.
 
-`Records.as_written` chooses the parser. Iterating over `Records` also simplifies each record, as in this JSON line:
+`Records.as_written` chooses the parser. Iterating over `Records` also simplifies each record. For example, in a file
+with several JSON lines:
 
     as written   {"id": 1, "ops": [{"op": "read", "start": 0, "end": 2, "result": {"Ok": 5}}]}
     iterated     {"client": 1, "op": "read", "start": 0, "end": 2, "result": {"value": 5}}

@@ -32,7 +32,10 @@ class RoundTrips:
         """The numbers of the reads that came too early."""
 
     def begin(self, src: str, dst: str, unit: int, now: int, fault: Fault | None = None) -> None:
-        """Record the start of the fault with the ID `unit`, with its minimum delay. `fault` is None for a partition."""
+        """Record the start of the fault with the ID `unit`, with its minimum delay.
+
+        `fault` is None for a partition, unless it rejects connections.
+        """
         # These block the whole link. A hold's rate is the share of connections that it holds, and 0 also means all.
         if fault is None or fault.reject or (fault.family == "links.hold" and fault.rate in (0, 1)):
             delay = inf
