@@ -162,6 +162,8 @@ class ChildProcess:
 
     def pause(self) -> None:
         self._process.send_signal(signal.SIGSTOP)
+        if self._process.returncode is not None:  # It had exited, and `send_signal` has reaped it.
+            return
         # WNOWAIT leaves an exit status for `wait` to collect.
         os.waitid(os.P_PID, self._process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 

@@ -206,6 +206,8 @@ class Agent:
         child = self.children.get(id)
         if child is not None:
             child.process.send_signal(signal.SIGSTOP)
+            if child.process.returncode is not None:  # It had exited, and `send_signal` has reaped it.
+                return
             # Wait until it has stopped. WNOWAIT leaves an exit status for `kill_group` to collect.
             os.waitid(os.P_PID, child.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
