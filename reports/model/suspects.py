@@ -147,8 +147,9 @@ def _steps(transaction: Value) -> list[tuple[Value, Value, Value]]:
 
 
 def _writer(read: Operation, history: History) -> Operation | None:
-    """Return the last operation that wrote the value of `read` (a delete, for null), or None if there is none."""
-    updates = (op for op in history.operations if op.key == read.key and op.f not in READS)
+    """Return the last operation that may have written the value of `read` (a delete, for null), or None."""
+    updates = (op for op in history.operations if op.key == read.key and op.f not in READS and op.outcome != "fail")
+    updates = (op for op in updates if read.completed is None or op.invoked <= read.completed)
     if read.output is None:
         writers = (op for op in updates if op.f == "delete")
     else:
