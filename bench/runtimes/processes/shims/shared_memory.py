@@ -15,7 +15,7 @@ class Page:
     """
 
     def __init__(self, path: Path, size: int) -> None:
-        self.path = path.resolve()
+        self.path = path.parent.resolve() / path.name  # Replace a symbolic link itself, not its target.
         self.path.unlink(missing_ok=True)  # Processes that have mapped an older file keep it.
         file = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o666)
         try:
