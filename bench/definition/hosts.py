@@ -43,7 +43,7 @@ class Host(msgspec.Struct, frozen=True):
 
     def __str__(self) -> str:
         user = "" if self.user is None else f"{self.user}@"
-        return f"{user}{self.name}" + ("" if self.port == SSH_PORT else f":{self.port}")
+        return f"{user}{self.name}" + (f":{self.port}" if self.has_port else "")
 
 
 def parse_host(text: str) -> Host:

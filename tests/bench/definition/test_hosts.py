@@ -84,3 +84,8 @@ def test_without_paramiko_one_line_says_what_to_install(monkeypatch: pytest.Monk
     monkeypatch.setitem(sys.modules, "paramiko", None)
     with pytest.raises(UsageError, match=r"needs paramiko: pip install 'splitbrain\[remote\]'"):
         run(replace(REMOTE, remote=replace(REMOTE.remote, hosts=("127.0.0.1:1", "127.0.0.2:1"))))
+
+
+@pytest.mark.parametrize("text", ["one", "one:22", "me@one:2222"])
+def test_a_host_is_displayed_as_it_was_written(text: str) -> None:
+    assert str(parse_host(text)) == text
