@@ -17,17 +17,22 @@ class FloodLimit:
         self._limit = limit
         self._window_start = 0
         self._requests = 0
+        self._next_requests = 0  # Requests since the window ended. Only a message starts the next one.
         self._types: defaultdict[str, Counter[str]] = defaultdict(Counter)
 
-    def count_request(self) -> None:
+    def count_request(self, now: int) -> None:
         """Count a client request."""
-        self._requests += 1
+        if now - self._window_start >= SECOND:
+            self._next_requests += 1
+        else:
+            self._requests += 1
 
     def count_message(self, node: str, type_: str, now: int) -> None:
         """Count a node's message. Raise BenchError if it exceeds the limit."""
         if now - self._window_start >= SECOND:
             self._window_start = now
-            self._requests = 0
+            self._requests = self._next_requests
+            self._next_requests = 0
             self._types.clear()
         types = self._types[node]
         types[type_] += 1

@@ -217,7 +217,7 @@ class Router:
     def _send_request(self, client: Client, op: Invocation) -> None:
         body = self._responses.begin_request(client, op, next(self._msg_ids))
         if self.flood is not None:
-            self.flood.count_request()
+            self.flood.count_request(self.now)
         self.injector.fire("invoke", op.f, client)
         # A final read names its node in its input. Other requests rotate through the client's nodes.
         names_node = isinstance(op.input, str) and op.input in self._nodes
