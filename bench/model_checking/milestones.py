@@ -13,6 +13,8 @@ def milestone(text: str) -> Milestone:
     """The staged goal for a role (`leader`), for `answered=N`, or for a function of the nodes (`module:function`)."""
     if count := re.fullmatch(r"answered(?:=(\d+))?", text):
         return lambda _, succeeded: succeeded >= int(count[1] or 1)
+    if text.startswith("answered="):
+        raise UsageError(f"--first {text}: expected a number of operations, as in answered=2")
     if ":" not in text:
         return lambda nodes, _: any(node.role() == text for node in nodes.values())
     function = catalogue.load(text, {}, "--first condition", FunctionType)
