@@ -1,6 +1,7 @@
 """Random faults: the seed determines the fault schedule (nemesis/planning/planner.py).
 
-Some runs also get *stalls* (thread suspensions). Only the failures of those runs are localized.
+Some runs also get *stalls* (thread suspensions). Only the failures of those runs are *localized*: rerun with
+fewer stalls, to find the code location at which a suspension causes the failure.
 """
 
 from collections.abc import Mapping
@@ -22,13 +23,14 @@ class RandomFaults(SearchStrategy):
         return True
 
     def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
+        # Vary the sizes of the test, such as its client count, except those named in `state.fixed`.
         chosen = sizes.for_random_run(test, state.earlier_runs, state.fixed)
         test = replace(test, **chosen)
         if _adds_stalls(test, state):
             test = with_background_stalls(test)
-        return PlannedRun(
-            test, SearchCost("drawn", tuple(chosen.items())), tuple(sorted(state.ledger.stalls.unlocalized))
-        )
+        # Do not try again to localize the failures for which no location was found.
+        skip_localization = tuple(sorted(state.ledger.stalls.unlocalized))
+        return PlannedRun(test, SearchCost("drawn", tuple(chosen.items())), skip_localization)
 
     def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
         return test
@@ -36,8 +38,11 @@ class RandomFaults(SearchStrategy):
 
 def _adds_stalls(test: Test, state: SearchState) -> bool:
     """Always if the user asks for stalls. Otherwise in every second run, once thread suspension has worked."""
+    # The ledger has the strategies of this search (`kinds`), those that proved unsuitable for the system (`avoided`),
+    # and the results of thread suspension so far (`stalls`).
     ledger = state.ledger
     if "stall" in ledger.kinds and "stall" in test.faults:
         return True
     has_worked = ledger.stalls.runs > 0 and "stall" not in ledger.avoided
-    return has_worked and state.earlier_runs >= search_tuning.PLAIN_RUNS and state.earlier_runs % 2 == 0
+    is_past_stall_free_runs = state.earlier_runs >= search_tuning.PLAIN_RUNS
+    return has_worked and is_past_stall_free_runs and state.earlier_runs % 2 == 0

@@ -23,14 +23,14 @@ def rmw_register(initial: Value = None) -> Model:
         step=step,
         is_read=registers.is_read,
         is_reset=lambda operation: operation.f == "write",
-        adapt=registers.adapt,
+        adapt=registers.adapt,  # Translates `get`, `put` and `delete` to reads and writes before the check.
         summary="a cas-register and a counter in one; exchange, compare-exchange and fetch-add → the previous value",
-        others=frozenset({*registers.NAMES, "delete"}),
+        others=frozenset({*registers.NAMES, "delete"}),  # The additional operation names that `adapt` accepts.
     )
 
 
 def step(state: Value, operation: Operation) -> tuple[Step, ...]:
-    """Apply an operation. Counter updates treat a missing value as 0."""
+    """Return each allowed `(output, next state)`, if any. Counter updates treat a missing value as 0."""
     if operation.f == "exchange":
         return ((state, operation.input),)
     if operation.f == "compare-exchange":
@@ -43,4 +43,5 @@ def step(state: Value, operation: Operation) -> tuple[Step, ...]:
     if type(before) is not int:
         return ()
     after = before + change(operation)
+    # `fetch-add` returns the old value. Other updates return nothing or the new value.
     return ((before, after),) if operation.f == "fetch-add" else ((None, after), (after, after))

@@ -2,8 +2,15 @@
 
 An anomaly is a `problem` with one step, a `tangle` of transactions that no write order explains, or a cycle of `Reason`
 edges. An edge leads from transaction `before` to `after`; `value` is the older value of its key, and `later` the newer
-one. `witness` is a transaction that observed this order, or -1, and `via` is a path that proves it. For an *open read*,
-which several writes could explain, `rivals` has a path that rules out each of them.
+one. The other fields tell how a write-write (`ww`) or read-write (`rw`) edge is proved:
+
+    ww  `witness`           A transaction (-1 if none) read `value` with no `later` before it.
+    ww  `via`, `witness`    The path `via` puts the witness after `before`, yet it still read `later`.
+    ww  `via`               The path shows that `before` began before `after` committed, and writers must not overlap.
+    rw  `via`               The path leads from the writer of `value` to `after`, so `value` is older.
+    rw  `rivals`            Several writes could explain this *open read*. A path shows that each is too early or late.
+    rw  none                The read saw the initial value, a list without `later`, or a value that `after` also read.
+    any `versions`          The database's own version numbers order the two values.
 """
 
 from collections.abc import Iterator, Sequence

@@ -6,6 +6,8 @@
   but the old y, `one_key_of` reduces them to a plain write and a plain read of y.
 
 The *culprit* is the operation to look at first. A transaction consists of steps `(function, key, value)`.
+The function is `read` or `write` for the findings of read_committed.py (`_steps_with_value`), but `r`, `w`, `append` or
+`scan` in the isolation checker's counterexamples (`one_key_of`).
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -90,7 +92,7 @@ def _steps_with_value(operation: Operation, value: object) -> Iterator[Operation
         writes = (step_value for f, key, step_value in requested if f == "write" and key == keys[0])
         yield from (replace(operation, f="write", key=keys[0], input=step_value, output=None) for step_value in writes)
     else:
-        # The `value` of a finding may also be a key.
+        # The `value` of a finding may also be a key. The finding does not say which it is, so match both.
         reads = [(key, step_value) for f, key, step_value in returned if f == "read" and value in (step_value, key)]
         yield from (
             replace(operation, f="read", key=key, input=None, output=step_value) for key, step_value in reads[:1]

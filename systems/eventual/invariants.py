@@ -106,7 +106,7 @@ class OneOrder:
                         f"transactions {name} and {other} are ordered differently on {key!r} and another key",
                         "order-differs",
                     )
-        state.update(new)
+        state.update(new)  # Each run has its own copy of `initial`.
         return state
 
 

@@ -50,7 +50,8 @@ class StoreAdapter(Adapter):
     writes_to: str  # The server or group that gets all writes, or "" if any server may get them.
     after_start: Callable[[Site], object] | None  # The `set_up` argument of `store`.
 
-    # A backup may mistake a probe for the primary's connection. Splitbrain detects a listening port without one.
+    # Stops `Adapter.ready` from opening a test connection to servers without clients. A backup may mistake it for the
+    # primary's connection, and Splitbrain detects a listening port without one.
     _probes_internal_ports = False
 
     def prepare(self, site: Site) -> None:
@@ -77,6 +78,7 @@ class StoreAdapter(Adapter):
         has_join_field = any(isinstance(text, str) and "{join}" in text for text in (command, *self.env.values()))
         if not has_join_field:
             line += f" {joining}"
+        # No shell runs the line. Relative paths of the program and its scripts start at the folder `{here}`.
         program, *arguments = split_command(line, self.settings.here)
         if isinstance(command, str):
             program = site.binaries.get(Path(program).name, program)  # `--binary` may have replaced the program.
@@ -99,7 +101,9 @@ class StoreAdapter(Adapter):
         fallbacks = [server.name for server in site.others if group_of(self, server).clients]
         primaries = [server.name for server in site.servers() if self.writes_to in (server.name, server.group)]
         client = StoreClient(site, fallbacks, self.kinds, self._channel, primaries)
-        client.reconnects = isinstance(self.client, Process)  # so that the program outlives an unknown outcome
+        # After an unknown outcome, the runner closes a client unless it `reconnects`. A `Process` client must keep
+        # running, because its library's own recovery is under test.
+        client.reconnects = isinstance(self.client, Process)
         return client
 
     def _channel(self, site: Site, subject: Site | None = None) -> Channel:
@@ -162,7 +166,10 @@ def has_process_client(database: Adapter) -> bool:
 
 
 def may_contact_any_server(database: Adapter) -> bool:
-    """Whether a store's requests are sent by the user's class or program, so that `answered_by` is only a guess."""
+    """Whether a store's requests are sent by the user's class or program, which may pick another server.
+
+    The history then does not record which server handled an operation, because that would be a guess.
+    """
     return isinstance(database, StoreAdapter) and not isinstance(database.client, TcpProtocol)
 
 

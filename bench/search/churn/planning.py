@@ -216,7 +216,8 @@ def _chance_to_cut_short(style: _Style, previous: Scene | None) -> float:
 def _with_restart(scene: Scene, families: Collection[str], random: Random) -> Scene:
     """Add a restart to the step, by a kill or a power failure, if the test allows that fault type."""
     restarts = weighted(search_tuning.RESTARTED, random)
-    # Most fault models let all servers stop at once only in a power failure.
+    # Most fault models let all servers stop at once only in a power failure. Without one, "all" kills only as many
+    # servers as the model allows (nemesis/injection/admission.py).
     wants_power = restarts == "all" or "kill" not in families or random.random() < search_tuning.POWER_FAILURES
     if wants_power and "power" in families:
         return replace(scene, restarts=restarts, loses_power=True)

@@ -70,7 +70,9 @@ def guess_keys_in_arguments(preview: FilePreview) -> bool:
 def _may_be_arguments(sample: Sample, field: Field) -> bool:
     """Whether the field has lists. Without reads, their lengths prove little, so it needs a name such as `args`."""
     kinds = sample.present_kinds
-    needs_known_name = kinds.isdisjoint(READ_OPS) and (kinds <= WRITE_OPS or sample.table.format != "records")
+    # A write's list may be its value. So may any list in a known format; "records" means that all fields are inferred.
+    may_be_one_value = kinds <= WRITE_OPS or sample.table.format != "records"
+    needs_known_name = kinds.isdisjoint(READ_OPS) and may_be_one_value
     has_other_role = dict in sample.table.types[field.name] or field.suggests("output", "key", "error")
     return (
         tuple in types(field.in_invocations)
@@ -83,9 +85,13 @@ def _has_exact_arguments(sample: Sample, field: Field, key_count: int) -> bool:
     """Return whether each operation's list consists of `key_count` keys followed by its arguments."""
     written = field.inputs(WRITE_OPS)
     read_back = (written & other.responses(READ_OPS) for other in sample.free())
+    # After `add [3]`, a set is read as `[3]` even though the list only wraps the argument.
     lists_are_read_back = "add" not in sample.present_kinds and any(read_back)
+    # A `value` field holds only inputs if invocations have their own records.
     is_named_like_input = field.suggests("input") or (field.suggests("value") and sample.builder.invocations)
-    allows_shorthand = is_named_like_input and (key_count or (field.stem in ARGUMENT_LISTS and not lists_are_read_back))
+    # Without a key, `read null` and `write [3]` also fit a register of lists, so shorthands need more evidence.
+    is_clearly_arguments = field.stem in ARGUMENT_LISTS and not lists_are_read_back
+    allows_shorthand = is_named_like_input and (key_count > 0 or is_clearly_arguments)
     cells = zip(field.in_invocations, sample.kinds, strict=True)
     return all(
         _fits(_as_argument_list(field, cell, kind) if allows_shorthand else cell, kind, key_count)
@@ -95,6 +101,7 @@ def _has_exact_arguments(sample: Sample, field: Field, key_count: int) -> bool:
 
 def _has_extra_arguments(sample: Sample, field: Field, key_count: int) -> bool:
     """Whether each list has at least the keys and arguments, like `["lock", "w1", "NX"]`, and is not read back."""
+    # `add` is not exempt here: if a read returns all of `add [3, 4]`, then 4 is data rather than an option.
     lists_are_read_back = any(field.inputs(WRITE_OPS) & other.responses(READ_OPS) for other in sample.free())
     cells = zip(field.in_invocations, sample.kinds, strict=True)
     return not lists_are_read_back and all(
@@ -147,6 +154,8 @@ def _assign_elements(sample: Sample, field: Field, key_count: int) -> None:
     sample.leaves = [name for name in sample.leaves if name != field.name]  # Hide the list from later rules.
     if field.responses(READ_OPS) - field.inputs(READ_OPS):  # Completions reuse the field for the value read.
         builder.assign("output", field.name)
+    # `PARTS` has the operations with several inputs. A single choice asks no question, so it needs no subject (""),
+    # and it applies only if it agrees with the user's options.
     if any(len(arguments) >= 2 + key_count for arguments in field.inputs(PARTS)):  # as in `cas ["x", 1, 2]`
         builder.choose_fields("", [{"expected": first_argument, "new": second_argument}])
 

@@ -23,12 +23,14 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
     columns = history.columns
     conditions = cells.at_invocation("ifmatch")
     tags = cells.at_completion("tag")
-    # A "not modified" response (HTTP 304) confirms the tag that the request sent.
+    # A "not modified" response (HTTP 304) confirms the tag that the request sent. `outcomes` maps each operation's
+    # status words to meanings, and this response means "unchanged".
     if any("unchanged" in words.values() for words in cells.mapping.outcomes.values()):
         rows = zip(cells.ending_meanings(), cells.unchanged_tags(), tags, strict=True)
         tags = [unchanged if ending == "unchanged" else tag for ending, unchanged, tag in rows]
 
     # If one field of one record serves as both, a write's cell is the tag that it expected, not its new tag.
+    # Without `invocations`, the request and the response share a record.
     is_echo = cells.fields("tag") == cells.fields("ifmatch") and not cells.mapping.invocations
     values = [*columns.values]
     inputs, outputs = ([values[number] for number in column] for column in (columns.input, columns.output))
@@ -44,8 +46,11 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
         if columns.outcome[row]:  # It is not ok, so it has no output.
             continue
         if kind in ("get", "read"):
-            # Recorders may write "" and tag 0 for a missing object. Without a tag, "" is content only if it was
-            # written.
+            # Recorders may write "" and tag 0 for a missing object. The cases are:
+            #   content None, tag None or 0    missing
+            #   content "", tag 0              missing
+            #   content "", tag None           missing, unless some operation writes ""
+            #   anything else                  present
             is_empty = outputs[row] == "" and (tag == 0 or not is_empty_written)
             is_missing = tag in (None, 0) and (outputs[row] is None or is_empty)
             outputs[row] = None if is_missing else (outputs[row], tag)

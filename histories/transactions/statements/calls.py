@@ -31,23 +31,26 @@ def statements_of(log: Log, builder: MappingBuilder) -> tuple[list[Statement], L
     kind_named = cache(lambda text: kind_of(text, builder.options))
     calls, labels = _calls(log, builder)
     statements = []
-    for begin, end, call, return_ in calls:
-        request = log.records[begin]
-        response = None if end is None else log.records[end]  # None makes the outcome unknown.
+    for request_index, response_index, start_time, end_time in calls:
+        request = log.records[request_index]
+        line = log.lines[request_index]
+        response = None if response_index is None else log.records[response_index]  # None makes the outcome unknown.
         text = request.get(f)
         kind = kind_named(text) if isinstance(text, str) else None
         if kind is None or text is None:
-            raise HistoryError(_why_unknown(text, request), log.path, log.lines[begin])
+            raise HistoryError(_why_unknown(text, request), log.path, line)
         session = request.get(client)
-        name = txn and (response or request).get(txn, request.get(txn))
-        if type(session) not in _PLAIN or type(name) not in _PLAIN:
+        txn_id = txn and (response or request).get(txn, request.get(txn))
+        if type(session) not in _PLAIN or type(txn_id) not in _PLAIN:
             session = value_of(session)
-            name = value_of(name)
-        if call is not None and return_ is None and kind != BEGIN:  # A start without an end means no response.
+            txn_id = value_of(txn_id)
+        # A start without an end means no response. A `begin` is exempt: it changes no data, and only its start matters.
+        if start_time is not None and end_time is None and kind != BEGIN:
             response = None
-        statements.append(Statement(log.lines[begin], text, kind, session, name, call, return_, request, response))
+        statements.append(Statement(line, text, kind, session, txn_id, start_time, end_time, request, response))
 
     # A start time that is computed from a duration is less precise, so sort by the end time then.
+    # The general reader has already rejected a record with neither time.
     is_stamped_at_end = builder.fields_for("return") and not builder.fields_for("call")
     statements.sort(key=lambda statement: (statement.return_ if is_stamped_at_end else statement.call) or 0)
     return statements, labels
