@@ -220,7 +220,7 @@ class Explanation:
         if reason.via:
             old += f", which {self.names[reason.via[0].before]} wrote"
         elif reason.value is not None and not reason.versions:
-            old = f"{value}, which {writer} read and replaced"
+            old = f"{old if value == DELETION else value}, which {writer} read and replaced"
         return f"{wrote}. {reader} read {old}"
 
     def _describe_ww(self, reason: Reason, value: str, later: str) -> str:
