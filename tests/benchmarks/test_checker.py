@@ -87,14 +87,13 @@ def test_every_target_is_a_row() -> None:
 @pytest.mark.skipif(sys.platform != "linux", reason="it looks at the processor time of other processes as Linux has it")
 @pytest.mark.slow
 def test_the_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    tiny = rows.Series("length", "tiny", "operations", "columns", {30: SMALL}, 30, {30: "long ago"})
+    tiny = rows.Series("length", "tiny", "operations", "columns", {30: SMALL}, 30)
     monkeypatch.setattr(checker, "SERIES", (tiny,))
     picture = tmp_path / "picture.svg"
     invocation = CliRunner().invoke(
         checker.main, ["--quick", "--only", "length", "--peer", "cat {file}", "--plot", str(picture)]
     )
     assert invocation.exit_code == 0, invocation.output
-    assert "long ago" in invocation.output
     assert invocation.output.count(" ms ") + invocation.output.count(" us ") == 4
     assert picture.read_text().startswith("<svg")
 
@@ -106,7 +105,7 @@ def test_whole_processes(wrong: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     """Their exit codes are compared with what the history is."""
     shape = rows.Object("counter", 150, 3, wrong=wrong)
     monkeypatch.setattr(
-        checker, "SERIES", (rows.Series("process", "tiny", "seed", "command", {1: shape}, 1, {}, model="counter"),)
+        checker, "SERIES", (rows.Series("process", "tiny", "seed", "command", {1: shape}, 1, model="counter"),)
     )
     invocation = CliRunner().invoke(checker.main, ["--quick", "--only", "process"])
     assert invocation.exit_code == 0, invocation.output
