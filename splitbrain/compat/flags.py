@@ -65,7 +65,9 @@ class CompatFlags(Struct, frozen=True):
     """Whether a service's descriptor loses O_SYNC when its number is reused for the same file."""
 
 
-_PLANNER_6: Final = CompatFlags(
+_PLANNER_7: Final = CompatFlags()
+_PLANNER_6: Final = replace(
+    _PLANNER_7,
     operations_lift_time=False,
     triggers_select_roles=False,
     separates_file_errors=False,
@@ -107,6 +109,7 @@ FLAGS_BY_PLANNER: Final = {
     4: _PLANNER_4,
     5: _PLANNER_5,
     6: _PLANNER_6,
-    7: CompatFlags(),
+    7: _PLANNER_7,
+    8: CompatFlags(),
 }
 """The flags for each planner version."""
