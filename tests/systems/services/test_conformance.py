@@ -9,7 +9,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 import called_service
-import conformance
+import kernel_conformance
 import pytest
 from asked_service import simulated
 
@@ -28,7 +28,7 @@ on_linux = pytest.mark.skipif(sys.platform != "linux", reason="the simulated ker
 
 
 def compared(*suites: str) -> list[list[str]]:
-    done = subprocess.run([sys.executable, conformance.__file__, *suites], capture_output=True, text=True)
+    done = subprocess.run([sys.executable, kernel_conformance.__file__, *suites], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     return [json.loads(line) for line in done.stdout.splitlines()]
 
@@ -58,7 +58,7 @@ def test_tiny_programs_behave_as_on_this_machine() -> None:
 def test_the_tests_of_asyncio_pass_in_a_node() -> None:
     if find_spec("test") is None or find_spec("test.test_asyncio") is None:
         pytest.skip("this Python comes without its tests")
-    cases = compared(*conformance.SUITES)
+    cases = compared(*kernel_conformance.SUITES)
     counts = Counter(outcome for _, outcome, _ in cases)
     print(dict(counts))  # noqa: T201
     assert [case for case in cases if case[1] == "hangs"] == []

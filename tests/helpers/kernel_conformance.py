@@ -1,4 +1,4 @@
-"""Compares the simulated kernel with this machine: `python tests/helpers/conformance.py programs|SUITE...`.
+"""Compares the simulated kernel with this machine: `python tests/helpers/kernel_conformance.py programs|SUITE...`.
 
 Runs the tiny programs, or suites of asyncio's own tests, each case in a process of its own. Prints a line of JSON for
 each case: its name, its outcome (passed, refused, failed, hangs) and the reason. Tests of asyncio count only if they
