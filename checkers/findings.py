@@ -25,6 +25,14 @@ class ValueAnomaly:
     operations: tuple[Operation, ...] = ()
 
 
+@dataclass(frozen=True)
+class Doubt:
+    """Evidence that a pass lacks. It makes the verdict unknown, unless it is small enough to be only a caveat."""
+
+    text: str
+    is_caveat: bool = False
+
+
 def anomaly_details(anomaly: str, operation: Operation) -> dict[str, object]:
     """Return the verdict details for an anomaly that a single operation demonstrates."""
     return {"findings": [{"anomaly": anomaly, "value": operation.output, "operations": [operation.index]}]}
@@ -46,11 +54,13 @@ def verdict(
     valid_reason: str,
     *,
     unknown_reason: str = "",
+    doubts: Sequence[Doubt] = (),
     details: Mapping[str, object] | None = None,
 ) -> Verdict:
     """Return an invalid verdict if there are any anomalies.
 
-    Otherwise, the verdict is unknown if there is an `unknown_reason`, and valid if there is none.
+    Otherwise, the verdict is unknown if there is an `unknown_reason` or a doubt that is not a caveat. A valid verdict
+    has its first caveat as the detail `caveat`.
     """
     by_name: dict[str, list[ValueAnomaly]] = {}
     for finding in anomalies:
@@ -73,8 +83,11 @@ def verdict(
         reason = "; ".join((*kinds[:MAX_LISTED_ANOMALIES], *more))
         summary = _summary(by_name[anomalies[0].anomaly])
         return Verdict(checker, Validity.INVALID, reason, details={**all_details, "first_finding": summary})
+    unknown_reason = unknown_reason or next((doubt.text for doubt in doubts if not doubt.is_caveat), "")
     if unknown_reason:
         return Verdict(checker, Validity.UNKNOWN, unknown_reason, details=all_details)
+    if doubts:
+        all_details["caveat"] = doubts[0].text
     return Verdict(checker, Validity.VALID, valid_reason, details=all_details)
 
 

@@ -200,3 +200,8 @@ class Verdict:
 
     # `of` sets it per instance. `ClassVar` keeps it out of the dataclass fields.
     _history: ClassVar[History | None] = None
+
+
+def caveats_in(verdicts: Sequence[Verdict]) -> list[str]:
+    """Return the caveats of valid verdicts. Each names writes whose loss a checker could not rule out."""
+    return [str(verdict.details["caveat"]) for verdict in verdicts if "caveat" in verdict.details]

@@ -7,6 +7,9 @@ The user may write the faults (`test.schedule`), or a search or rerun may supply
 from the seed.
 """
 
+from collections.abc import Sequence
+
+from splitbrain.checkers.verdict import Verdict, caveats_in
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.systems.groups import reports_roles
@@ -18,7 +21,7 @@ from .run_metrics import RunMetrics, span_of
 from .unread_keys import unread_keys
 
 
-def caveats_of(run: RunMetrics) -> tuple[Caveat, ...]:
+def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ...]:
     """Return the caveats of a run that has passed. Runs store their codes, so do not reword those."""
     texts = {}
     # These apply only to a generated workload that reached the end of fault injection.
@@ -31,6 +34,7 @@ def caveats_of(run: RunMetrics) -> tuple[Caveat, ...]:
         }
     return (
         *(Caveat(code, text) for code, text in texts.items() if text),
+        *(Caveat("unverified-writes", text) for text in caveats_in(verdicts)[:1]),
         *missed_faults(run),
         *run.finished.runtime.caveats,
     )

@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from splitbrain.checkers.advice.lints import lints
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.checkers.verdict import Validity, Verdict, caveats_in
 from splitbrain.histories.field_mapping import COUNT, FieldMapping
 from splitbrain.histories.history import History
 from splitbrain.reports.formatting.labels import verdict_name
@@ -63,11 +63,14 @@ class CheckResult(Struct, frozen=True, dict=True):
             sentence = f"{NOTHING_CHECKED}, because only writes completed: record reads too"
         elif grade == "valid" and accepts_anything(self.choice):
             sentence += f", but {NOTHING_CHECKED}: the model allows any result"
-        elif grade == "valid" and (caveats := caveats_of(self.history, self.choice, self.field_mapping)):
+        elif grade == "valid" and (caveats := self._caveats()):
             sentence += f", but {'; '.join(caveats)}"
         if self.record is not None and is_cut_short(self.record) and grade != "interrupted":
             sentence += "; the run was interrupted, so this history was cut short"
         return grade, sentence
+
+    def _caveats(self) -> list[str]:
+        return caveats_in(self.verdicts) + caveats_of(self.history, self.choice, self.field_mapping)
 
     @cached_property
     def has_only_writes(self) -> bool:

@@ -77,7 +77,7 @@ def record_of(
 
     # The message
     sentence = reason if is_decided_by_runtime else _with_details(reason, grade, metrics, live_checker)
-    caveats = caveats_of(metrics) if grade == "valid" else ()
+    caveats = caveats_of(metrics, checked.verdicts) if grade == "valid" else ()
     if not has_failed and grade != "interrupted":
         limits = (caveat.text for caveat in caveats or run.runtime.caveats)
         sentence = "; ".join(filter(None, (sentence, *limits, run.runtime.remark)))

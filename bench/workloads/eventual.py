@@ -8,7 +8,7 @@ from functools import partial
 from itertools import count
 
 from splitbrain.checkers.consistency.causal import causal, causal_per_key
-from splitbrain.checkers.data_types.convergence import converged_register
+from splitbrain.checkers.data_types.convergence import converged_causal_register, converged_register
 from splitbrain.checkers.transactions.read_committed import read_committed
 from splitbrain.histories.operation import Value
 from splitbrain.support.units import SECOND
@@ -81,7 +81,7 @@ CAUSAL = Workload(
     "causal",
     "register reads and writes at any server; must be causally consistent",
     calls,
-    (causal, converged_register),
+    (causal, converged_causal_register),
 )
 READ_COMMITTED = Workload(
     "read_committed", "transactions that must not read uncommitted writes", transactions, (read_committed,)

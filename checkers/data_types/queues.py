@@ -12,9 +12,10 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget, Checker
-from ..findings import ValueAnomaly, non_list_outputs, verdict
+from ..findings import Doubt, ValueAnomaly, non_list_outputs, verdict
 from ..models.values import canonical
 from ..signatures import LIST_OR_NIL, Signature, Signatures
+from ..unread_writes import unread_writes
 from ..verdict import Verdict
 
 
@@ -38,24 +39,25 @@ class _TotalQueue:
                 by_key.setdefault(operation.key, []).append(operation)
         anomalies: list[ValueAnomaly] = []
         counts: Counter[str] = Counter()
-        undrained = 0
+        doubts: list[Doubt] = []
+        unread = []
         for operations in by_key.values():
-            anomalies += self._check_queue(operations, counts)
-            undrained += not is_drained(operations)
+            missing = _MissingElements(operations, at_most_once=self.at_most_once)
+            anomalies += self._check_deliveries(operations, counts) + missing.anomalies()
+            doubts += missing.doubts()
+            reads = [each for each in operations if each.f == "drain" or leaves_empty(each)]
+            unread.append((missing.maybe_queued, reads))
+        doubts += unread_writes(history, unread)
         # A malformed drain replaces the other anomalies, because its elements would all seem lost.
         anomalies = non_list_outputs(history.operations, "drain") or anomalies
         summary = f"{counts['dequeued']} of {counts['acknowledged']} acknowledged elements were dequeued"
         if counts["duplicated"]:
             summary += f", {counts['duplicated']} more often than they were enqueued"
-        if undrained:
-            summary += f"; {undrained} of {len(by_key)} queues were not drained, so lost elements cannot be detected"
-        elif counts["dequeued"] < counts["acknowledged"]:
-            summary += "; the others may have gone to clients that got no response"
         unknown = "" if counts["dequeued"] or counts["recovered"] else "no element was dequeued"
-        return verdict(self.name, anomalies, summary, unknown_reason=unknown, details=dict(counts))
+        return verdict(self.name, anomalies, summary, unknown_reason=unknown, doubts=doubts, details=dict(counts))
 
-    def _check_queue(self, operations: Sequence[Operation], counts: Counter[str]) -> list[ValueAnomaly]:
-        """Return the anomalies of one queue, and add its statistics to `counts`."""
+    def _check_deliveries(self, operations: Sequence[Operation], counts: Counter[str]) -> list[ValueAnomaly]:
+        """Return the anomalies among one queue's dequeued elements, and add its statistics to `counts`."""
         enqueued: dict[object, list[Operation]] = {}
         for operation in operations:
             if operation.f == "enqueue":
@@ -83,35 +85,63 @@ class _TotalQueue:
                 if self.at_most_once:
                     takers = tuple(operation for other, _, operation in taken if other == element)
                     anomalies.append(ValueAnomaly("dequeued too often", enqueues[0].input, takers))
-        return anomalies + lost_elements(operations, enqueued, dequeue_counts)
+        return anomalies
 
 
-def lost_elements(
-    operations: Sequence[Operation], enqueued: dict[object, list[Operation]], dequeue_counts: Counter[object]
-) -> list[ValueAnomaly]:
-    """Find acknowledged elements that were never dequeued, provided that the queue was emptied at the end.
+class _MissingElements:
+    """The acknowledged enqueues of one queue whose elements no client received.
 
-    A dequeue with an unknown outcome may have taken one element, and such a drain any number. A loss is reported only
-    if these cannot account for all missing elements.
+    An element is `gone` if the queue was empty after its enqueue, and otherwise `maybe_queued`. A dequeue with an
+    unknown outcome may have taken one element that is gone, and such a drain any number.
     """
-    if not is_drained(operations):
-        return []
-    missing: list[Operation] = []
-    for element, enqueues in enqueued.items():
-        acknowledged = [enqueue for enqueue in enqueues if enqueue.outcome == "ok"]
-        missing += acknowledged[dequeue_counts[element] :]
-    indeterminate = [each for each in operations if each.f in ("dequeue", "drain") and each.outcome == "info"]
-    if any(each.f == "drain" for each in indeterminate) or len(missing) <= len(indeterminate):
-        return []
-    name = f"lost (unanswered dequeues may have taken up to {len(indeterminate)} of them)" if indeterminate else "lost"
-    return [ValueAnomaly(name, operation.input, (operation,)) for operation in missing]
 
+    def __init__(self, operations: Sequence[Operation], *, at_most_once: bool) -> None:
+        enqueues = [each for each in operations if each.f == "enqueue" and each.outcome != "fail"]
+        acknowledged = [each for each in enqueues if each.outcome == "ok" and each.input is not None]
+        acknowledged.sort(key=lambda enqueue: enqueue.return_ or 0)
+        self._has_null = any(enqueue.input is None for enqueue in enqueues)
 
-def is_drained(operations: Sequence[Operation]) -> bool:
-    """Return whether the queue was drained or found empty after the last acknowledged enqueue."""
-    ends = [each.return_ for each in operations if each.f == "enqueue" and each.outcome == "ok"]
-    last = max((end for end in ends if end is not None), default=-1)
-    return any(leaves_empty(each) and each.call > last for each in operations)
+        def proves_empty(operation: Operation) -> bool:
+            if operation.f == "drain":
+                return True
+            # A queue with redelivery hides elements for a while, so an empty dequeue counts only at the end.
+            is_at_end = all(last.precedes(operation) for last in acknowledged[-1:])
+            return not self._has_null and (at_most_once or is_at_end)
+
+        proofs = (each for each in operations if leaves_empty(each) and proves_empty(each))
+        emptied = max(proofs, key=lambda each: each.call, default=None)
+        timeouts = [each for each in operations if each.f != "enqueue" and each.outcome == "info"]
+        self._takers = [each for each in timeouts if emptied is not None and not emptied.precedes(each)]
+        self._drain = next((each for each in self._takers if each.f == "drain"), None)
+
+        self.gone: list[Operation] = []
+        self.maybe_queued: list[Operation] = []
+        deliveries = Counter(canonical(value) for each in operations for value in _dequeued_values(each))
+        for enqueue in acknowledged:
+            element = canonical(enqueue.input)
+            if deliveries[element]:
+                deliveries[element] -= 1
+            elif emptied is not None and enqueue.precedes(emptied):
+                self.gone.append(enqueue)
+            else:
+                self.maybe_queued.append(enqueue)
+
+    def anomalies(self) -> list[ValueAnomaly]:
+        takers = len(self._takers)
+        if self._drain is not None or len(self.gone) <= takers:
+            return []
+        name = f"lost (unanswered dequeues may have taken up to {takers} of them)" if takers else "lost"
+        return [ValueAnomaly(name, enqueue.input, (enqueue,)) for enqueue in self.gone]
+
+    def doubts(self) -> list[Doubt]:
+        if self._has_null:
+            return [Doubt("null was enqueued, but also stands for an empty queue: enqueue other values")]
+        if not self.gone:
+            return []
+        subject = "1 element was" if len(self.gone) == 1 else f"{len(self.gone):,} elements were"
+        if self._drain is not None:
+            return [Doubt(f"{subject} either lost, or taken by a drain that timed out (operation {self._drain.index})")]
+        return [Doubt(f"{subject} either lost, or taken by dequeues that timed out", is_caveat=True)]
 
 
 def leaves_empty(operation: Operation) -> bool:

@@ -19,6 +19,7 @@ from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, non_list_outputs, verdict
 from ..models.values import canonical
 from ..signatures import LIST_OR_NIL, Signature, Signatures
+from ..unread_writes import unread_writes
 from ..verdict import Verdict
 
 SIGNATURES: Final = {"add": Signature(), "read": Signature(output=LIST_OR_NIL)}
@@ -43,6 +44,7 @@ class Element:
         stale_reads: For a stable element, the reads that missed it although it was known.
         latency: The time from becoming known to the last stale read, in nanoseconds.
         recovered: Whether it was read although the outcome of its add is unknown.
+        unread_add: For an element that was never read, its acknowledged add.
     """
 
     value: Value
@@ -51,6 +53,7 @@ class Element:
     stale_reads: tuple[Operation, ...] = ()
     latency: int = 0
     recovered: bool = False
+    unread_add: Operation | None = None
 
 
 @dataclass(frozen=True)
@@ -66,7 +69,13 @@ class _SetFull:
         for operation in history.operations:
             if operation.f in ("add", "read"):
                 by_key.setdefault(operation.key, []).append(operation)
-        elements = [each for operations in by_key.values() for each in classify_elements(operations)]
+        elements: list[Element] = []
+        unread = []
+        for operations in by_key.values():
+            classified = list(classify_elements(operations))
+            elements += classified
+            unread_adds = [each.unread_add for each in classified if each.unread_add is not None]
+            unread.append((unread_adds, [each for each in operations if each.f == "read"]))
         anomalies = [finding for operations in by_key.values() for finding in impossible_elements(operations)]
         anomalies += [
             ValueAnomaly("lost", each.value, each.counterexample) for each in elements if each.state == "lost"
@@ -96,8 +105,9 @@ class _SetFull:
         return verdict(
             self.name,
             anomalies,
-            f"none of {counts['stable'] + counts['never read']} known elements is lost ({counts['stale']} were stale)",
+            f"none of {counts['stable']} known elements is lost ({counts['stale']} were stale)",
             unknown_reason=unknown,
+            doubts=unread_writes(history, unread),
             details=details,
         )
 
@@ -162,8 +172,8 @@ def _classify(
     recovered = not acknowledged and any(each.outcome == "info" for each in added)
     later = [index for index, read in enumerate(reads) if first_witness.precedes(read)]
     absent = [reads[index] for index in later if element not in contents[index]]
-    if not later:
-        return Element(value, "never read" if not present else "stable", recovered=recovered)
+    if not later and not present:
+        return Element(value, "never read", unread_add=first_witness)
     if not absent:
         return Element(value, "stable", recovered=recovered)
     last_miss = absent[-1]

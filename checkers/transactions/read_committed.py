@@ -1,13 +1,15 @@
 """Checks read committed for replicated stores whose servers must also converge.
 
-The rest of this package checks the isolation level. This module adds the *final reads*: all servers must return the
-same value, and every other write to the key must precede the write of that value.
+The rest of this package checks the isolation level. This module treats each key as a replicated register, whose final
+reads must converge. Every other write to the key must precede the write of the final value. Read committed has no
+session guarantees, so that value may stem from a client's earlier transaction.
 
 The steps of a `txn` are (`read`, key, value), (`write`, key, value) and (`abort`, …). A successful one also returns its
 steps. In its input, a final read names a server instead of a value.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections import defaultdict, deque
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, TypeAlias, cast
 
@@ -18,9 +20,11 @@ from splitbrain.histories.operation import Operation, Value
 from splitbrain.histories.transactions.columns import Transactions
 
 from ..checker import Budget, Checker
-from ..findings import ValueAnomaly, verdict
+from ..data_types.final_reads import convergence_doubts, split_by_key
+from ..data_types.replicated_registers import ReplicatedRegister, diverged_or_lost
+from ..findings import Doubt, ValueAnomaly, verdict
 from ..models.transaction_responses import unrequested_step
-from ..models.values import canonical, format_model_value
+from ..models.values import canonical
 from ..signatures import Shape, Signature, Signatures
 from ..verdict import Validity, Verdict
 from .analysis import IsolationAnalysis
@@ -31,8 +35,6 @@ from .steps import transactions_of
 from .verdict import judge
 
 Step: TypeAlias = tuple[str, Value, Value]
-FinalReads: TypeAlias = Mapping[tuple[Value, Value], tuple[Operation, Value]]
-"""Maps (server, key) to the last successful final read and its value."""
 
 LEVEL = "read-committed"
 REQUEST = Shape(
@@ -56,16 +58,14 @@ class _ReadCommitted:
         if result.levels[LEVEL].validity is Validity.INVALID:
             # Check again with the full checker, which also builds the counterexample.
             return isolation(LEVEL).check(plain, budget)
-        finals, silent_servers = last_reads(transactions)
-        finals = without_late_writes(transactions, finals)
-        anomalies = disagreements(finals) or cycles(transactions, columns, finals)
+        accesses = (access for transaction in transactions for access in _register_operations(transaction))
+        registers = [ReplicatedRegister(each) for each in split_by_key(accesses)]
+        anomalies = diverged_or_lost(registers) or _cycles(transactions, columns, registers)
         summary = f"{sum(each.outcome == 'ok' for each in transactions)} transactions read only committed values"
-        unknown = result.levels[LEVEL].reason
-        if not finals:
-            unknown = "the history has no final reads after the last write"
-        if silent_servers:
-            unknown = f"{', '.join(silent_servers)} did not respond to the final reads"
-        return verdict(self.name, anomalies, summary, unknown_reason=unknown)
+        doubts = convergence_doubts(history, registers)
+        if unknown_reason := result.levels[LEVEL].reason:
+            doubts.append(Doubt(unknown_reason))
+        return verdict(self.name, anomalies, summary, doubts=doubts)
 
 
 read_committed: Checker = _ReadCommitted()
@@ -78,64 +78,32 @@ def _without_abort(operation: Operation) -> Operation:
     return replace(operation, input=cast("Value", remaining))
 
 
-def last_reads(transactions: Iterable[Operation]) -> tuple[FinalReads, list[str]]:
-    """Return the final reads, and the servers that failed to respond to one."""
-    finals: dict[tuple[Value, Value], tuple[Operation, Value]] = {}
-    silent_servers = set()
-    for operation in transactions:
-        requested = [(key, server) for f, key, server in steps(operation.input) if f == "read" and server is not None]
-        if operation.outcome != "ok":
-            silent_servers |= {format_model_value(server) for _, server in requested}
-            continue
-        if requested:
-            values = {canonical(key): value for f, key, value in steps(operation.output) if f == "read"}
-            for key, server in requested:
-                if canonical(key) in values:
-                    finals[server, key] = operation, values[canonical(key)]
-                else:
-                    silent_servers.add(format_model_value(server))
-    return finals, sorted(silent_servers)
+def _register_operations(transaction: Operation) -> Iterator[Operation]:
+    """Yield the transaction's reads of other transactions' values, and its last write to each key."""
+    results: dict[Hashable, deque[Value]] = defaultdict(deque)
+    for f, key, value in steps(transaction.output):
+        if f == "read":
+            results[canonical(key)].append(value)
+
+    writes: dict[Hashable, Operation] = {}
+    for f, key, argument in steps(transaction.input):
+        step = replace(transaction, f=f, key=key, input=argument, output=None)
+        if f == "write":
+            writes[canonical(key)] = step
+        elif f == "read" and canonical(key) not in writes:
+            values = results[canonical(key)]
+            yield replace(step, output=values.popleft()) if values else replace(step, outcome="fail")
+    yield from writes.values()
 
 
-def without_late_writes(transactions: Iterable[Operation], finals: FinalReads) -> FinalReads:
-    """Keep only the keys whose acknowledged writes all preceded their final reads."""
-    written_late = {
-        canonical(written)
-        for operation in transactions
-        if operation.outcome == "ok"
-        for f, written, _ in steps(operation.input)
-        if f == "write"
-        for (_, key), (read, _) in finals.items()
-        if canonical(key) == canonical(written) and not operation.precedes(read)
-    }
-    return {
-        server_and_key: final
-        for server_and_key, final in finals.items()
-        if canonical(server_and_key[1]) not in written_late
-    }
-
-
-def disagreements(finals: FinalReads) -> list[ValueAnomaly]:
-    """Find keys whose final values differ between servers."""
-    first: dict[object, tuple[Value, Operation, Value]] = {}
-    anomalies = []
-    for (server, key), (operation, value) in finals.items():
-        other, read, other_value = first.setdefault(canonical(key), (server, operation, value))
-        if canonical(other_value) != canonical(value):
-            anomalies.append(
-                ValueAnomaly(
-                    f"{format_model_value(other)} and {format_model_value(server)} differ", key, (read, operation)
-                )
-            )
-    return anomalies
-
-
-def cycles(transactions: Sequence[Operation], columns: Transactions, finals: FinalReads) -> list[ValueAnomaly]:
+def _cycles(
+    transactions: Sequence[Operation], columns: Transactions, registers: Sequence[ReplicatedRegister]
+) -> list[ValueAnomaly]:
     """Find a dependency cycle, given that the writer of each final value follows the key's other writers."""
-    analysis = IsolationAnalysis(columns)
-    last = {canonical(key): canonical(value) for (_, key), (_, value) in finals.items() if value is not None}
-    edges = Edges.of(list(_final_write_edges(columns, last, analysis.edges.happened)))
-    graph = analysis.graph(LEVEL)
+    position = {transaction.index: number for number, transaction in enumerate(transactions)}
+    pairs = {(position[earlier.index], position[last.index]) for earlier, last in _overwrites(registers)}
+    edges = Edges.of(sorted(pairs))
+    graph = IsolationAnalysis(columns).graph(LEVEL)
     # Try the write-write edges alone first, because a cycle among them is the more specific anomaly.
     for name, before in (("G0 (dirty write)", (edges,)), ("G1c (circular information flow)", (*graph.before, edges))):
         cycle = short_cycle(replace(graph, before=before))
@@ -144,20 +112,21 @@ def cycles(transactions: Sequence[Operation], columns: Transactions, finals: Fin
     return []
 
 
-def _final_write_edges(
-    columns: Transactions, last: Mapping[object, object], happened: Sequence[int]
-) -> Iterator[tuple[int, int]]:
-    """Yield a `ww` edge from each other writer of a key to the writer of its final value."""
-    # `writers[first:end]` has the transaction that wrote each value of key k. It is negative if that is unknown.
-    for k, (first, end) in enumerate(zip(columns.versions, columns.versions[1:], strict=False)):
-        values = [canonical(value) for value in columns.elements_of(k)]
-        final_value = last.get(canonical(columns.key_named(k)))
-        if final_value in values:
-            final = columns.writers[first + values.index(final_value)]
-            if final < 0:
+def _overwrites(registers: Sequence[ReplicatedRegister]) -> Iterator[tuple[Operation, Operation]]:
+    """Yield each write that was confirmed before a final read of its key, with the write that this read returned."""
+    confirmations = defaultdict(list)  # A read of any of its keys confirms the whole transaction.
+    for register in registers:
+        for index, confirmation in register.confirmations.items():
+            confirmations[index].append(confirmation)
+
+    for register in registers:
+        for read in register.final_reads:
+            last = register.only_source(read)
+            if last is None:
                 continue
-            own = {writer for writer in columns.writers[first:end] if writer >= 0 and happened[writer]}
-            yield from ((writer, final) for writer in sorted(own - {final}))
+            for write in register.updates:
+                if write is not last and any(each.precedes(read) for each in confirmations[write.index]):
+                    yield write, last
 
 
 def steps(value: Value) -> tuple[Step, ...]:

@@ -110,7 +110,7 @@ def test_an_element_that_never_comes_out_is_lost_once_the_queue_was_found_empty(
         (0, "enqueue", "b", None, "ok", 2, 3),
         (0, "dequeue", None, "b", "ok", 4, 5),
     )
-    assert judged(total_queue(), *steps).validity is Validity.VALID
+    assert judged(total_queue(), *steps).validity is Validity.UNKNOWN
     assert anomalies(judged(total_queue(), *steps, (0, "dequeue", None, None, "ok", 6, 7))) == [("lost", "a")]
     assert anomalies(judged(total_queue(), *steps, (0, "drain", None, (), "ok", 6, 7))) == [("lost", "a")]
 
