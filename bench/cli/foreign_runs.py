@@ -36,8 +36,7 @@ def is_foreign(directory: Path) -> bool:
 
 
 def _names_foreign_code(directory: Path) -> bool:
-    with catalogue.without_loading():
-        recorded = read_recorded(directory)
+    recorded = read_recorded(directory)
     test = recorded.test
     provenance = recorded.provenance
 

@@ -18,7 +18,7 @@ from splitbrain.errors import UsageError
 from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import PLANNER
 
-from ..definition.catalogue import may_load, without_loading
+from ..definition.catalogue import may_load
 from ..definition.paths import rebase_command, rebase_name, rebase_path
 from ..definition.project import ISOLATED, changes_tests
 from ..definition.test import Test
@@ -65,8 +65,7 @@ def use_recorded_isolation(directory: Path) -> None:
 
     This is the tracer's way of separating servers (namespaces or system call translation), not an isolation level.
     """
-    with without_loading():  # Importing the local adapter now would hide the one in a bundle.
-        isolation = read_recorded(directory).provenance.host.get("isolation")
+    isolation = read_recorded(directory).provenance.host.get("isolation")
     click.get_current_context().with_resource(recorded_isolation(isolation))
 
 

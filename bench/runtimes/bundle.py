@@ -128,7 +128,7 @@ def read_manifest(source: Path | io.BytesIO) -> Manifest:
 
 
 def relocated(document: bytes, relocations: Mapping[str, str]) -> bytes:
-    """Replace whole strings in a JSON document. This must precede decoding, because a `Test` imports its system."""
+    """Replace whole strings in a JSON document."""
     for old, new in relocations.items():
         document = document.replace(msgspec.json.encode(old), msgspec.json.encode(new))
     return document

@@ -47,7 +47,7 @@ from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.reports.model.violation import Violation
 from splitbrain.support import output_file
 
-from ..definition.dates import SEEDED
+from ..definition.catalogue import without_loading
 from ..definition.test import Test, as_data, run_id
 from ..runtimes.provenance import Provenance
 from .file_names import CAMPAIGN, COST, FAULTS, PLAN, SERVERS, TEST
@@ -249,21 +249,15 @@ def read_recorded(directory: Path, rewrite: Callable[[bytes], bytes] = bytes) ->
     """The test of a run directory. Raises RunDirectoryError if there is none, or it cannot be read."""
     path = directory / TEST
     try:
-        return _decode_test(rewrite(path.read_bytes()))  # `rewrite` adapts the paths to an unpacked bundle.
+        stored = rewrite(path.read_bytes())  # `rewrite` adapts the paths to an unpacked bundle.
+        with without_loading():  # Otherwise a file that lacks a field would import its system to find the default.
+            return msgspec.json.decode(stored, type=StoredTest)
     except FileNotFoundError:
         raise RunDirectoryError(f"{directory}: not a run directory: it has no test.json") from None
     except OSError as error:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
     except msgspec.DecodeError as error:
         raise RunDirectoryError(f"{path}: invalid test definition: {error}") from None
-
-
-def _decode_test(stored: bytes) -> StoredTest:
-    """Decode `test.json`. In older files, a missing planner means version 1, and a missing date means a seeded date."""
-    recorded = msgspec.json.decode(stored, type=StoredTest)
-    named = msgspec.json.decode(stored)["test"]
-    former = {name: value for name, value in (("planner", 1), ("date", SEEDED)) if name not in named}
-    return msgspec.structs.replace(recorded, test=msgspec.structs.replace(recorded.test, **former))
 
 
 def unknown_fields(directory: Path, recorded: StoredTest) -> tuple[str, ...]:

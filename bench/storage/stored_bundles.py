@@ -28,7 +28,7 @@ _PATTERN: Final = f"{BUNDLES}/{'[0-9a-f]' * 64}.zip"
 
 
 class _Recorded(msgspec.Struct):
-    """A `test.json` without its test, whose decoding would import the local adapter."""
+    """The part of `test.json` that identifies its bundle."""
 
     provenance: Provenance
 

@@ -66,7 +66,7 @@ def run_batch(campaign: str, jobs: bytes) -> bytes:
     """Run a JSON list of jobs in order."""
     if (session := _sessions.get(campaign)) is None:  # The worker has restarted under the same address.
         return _reply(needs_setup=True)
-    with without_loading():  # Decoding a test would otherwise import its system.
+    with without_loading():  # Only the processes that run the jobs may import the user's code.
         return session.run(msgspec.json.decode(jobs, type=list[Job]))
 
 
