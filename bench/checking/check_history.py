@@ -268,6 +268,8 @@ class _Check(Struct, frozen=True):
         """
         if self.run_dir is None or not result.choice.is_inferred or all(result.verdicts):
             return result
+        if self.options.level is not None:  # The run's own checkers may have required a weaker level.
+            return result
         record = result.record
         if record is not None and record.grade in ("invalid", "crashed"):
             return result

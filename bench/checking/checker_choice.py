@@ -141,8 +141,13 @@ def checkers_at_level(
 def at_level(choice: CheckerChoice, level: str) -> CheckerChoice:
     """Replace the linearizability checker with the checker for a consistency level."""
     model = model_in(choice.checkers[0])
-    if model is None or level == consistency_levels.LINEARIZABLE:
+    if model is None:
         return choice
+    if level == consistency_levels.LINEARIZABLE:
+        if choice.history.labels.times != "none":
+            return choice
+        reason = "linearizability cannot be checked without times: record them, or pass --level sequential"
+        return replace(choice, history=choice.history.with_source(unjudged=reason))
     from splitbrain.checkers.consistency.checker import consistency
 
     return replace(choice, checkers=(consistency(model, level),))
@@ -233,12 +238,11 @@ def checkers_of_workload(
 
 def _used_workload(run: "Path", chosen: "Workload") -> bool:
     """Return whether the run used this workload. User workloads are not imported, so they all count as equal."""
-    from ..definition.catalogue import WORKLOADS, without_loading
+    from ..definition.catalogue import WORKLOADS
     from ..storage.run_directory import read_recorded
 
     try:
-        with without_loading():
-            name = read_recorded(run).test.workload
+        name = read_recorded(run).test.workload
     except RunDirectoryError:
         return False
     return chosen.name == name or {chosen.name, name}.isdisjoint(WORKLOADS)
@@ -261,12 +265,11 @@ def run_of(file: str) -> "Path | None":
 
 def checkers_of_run(history: History, run: "Path", engine: str | None = None) -> CheckerChoice:
     """Return the checkers of a run's workload. A user's workload is not imported, so a model is inferred instead."""
-    from ..definition.catalogue import WORKLOADS, bundled, system, without_loading, workload
+    from ..definition.catalogue import WORKLOADS, bundled, system, workload
     from ..storage.run_directory import read_checkers, read_recorded
 
     try:
-        with without_loading():
-            test = read_recorded(run).test
+        test = read_recorded(run).test
     except RunDirectoryError as error:
         return _inferred_checkers(history, engine, str(error))
     name = test.workload

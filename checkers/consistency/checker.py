@@ -26,7 +26,7 @@ from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
 from .ambiguous_reads import Finding, decide, violation
 from .causal_chains import CausalChains
-from .clients import rejoin_sessions
+from .clients import SPLIT_SESSIONS_REASON, missing_clients_reason, rejoin_sessions
 from .levels import SESSIONS
 from .sequential import sequential
 from .sessions import SessionViolation, find_violations, to_finding
@@ -78,15 +78,12 @@ class _Consistency(Struct, frozen=True):
 
     def _inconclusive_reason(self, history: History, budget: Budget) -> str:
         """Return why a pass is unreliable because processes may not match client sessions, or "" if it is reliable."""
-        if count := history.labels.anonymous:
-            return f"{count:,} operations have no client, so their sessions are unknown: pass --fields client=NAME"
+        if reason := missing_clients_reason(history):
+            return reason
         joined = rejoin_sessions(history)
         if joined is None or self._check_level(joined, budget).validity is Validity.VALID:
             return ""
-        return (
-            "it holds only if a client begins a new session after an unknown outcome or overlapping operations: "
-            "give each session its own name"
-        )
+        return SPLIT_SESSIONS_REASON
 
     def _check_level(self, history: History, budget: Budget) -> Finding:
         if self.name == "sequential":

@@ -1,15 +1,34 @@
-"""Rejoins the operations of a client that the history loader split across several processes.
+"""Decides whether a history's processes can stand for its clients' sessions, for single operations and transactions.
 
 A process runs one operation at a time, and ends at an unknown outcome. If a client in a file continues anyway, the
 loader gives it a new process. `labels.clients` has a (process, client) pair for each process that the loader numbered.
+
+The file does not say whether that client kept its session. So a level that depends on sessions is violated only if the
+processes violate it, and holds only if it also holds after `rejoin_sessions`. Otherwise it is unknown.
 """
 
+from collections import defaultdict
 from itertools import count
+from typing import Final
 
 from msgspec.structs import replace
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
+
+SPLIT_SESSIONS_REASON: Final = (
+    "it holds only if a client begins a new session after an unknown outcome or overlapping operations: "
+    "give each session its own name"
+)
+
+
+def missing_clients_reason(history: History) -> str:
+    """Return why sessions cannot be checked if some operations have no client, and otherwise ""."""
+    anonymous = history.labels.anonymous
+    if not anonymous:
+        return ""
+    subject = "1 operation has" if anonymous == 1 else f"{anonymous:,} operations have"
+    return f"{subject} no client, so the sessions are unknown: pass --fields client=NAME"
 
 
 def is_split(history: History) -> bool:
@@ -23,21 +42,21 @@ def is_split(history: History) -> bool:
 def rejoin_sessions(history: History) -> History | None:
     """Return the history with each client's session restored, or None if no client was split.
 
-    An operation keeps a separate process if it overlaps the client's previous one, or if its outcome is unknown,
-    because it may then take effect after later operations.
+    An operation keeps a separate process if it overlaps the client's last successful one. An operation with an unknown
+    outcome stays in its session, where checkers order it after the earlier operations, but before none.
     """
     if not is_split(history):
         return None
     client_of = dict(history.labels.clients)
     new_processes = count()
-    last: dict[int | str, Operation] = {}
+    session_of = defaultdict[int | str, int](new_processes.__next__)
+    last_success: dict[int | str, Operation] = {}
     operations = []
     for operation in history:
         client = client_of.get(operation.process, operation.process)
-        previous = last.get(client)
-        joins = operation.outcome != "info" and (previous is None or previous.precedes(operation))
-        process = previous.process if joins and previous else next(new_processes)
-        operations.append(replace(operation, process=process))
-        if joins:
-            last[client] = operations[-1]
+        previous = last_success.get(client)
+        joins = operation.outcome != "fail" and (previous is None or previous.precedes(operation))
+        operations.append(replace(operation, process=session_of[client] if joins else next(new_processes)))
+        if joins and operation.outcome == "ok":
+            last_success[client] = operation
     return history.with_operations(operations)

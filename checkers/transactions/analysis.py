@@ -373,7 +373,7 @@ class IsolationAnalysis:
         for t, (process, happened) in enumerate(zip(self.transactions.process, self.edges.happened, strict=True)):
             if happened:
                 previous[t] = last.get(process, -1)
-                if self.transactions.outcome[t] == OK:  # Otherwise it may commit after its process has moved on.
+                if self.transactions.outcome[t] == OK and t not in self.transactions.unawaited:
                     last[process] = t
         return previous
 

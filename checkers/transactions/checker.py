@@ -6,7 +6,7 @@ indeterminate transactions with known reads.
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from msgspec import structs
@@ -16,6 +16,7 @@ from splitbrain.histories.transactions.columns import OK, Transactions
 from splitbrain.support.garbage_collection import without_collector
 
 from ..checker import Budget, Checker
+from ..consistency.clients import SPLIT_SESSIONS_REASON, missing_clients_reason, rejoin_sessions
 from ..linearizability.remaining_budget import Deadline
 from ..models.transaction_responses import unrequested_step
 from ..signatures import Signature, Signatures
@@ -27,14 +28,16 @@ from .levels import (
     UNCOMMITTED,
     display_name,
     level_named,
+    respects_sessions,
     respects_time,
     weaker,
     without_time,
 )
 from .limits import TooLongError
 from .steps import operations_at, signatures_in, transactions_of, with_open_reads
-from .verdict import IsolationVerdict, judge
+from .verdict import IsolationVerdict, LevelVerdict, judge
 
+_NO_TIMES_REASON: Final = "the history has no times"
 _TIMEOUT_REASON: Final = "the time ran out before all transactions were read"
 _UNKNOWN_OUTCOMES_REASON: Final = (
     "it holds without the reads of transactions of unknown outcome, but no order was found with them"
@@ -43,11 +46,21 @@ _UNKNOWN_OUTCOMES_REASON: Final = (
 
 @dataclass(frozen=True)
 class Isolation:
-    """Checks whether transactions satisfy an isolation level."""
+    """Checks whether transactions satisfy an isolation level.
 
-    level: str = STRICT
+    The default is strict serializability, without the real-time or session order that a history does not record. An
+    explicit level is never weakened: it is unknown if it needs such an order, unless a weaker level is violated.
+    """
+
+    level: str = ""
     echoed: bool = False
     """Whether a response must repeat the request's steps. Otherwise the response defines them, as in Elle's files."""
+    _is_default: bool = field(default=False, init=False, repr=False)
+
+    def __post_init__(self) -> None:
+        if not self.level:
+            object.__setattr__(self, "level", STRICT)
+            object.__setattr__(self, "_is_default", True)
 
     @property
     def name(self) -> str:
@@ -64,25 +77,60 @@ class Isolation:
         return verdict
 
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
-        """Yield the verdict, then again with any counterexamples. Without times, session order replaces real time."""
-        if history.labels.times != "none":
-            return self._stages(history, budget)
-        return map(_with_timed_levels, replace(self, level=without_time(self.level))._stages(history, budget))
-
-    def _stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
+        """Yield the verdict, then again with any counterexamples."""
+        has_times = history.labels.times != "none"
+        checkable = self if has_times else replace(self, level=without_time(self.level))
         clock = Deadline(budget)
         try:
-            result, verdict = self._with_unknown_outcomes(history, clock)
+            result, verdict = checkable._with_unknown_outcomes(history, clock)
         except TooLongError:
-            yield Verdict(
-                self.level, Validity.UNKNOWN, f"{display_name(self.level)} is unknown because {_TIMEOUT_REASON}"
-            )
+            yield _unknown(self.level, _TIMEOUT_REASON)
             return
+
+        if unproven := checkable._unproven_session_levels(history, verdict, clock):
+            proven = {name: LevelVerdict(name, Validity.VALID) for name in _valid_levels(verdict)}
+            result = structs.replace(result, levels={**result.levels, **proven, **unproven})
+            drops_sessions = self._is_default and history.labels.anonymous and checkable.level in unproven
+            verdict = verdict_of(result, "serializable" if drops_sessions else checkable.level)
+        if not has_times:
+            verdict = self._without_times(verdict)
         yield verdict
-        if result.levels[self.level].anomaly:
+
+        if result.levels[checkable.level].anomaly:
             from .evidence import evidence_of
 
-            yield replace(verdict, evidence=evidence_of(result, self.level, history))
+            yield replace(verdict, evidence=evidence_of(result, checkable.level, history))
+
+    def _without_times(self, verdict: Verdict) -> Verdict:
+        """Complete a verdict in which session order has replaced real time."""
+        verdict = _with_timed_levels(verdict)
+        if self._is_default or not respects_time(self.level) or verdict.validity is not Validity.VALID:
+            return verdict
+        reason = f"{_NO_TIMES_REASON}: record them, or pass --level {verdict.checker}, which holds"
+        return replace(_unknown(self.level, reason), details=verdict.details)
+
+    def _unproven_session_levels(self, history: History, verdict: Verdict, clock: Deadline) -> dict[str, LevelVerdict]:
+        """Return an unknown verdict for each level that holds for the processes, but maybe not for the clients."""
+        valid = _valid_levels(verdict)
+        doubtful = {*filter(respects_sessions, valid)}
+        for level in filter(respects_time, valid):  # Real time orders a client's transactions across its processes.
+            doubtful -= {level, *weaker(level)}
+        if not doubtful:
+            return {}
+        if reason := missing_clients_reason(history):
+            return {level: LevelVerdict(level, Validity.UNKNOWN, reason) for level in doubtful}
+        joined = rejoin_sessions(history)
+        if joined is None:
+            return {}
+
+        try:
+            result, joined_verdict = self._with_unknown_outcomes(joined, clock)
+        except TooLongError:
+            return {level: LevelVerdict(level, Validity.UNKNOWN, _TIMEOUT_REASON) for level in doubtful}
+        return {
+            level: LevelVerdict(level, Validity.UNKNOWN, result.levels[level].reason or SPLIT_SESSIONS_REASON)
+            for level in doubtful - _valid_levels(joined_verdict)
+        }
 
     def _with_unknown_outcomes(self, history: History, clock: Deadline) -> tuple[IsolationVerdict, Verdict]:
         """Check the history, counting either all or none of the reads and writes of each indeterminate transaction."""
@@ -101,11 +149,7 @@ class Isolation:
             case_result, case_verdict = self._decide(case, transactions_of(case, clock.spent), clock)
             if case_verdict.validity is Validity.VALID:
                 return case_result, case_verdict
-            verdict = Verdict(
-                self.level,
-                Validity.UNKNOWN,
-                f"{display_name(self.level)} is unknown because {_UNKNOWN_OUTCOMES_REASON}",
-            )
+            verdict = _unknown(self.level, _UNKNOWN_OUTCOMES_REASON)
         return result, verdict
 
     def _decide(
@@ -141,9 +185,9 @@ class Isolation:
         return result, verdict
 
 
-def isolation(level: str = STRICT) -> Checker:
-    """Return a checker for an isolation level. Raise UsageError for an unknown level."""
-    return Isolation(level_named(level))
+def isolation(level: str | None = None) -> Checker:
+    """Return a checker for an isolation level, or for the default one. Raise UsageError for an unknown level."""
+    return Isolation() if level is None else Isolation(level_named(level))
 
 
 def verdict_of(found: IsolationVerdict, level: str, *, limit_reason: str = "") -> Verdict:
@@ -176,6 +220,16 @@ def verdict_of(found: IsolationVerdict, level: str, *, limit_reason: str = "") -
     return Verdict(level, validity, reason, details=_details(found))
 
 
+def _unknown(level: str, reason: str) -> Verdict:
+    return Verdict(level, Validity.UNKNOWN, LevelVerdict(level, Validity.UNKNOWN, reason).clause)
+
+
+def _valid_levels(verdict: Verdict) -> set[str]:
+    levels: Any = verdict.details.get("levels", {})
+    valid = {name for name, each in levels.items() if each["verdict"] is Validity.VALID}
+    return valid | {verdict.checker} if verdict.validity is Validity.VALID else valid
+
+
 def _strongest_suffix(result: IsolationVerdict) -> str:
     return f"; {display_name(result.strongest)} holds" if result.strongest else ""
 
@@ -192,7 +246,7 @@ def _with_timed_levels(verdict: Verdict) -> Verdict:
     levels: Any = verdict.details.get("levels")
     if not levels:
         return verdict
-    unknown = {"verdict": Validity.UNKNOWN, "reason": "the history has no times", "anomaly": None}
+    unknown = {"verdict": Validity.UNKNOWN, "reason": _NO_TIMES_REASON, "anomaly": None}
     weak = {name: levels[without_time(name)] for name in LEVELS if respects_time(name)}
     timed = {name: each if each["verdict"] is Validity.INVALID else unknown for name, each in weak.items()}
     return replace(verdict, details={**verdict.details, "levels": {**levels, **timed}})
@@ -209,12 +263,17 @@ def _by_linearizability(history: History, undecided: IsolationVerdict, level: st
     transactions = undecided.transactions
     if transactions.expanded:  # The model knows neither deletes nor scans.
         return None
+    if transactions.unawaited and history.labels.times == "none":  # The search needs each process to be a sequence.
+        return None
+    unused_process = 1 + max(transactions.process)
     operations = []
     for t, operation in enumerate(operations_at(history, transactions.rows)):
         steps = tuple(step[:3] for step in transactions.steps_of(t))
         if isinstance(operation.input, tuple) and len(steps) < len(operation.input):
             return None
-        operations.append(structs.replace(operation, f="txn", input=steps, output=operation.output and steps))
+        process = unused_process + t if t in transactions.unawaited else operation.process
+        output = operation.output and steps
+        operations.append(structs.replace(operation, process=process, f="txn", input=steps, output=output))
     model = multi_register()
     proven = without_time(STRICT) if history.labels.times == "none" else STRICT
     result = linearizable(model).check(model.adapt(model, history.with_operations(operations)).history, budget)

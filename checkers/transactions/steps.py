@@ -27,7 +27,6 @@ from splitbrain.histories.transactions.columns import (
     FAIL,
     IF_EMPTY,
     INFO,
-    LIST,
     OK,
     READS,
     SCAN,
@@ -120,6 +119,7 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
         if assembly.outcome[t] == OK:
             for key, value, version in reader.versions(t):
                 assembly.set_revision(key, value, version)
+    unawaited = frozenset(_unawaited(columns, rows))
     if not history.is_whole:  # A partial history keeps its original operation indexes.
         rows = [operation.index for operation in history.at(rows)]
     transactions = assembly.transactions(reader.steps.__getitem__, rows)
@@ -133,7 +133,21 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
         expanded=reader.expanded,
         items=items,
         unsure=reader.unsure,
+        unawaited=unawaited,
     )
+
+
+def _unawaited(columns: Columns, rows: Sequence[int]) -> Iterator[int]:
+    """Yield the transactions that had not returned when their process called its next one."""
+    latest: dict[int, int] = {}
+    for t, row in enumerate(rows):
+        process = columns.process[row]
+        previous = latest.get(process)
+        if previous is not None:
+            end = columns.return_[rows[previous]]
+            if end == NEVER or end > columns.call[row]:
+                yield previous
+        latest[process] = t
 
 
 def operations_at(history: History, rows: Iterable[int]) -> tuple[Operation, ...]:
@@ -141,34 +155,6 @@ def operations_at(history: History, rows: Iterable[int]) -> tuple[Operation, ...
     if history.is_whole:
         return history.at(rows)
     return tuple(map({operation.index: operation for operation in history}.__getitem__, rows))
-
-
-def orders_only(transactions: Transactions) -> Transactions:
-    """Reduce the list reads to the order of committed appends, which is all that read uncommitted restricts.
-
-    Only the longest read of each list remains, without the elements that are not known to be committed.
-    """
-    dirty: set[Hashable] = set()
-    longest: dict[Hashable, tuple[Value, ...]] = {}
-    lists = {canonical(transactions.key_named(k)) for k, kind in enumerate(transactions.ordered) if kind == LIST}
-    for t in range(len(transactions)):
-        for f, key, value, *_ in transactions.steps_of(t):
-            if f == APPEND and transactions.outcome[t] != OK:
-                dirty.add(canonical((key, value)))
-            elif f in READS and transactions.outcome[t] == OK and isinstance(value, tuple):
-                longest[canonical(key)] = max(longest.get(canonical(key), ()), value, key=len)
-
-    def cleaned(steps: Sequence[Sequence[Value]]) -> Iterator[Sequence[Value]]:
-        for f, key, value, *rest in steps:
-            if isinstance(value, AmbiguousRead):
-                continue
-            if f not in READS or not isinstance(value, tuple) or canonical(key) not in lists:
-                yield f, key, value, *rest
-            elif value == longest.get(canonical(key)):
-                yield f, key, tuple(each for each in value if canonical((key, each)) not in dirty), *rest
-
-    history = history_with(transactions, lambda t: cleaned(transactions.steps_of(t)))
-    return replace(transactions_of(history), rows=transactions.rows, omitted=transactions.omitted)
 
 
 def history_with(transactions: Transactions, steps_of: Callable[[int], Any]) -> History:

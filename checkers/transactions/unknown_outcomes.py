@@ -5,7 +5,7 @@ timed out. Likewise, an observed `w-if-empty` implies that its scan returned no 
 """
 
 from collections.abc import Callable, Collection, Iterator
-from itertools import chain, combinations, count, islice
+from itertools import chain, combinations, islice
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -53,18 +53,13 @@ def cases(history: History, transactions: Transactions) -> Iterator[History]:
 def _with_outcomes(history: History, committed: Collection[int], failed: Collection[int] = ()) -> History:
     """Set the outcomes of the operations with these indexes. The committed ones return after all other events.
 
-    A process that continues after a committed one gets a new number, as in a loaded history. Otherwise session order
-    would forbid the late commit.
+    They may therefore overlap later transactions of their processes (see `Transactions.unawaited`).
     """
     last = max(max(operation.call, operation.return_ or 0) for operation in history)
     time = history.span[1]
     operations = []
-    unused_processes = count(1 + max(operation.process for operation in history))
-    new_process: dict[int, int] = {}
-    for recorded in history:
-        each = replace(recorded, process=new_process.get(recorded.process, recorded.process))
+    for each in history:
         if each.index in committed:
-            new_process[recorded.process] = next(unused_processes)
             last += 1
             steps = each.output or _known_steps(each)
             operations.append(replace(each, outcome="ok", input=steps, output=steps, return_=last, completed=time))

@@ -35,7 +35,7 @@ from .levels import (
     weaker,
     weakest,
 )
-from .steps import orders_only
+from .read_uncommitted import orders_only
 from .violation import Violation
 
 if TYPE_CHECKING:

@@ -78,6 +78,7 @@ class Transactions(Struct, frozen=True, dict=True):
         items: If there are scans, returns the same transactions with reads of only the rows that they returned.
         unsure: The indeterminate transactions whose reads are known. The columns omit these reads, which count only if
             the transaction committed.
+        unawaited: The transactions whose process continued before they returned, as it does after a timeout.
     """
 
     process: "array[int]"
@@ -106,6 +107,7 @@ class Transactions(Struct, frozen=True, dict=True):
     open: "Sequence[tuple[int, int, AmbiguousRead]]" = ()
     items: "Callable[[], Transactions] | None" = None
     unsure: Sequence[int] = ()
+    unawaited: frozenset[int] = frozenset()
 
     @property
     def outline(self) -> "Envelopes | None":
@@ -121,7 +123,11 @@ class Transactions(Struct, frozen=True, dict=True):
 
     def in_session(self, one: int, other: int) -> bool:
         """Whether one process ran the two transactions in this order. An indeterminate one precedes nothing."""
-        return self.process[one] == self.process[other] and one < other and self.outcome[one] != INFO
+        return self.process[one] == self.process[other] and one < other and self.is_awaited(one)
+
+    def is_awaited(self, t: int) -> bool:
+        """Whether the transaction ended before its process continued. Otherwise it may commit at any later time."""
+        return self.outcome[t] != INFO and t not in self.unawaited
 
     def precedes(self, one: int, other: int) -> bool:
         """Whether a transaction had returned before the other was called."""

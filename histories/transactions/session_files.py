@@ -112,8 +112,10 @@ def history_of(transactions: Iterable[ListedTransaction]) -> History:
             processes[session] = next(fresh)
             if session >= 0:
                 continued.append((processes[session], session))
+    anonymous = sum(session < 0 for session, _, _ in listed)
+    labels = Labels("none", clients=tuple(continued), anonymous=anonymous)
     # With `coarse`, equal times count as concurrent, whatever the positions `call` and `return_` say.
-    return History(operations, warnings=(_NO_TIMES,), coarse=True, labels=Labels("none", clients=tuple(continued)))
+    return History(operations, warnings=(_NO_TIMES,), coarse=True, labels=labels)
 
 
 def request_of(steps: Any) -> Any:

@@ -131,8 +131,16 @@ BACKSLASH_ESCAPES: Final = YesOrNo(
     no="it is a literal character, as in PostgreSQL",
     default=False,
 )
+CLEANUP_LAST: Final = YesOrNo(
+    "cleanup-last",
+    "whether the final removal of all rows came after the other sessions had finished",
+    yes="it did",
+    no="they may have seen its effect",
+    default=True,
+    only_relaxes=True,
+)
 
 ALL: Final = (
     *(UNCOMMITTED_READS, ERRORS_ABORT, AUTOCOMMIT, AUTOCOMMIT_SESSIONS, SELECT_BEGINS, BEGIN_ENDS, BEGIN_COMMITS),
-    *(COUNTS_UNCHANGED, ROWS_FOUND, ROWS_REORDERED, COMPUTED_IN_ORDER, BACKSLASH_ESCAPES),
+    *(COUNTS_UNCHANGED, ROWS_FOUND, ROWS_REORDERED, COMPUTED_IN_ORDER, BACKSLASH_ESCAPES, CLEANUP_LAST),
 )

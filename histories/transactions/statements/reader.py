@@ -91,7 +91,8 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
         warnings.append(_NO_TIMES)
 
     mapping = builder.build()
-    labels = replace(labels, clients=tuple(clients))
+    anonymous = sum(transaction.statements[0].session is None for transaction in transactions)
+    labels = replace(labels, clients=tuple(clients), anonymous=anonymous)
     # With `coarse`, equal times count as concurrent. A reason in `unjudged` rules out a valid verdict.
     empty = History(warnings=(*warnings, *map(str, mapping.questions)), coarse=True, labels=labels)
     history = empty.with_operations(operations).with_source(reading=mapping, unjudged=unchecked_reason)

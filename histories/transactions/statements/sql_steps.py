@@ -40,7 +40,7 @@ from .scopes import require_one_scope
 from .sql_parser import query_of
 from .statement import SETTING, STEPS, WRITE, ErrorLocation, Statement
 from .table import Key, Table
-from .table_setup import definitions_in, without_setup
+from .table_setup import definitions_in, restore_concurrent_cleanup, without_setup
 
 
 def add_steps(statements: list[Statement], builder: MappingBuilder, path: str) -> str:
@@ -53,8 +53,9 @@ def add_steps(statements: list[Statement], builder: MappingBuilder, path: str) -
     with ErrorLocation(path) as location:
         # Parse the statements and group them by table. Each name must refer to exactly one table.
         executions = _parse_executions(statements, builder, location)
+        executions, cleanups = without_setup(statements, executions, location)
         by_table: dict[str, list[Execution]] = defaultdict(list)
-        for execution in without_setup(statements, executions, location):
+        for execution in executions:
             by_table[execution.query.table].append(execution)
         _require_distinct(by_table, location)
         require_one_scope(statements, by_table, location)
@@ -71,6 +72,8 @@ def add_steps(statements: list[Statement], builder: MappingBuilder, path: str) -
             )
             table.is_plain = len(by_table) == len(table.key) == len(table.register_columns) == 1
             _add_steps(table, table_executions, builder, location)
+    for cleanup in cleanups:
+        restore_concurrent_cleanup(cleanup, builder)
     return unchecked_reason
 
 

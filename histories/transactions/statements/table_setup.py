@@ -8,10 +8,13 @@ import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from itertools import count
+from typing import NamedTuple
 
 from splitbrain.errors import HistoryError
 
-from ..columns import DELETE
+from ...formats.inference.builder import MappingBuilder
+from ..columns import DELETE, SCAN
+from .ambiguities import CLEANUP_LAST
 from .execution import Execution
 from .query import INSERT, SELECT, Definition
 from .results import count_in
@@ -19,23 +22,31 @@ from .sql_parser import definition_of, emptied_by
 from .statement import BEGIN, ENDS, RESET, ROLLBACK, SETTING, ErrorLocation, Statement
 
 
+class Cleanup(NamedTuple):
+    """A statement that removes all rows of a table, and is logged after all `uses` of that table."""
+
+    statement: Statement
+    uses: Sequence[Execution]
+
+
 def without_setup(
     statements: Sequence[Statement], executions: Sequence[Execution], location: ErrorLocation
-) -> list[Execution]:
-    """The executions of the test itself. Raises HistoryError if a table is dropped or emptied between them."""
+) -> tuple[list[Execution], list[Cleanup]]:
+    """The executions of the test itself, and its cleanups. Raises HistoryError if a table is emptied in between."""
     position_of = dict(zip(map(id, statements), count()))
     by_table: dict[str, list[Execution]] = defaultdict(list)
     for execution in executions:
         by_table[execution.query.table].append(execution)
 
     # A `delete from t` before or after the test is setup or cleanup.
+    cleanups = []
     for uses in by_table.values():
         while uses and _clears(uses[0]) and _precedes_test(uses, statements[position_of[id(uses[0].statement)] :]):
             uses.pop(0).statement.kind = SETTING
         if uses and _clears(uses[-1]) and uses[-1].response.count is None and not uses[-1].response.result:
             cleanup = uses.pop().statement
             cleanup.kind = SETTING
-            _require_unobserved(cleanup, uses, location)
+            cleanups.append(Cleanup(cleanup, uses))
 
     spans = {
         name: (position_of[id(uses[0].statement)], position_of[id(uses[-1].statement)])
@@ -51,8 +62,26 @@ def without_setup(
             raise HistoryError("this statement removes all rows: use a separate file for each test")
         for name, (_, last) in spans.items():
             if last < position and (names is None or name in names):
-                _require_unobserved(statement, by_table[name], location)
-    return [execution for execution in executions if execution.statement.kind != SETTING]
+                cleanups.append(Cleanup(statement, by_table[name]))
+
+    for each in cleanups:
+        _require_unobserved(each.statement, each.uses, location)
+    return [execution for execution in executions if execution.statement.kind != SETTING], cleanups
+
+
+def restore_concurrent_cleanup(cleanup: Cleanup, builder: MappingBuilder) -> None:
+    """Turn a cleanup into a delete of each row if other sessions may have seen it. The `uses` must have their steps.
+
+    Without times, the last line of a log need not be the last statement that ran.
+    """
+    statement = cleanup.statement
+    if statement.call is not None or statement.outcome == "fail":
+        return
+    if all(use.statement.session == statement.session for use in cleanup.uses) or CLEANUP_LAST.ask(builder):
+        return
+    registers = dict.fromkeys(key for use in cleanup.uses for f, key, _ in use.statement.steps if f != SCAN)
+    statement.kind = DELETE
+    statement.steps += tuple((DELETE, register, None) for register in registers)
 
 
 def definitions_in(

@@ -210,3 +210,35 @@ def test_read_uncommitted_takes_the_order_of_writes_from_the_longest_read(longes
     appends = ([("append", "x", element), ("append", "y", element)] for element in (1, 2))
     reads = [("r", "x", longest[1:])], [("r", "x", longest), ("r", "y", (1, 2))]
     assert isolation("read-uncommitted").check(history_of(concurrent(*appends, *reads)), Budget()).validity == validity
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+@pytest.mark.parametrize(
+    ("result", "anomalies"),
+    [
+        ((99,), ["value nobody wrote"]),
+        (99, ["value nobody wrote"]),
+        ((1, 2, 99), ["value nobody wrote"]),
+        ((1, 1), ["duplicate elements"]),
+        ((4, 4), ["duplicate elements"]),
+        ((4,), []),
+    ],
+)
+def test_read_uncommitted_checks_the_elements_of_every_read(result: Any, anomalies: list[str], is_first: bool) -> None:
+    reads = [[("r", "x", result)], [("r", "x", (1, 2, 3))]]
+    appends = [("append", "x", element) for element in (1, 2, 3)]
+    aborted, *rest = concurrent([("append", "x", 4)], appends, *(reads if is_first else reads[::-1]))
+    verdict = isolation("read-uncommitted").check(history_of([replace(aborted, outcome="fail"), *rest]), Budget())
+    assert verdict.validity == ("invalid" if anomalies else "valid")
+    assert {*anomalies} <= {finding["anomaly"] for finding in verdict.details["findings"]}
+
+
+def test_a_long_dirty_read_does_not_hide_a_dirty_write() -> None:
+    aborted, *rest = concurrent(
+        [("append", "x", element) for element in (7, 8, 9)],
+        [("r", "x", (7, 8, 9))],
+        *([("append", "x", element), ("append", "y", element)] for element in (1, 2)),
+        [("r", "x", (1, 2)), ("r", "y", (2, 1))],
+    )
+    history = history_of([replace(aborted, outcome="fail"), *rest])
+    assert isolation("read-uncommitted").check(history, Budget()).validity == "invalid"

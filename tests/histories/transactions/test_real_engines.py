@@ -15,6 +15,7 @@ from sql_logs import RECORDERS, Entry, from_cursor, interleaving, mutated
 from sql_workloads import INCREMENTS, SEVERAL_TABLES, TWO_COLUMNS, Workload
 
 from splitbrain import check, load
+from splitbrain.checkers.transactions.levels import without_time
 from splitbrain.errors import HistoryError
 
 RUNS = ((TWO_COLUMNS, 40), (SEVERAL_TABLES, 10), (INCREMENTS, 10))
@@ -53,7 +54,8 @@ def _has_order(log: list[Entry], engine: Engine) -> bool:
 def _grade(path: Path, text: str, level: str) -> str:
     path.write_text(text)
     try:
-        return check(path, level=level).grade
+        history = load(path)
+        return check(history, level=without_time(level) if history.labels.times == "none" else level).grade
     except HistoryError:  # a changed answer may be one that no engine can give
         return "refused"
 

@@ -485,3 +485,28 @@ def test_concurrent_cleanup_is_not_a_stale_read(
     assert grade(empty, end=15) == "invalid"
     with pytest.raises(HistoryError, match="while line 2 is running"):
         grade(empty, end=40)
+
+
+@pytest.mark.parametrize("cleanup", ["delete from t", "truncate t"])
+@pytest.mark.parametrize(
+    ("results", "grade"),
+    [
+        ([("select * from t", [[1, 10], [2, 20]])], "valid"),
+        ([("select * from t", [])], "unknown"),
+        ([("select * from t", [[2, 20]])], "unknown"),
+        ([("select count(*) from t", [[0]])], "unknown"),
+        ([("insert into t values (1, 11)", 1)], "unknown"),
+        ([("select * from t", [[1, 10]])], "invalid"),
+        ([("select * from t", []), ("select * from t", [[2, 20]])], "invalid"),
+    ],
+)
+def test_without_times_a_cleanup_may_have_run_earlier(cleanup: str, results: Any, grade: str, tmp_path: Path) -> None:
+    records = [
+        {"session": 1, "sql": "create table t (id int primary key, v int)"},
+        {"session": 1, "sql": "insert into t values (1, 10)"},
+        {"session": 1, "sql": "insert into t values (2, 20)"},
+        *({"session": 1, "sql": sql, "rows": rows} for sql, rows in results),
+        {"session": 2, "sql": cleanup},
+    ]
+    (tmp_path / "log").write_text("\n".join(map(json.dumps, records)))
+    assert check(tmp_path / "log").grade == grade

@@ -129,7 +129,7 @@ def test_rows_that_nobody_wrote_may_be_first_values(check: Check) -> None:
     assert """with --initial '{"x":10,"y":20}' it is valid""" in said
 
 
-@pytest.mark.parametrize("options", [[], ["--level", "serializable"], ["--level", "strict-serializable"]])
+@pytest.mark.parametrize("options", [[], ["--level", "serializable"]])
 def test_without_times_nothing_is_strict(options: list[str], check: Check, tmp_path: Path) -> None:
     text = "w(1,1,0,0)\nr(1,1,1,1)\n"
     code, said = check(text, "-q", *options)
