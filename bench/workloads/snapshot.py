@@ -6,6 +6,8 @@ that two more from s2, with 2 and 4 tokens, are in flight.
 """
 
 import random
+from collections import Counter
+from collections.abc import Collection, Iterator
 from typing import TypeAlias
 
 from splitbrain.checkers.checker import Budget
@@ -30,7 +32,7 @@ PARTS = Shape(
 
 
 class ConsistentCut:
-    """Checks that each snapshot has all tokens, and that sent = received + in flight on every channel."""
+    """Checks that each snapshot has all servers and tokens, and that sent = received + in flight on every channel."""
 
     name = "consistent-cut"
 
@@ -39,19 +41,26 @@ class ConsistentCut:
 
     def check(self, history: History, budget: Budget) -> Verdict:
         taken = [operation for operation in history.operations if operation.outcome == "ok"]
+        servers = {server for operation in taken for server in _named_servers(operation)}
         for operation in taken:
-            anomaly, wrong = find_inconsistency(operation)
+            anomaly, wrong = find_inconsistency(operation, servers)
             if wrong:
                 reason = f"the snapshot of operation {operation.index} {wrong}"
                 return Verdict(self.name, Validity.INVALID, reason, details=anomaly_details(anomaly, operation))
         return Verdict(self.name, Validity.VALID, f"all {len(taken)} snapshots are consistent")
 
 
-def find_inconsistency(operation: Operation) -> tuple[str, str]:
-    """Return a snapshot's anomaly name and description, or ("", "") if it is consistent."""
+def find_inconsistency(operation: Operation, servers: Collection[Value] = ()) -> tuple[str, str]:
+    """Return a snapshot's anomaly name and description, or ("", "") if it is consistent and includes the `servers`."""
     parts = _rows(operation.output)
     if not parts:
         return "tokens lost", "includes no server"
+    part_counts = Counter(name for name, *_ in parts)
+    if missing := sorted(str(server) for server in servers if server not in part_counts):
+        return "server missing", f"does not include {', '.join(missing)}"
+    if repeated := [name for name, count in part_counts.items() if count > 1]:
+        return "server repeated", f"includes {repeated[0]} more than once"
+
     tokens = 0
     sent: dict[tuple[Value, Value], Value] = {}
     received: dict[tuple[Value, Value], int] = {}
@@ -64,9 +73,10 @@ def find_inconsistency(operation: Operation) -> tuple[str, str]:
             in_flight = amounts if isinstance(amounts, tuple) else ()
             tokens += sum(amount for amount in in_flight if isinstance(amount, int))
             received[other, name] = received.get((other, name), 0) + len(in_flight)
-    for (source, target), count in received.items():
-        if sent.get((source, target)) != count:
-            sent_count = sent.get((source, target), 0)
+    for source, target in {**received, **sent}:
+        count = received.get((source, target), 0)
+        sent_count = sent.get((source, target), 0)
+        if sent_count != count:
             known = f"{count} messages from {source} to {target} received or in flight"
             lost = isinstance(sent_count, int) and count < sent_count
             return "message lost" if lost else "message never sent", f"has {known}, but {sent_count} sent"
@@ -74,6 +84,13 @@ def find_inconsistency(operation: Operation) -> tuple[str, str]:
     if tokens == expected:
         return "", ""
     return "tokens lost" if tokens < expected else "too many tokens", f"has {tokens} tokens, expected {expected}"
+
+
+def _named_servers(operation: Operation) -> Iterator[Value]:
+    """Yield the servers that have a part in the snapshot, and their peers."""
+    for name, _, *tables in _rows(operation.output):
+        yield name
+        yield from (peer for table in tables for peer, _ in _rows(table))
 
 
 def _rows(value: Value) -> list[tuple[Value, ...]]:

@@ -4,10 +4,10 @@
 `["poll"]` returns `["poll", {log: [[offset, message], …]}]`. `assign` and `subscribe` select a consumer's logs.
 
 A poll has no explicit offset: a consumer continues after the last message that it received. This module tracks each
-consumer, converts the steps to the operations of logs.py, and applies the rules of logs_in_parts.py.
+consumer, converts the steps to the operations of logs.py, and applies the rules for partial polls.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal, TypeAlias
 
@@ -17,12 +17,24 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget, Checker
-from ..findings import ValueAnomaly, verdict
+from ..findings import Doubt, ValueAnomaly, verdict
 from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
+from ..unread_writes import unread_writes
 from ..verdict import Verdict
-from .logs import Entries, entries, is_successful_poll, observed_offsets, offset_conflicts
-from .logs_in_parts import decreasing_offsets, never_delivered, skipped_messages
+from .log_rules import (
+    PARTIAL_POLL_RULES,
+    Rule,
+    entries,
+    inconclusive_reason,
+    is_successful_poll,
+    never_delivered,
+    observed_offsets,
+    repeated_messages,
+    skipped_messages,
+    unpolled_sends,
+)
+from .logs import Entries
 
 
 class _Steps(Shape):
@@ -65,39 +77,23 @@ class _Kafka:
             return verdict(self.name, anomalies, "")
 
         logs = _by_log(history)
-        anomalies = [anomaly for rule in _RULES for anomaly in _in_each_log(rule, logs)]
         polls = [operation for operation in history if any(step[0] == "poll" for step in _steps(operation))]
-
-        # A message that no poll returned is lost, possibly lost, or was sent too late to be polled.
-        unpolled = [send for operations in logs.values() for send in _unpolled(operations)]
-        undelivered = _in_each_log(never_delivered, logs)
-        if polls and _is_unrecorded(polls[-1]):  # The unrecorded polls may have returned the missing messages.
-            possibly_lost = [anomaly.operations[0] for anomaly in undelivered]
-            why = "the responses to the last polls are not recorded"
+        unpolled = [send for operations in logs.values() for send in unpolled_sends(operations)]
+        rules = [*PARTIAL_POLL_RULES, _overtaken, _uncommitted]
+        if unpolled and polls and _is_unrecorded(polls[-1]):  # Those polls may have returned the missing messages.
+            rules.remove(never_delivered)
+            text = f"the last polls have no recorded responses, which leaves {len(unpolled):,} of the messages unread"
+            doubts = [Doubt(text, is_caveat=not _in_each_log(never_delivered, logs))]
         else:
-            anomalies += undelivered
-            possibly_lost = [send for send in unpolled if polls and send.precedes(polls[-1])]
-            why = (
-                "too few polls of their logs followed to prove them lost" if possibly_lost else "no poll followed them"
-            )
-        unpolled_note = f"acknowledged messages that no poll returned: {len(unpolled):,}, but {why}"
+            doubts = unread_writes(history, [(unpolled, polls)])
+        anomalies = [anomaly for rule in rules for anomaly in _in_each_log(rule, logs)]
 
         poll_count = sum(poll.outcome == "ok" and not _is_unrecorded(poll) for poll in polls)
         message_count = sum(
             len(entries(poll)) for operations in logs.values() for poll in filter(is_successful_poll, operations)
         )
         summary = f"{poll_count:,} polls with {message_count:,} messages agree with the messages that were sent"
-        if unpolled:
-            summary += f"; {unpolled_note}"
-
-        unknown = ""
-        if not message_count:
-            unknown = "no poll returned a message, so the logs were not checked"
-        elif possibly_lost:
-            send = possibly_lost[0]
-            example = f"{format_model_value(send.input)} in log {format_model_value(send.key)}"
-            unknown = f"{unpolled_note}; one is {example} (operation {send.index})"
-        return verdict(self.name, anomalies, summary, unknown_reason=unknown)
+        return verdict(self.name, anomalies, summary, unknown_reason=inconclusive_reason(logs.values()), doubts=doubts)
 
 
 kafka: Checker = _Kafka()
@@ -209,9 +205,7 @@ def _is_malformed(operation: Operation) -> bool:
     return canonical(returned) != canonical(expected)
 
 
-def _in_each_log(
-    rule: Callable[[Sequence[Operation]], list[ValueAnomaly]], logs: dict[Value, list[Operation]]
-) -> list[ValueAnomaly]:
+def _in_each_log(rule: Rule, logs: dict[Value, list[Operation]]) -> list[ValueAnomaly]:
     return [
         ValueAnomaly(f"{found.anomaly} in log {format_model_value(log)}", found.value, found.operations)
         for log, operations in logs.items()
@@ -219,36 +213,27 @@ def _in_each_log(
     ]
 
 
-def _unpolled(operations: Sequence[Operation]) -> list[Operation]:
-    """Return the acknowledged sends whose message no poll returned."""
-    received = {canonical(message) for poll in filter(is_successful_poll, operations) for _, message in entries(poll)}
-    sends = (each for each in operations if each.f == "send" and each.outcome == "ok")
-    return [send for send in sends if canonical(send.input) not in received]
-
-
-def _lost(operations: Sequence[Operation]) -> list[ValueAnomaly]:
-    """Find messages that a consumer skipped, or that were never polled although a later one was."""
-    anomalies = skipped_messages(operations)
-    reported = {canonical(each.value) for each in anomalies}
+def _overtaken(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+    """Find messages that no single consumer skipped, but that were never polled although a later one was."""
     received = [(offset, operation) for operation, offset, _ in observed_offsets(operations) if operation.f == "poll"]
-    if received:
-        last, poll = max(received, key=lambda each: each[0])
-        passed = [send for send in _unpolled(operations) if isinstance(send.output, int) and send.output < last]
-        anomalies += [
-            ValueAnomaly("lost", send.input, (send, poll)) for send in passed if canonical(send.input) not in reported
-        ]
-    return anomalies
+    if not received:
+        return []
+    last_offset, poll = max(received, key=lambda each: each[0])
+    skipped = {canonical(each.value) for each in skipped_messages(operations)}
+    return [
+        ValueAnomaly("lost", send.input, (send, poll))
+        for send in unpolled_sends(operations)
+        if isinstance(send.output, int) and send.output < last_offset and canonical(send.input) not in skipped
+    ]
 
 
 def _uncommitted(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Messages that a transaction sent and polled itself, before it had committed."""
+    repeated = repeated_messages(operations)
     sent = {(each.index, canonical(each.input)) for each in operations if each.f == "send"}
     return [
         ValueAnomaly("polled before its commit", message, (poll,))
         for poll in filter(is_successful_poll, operations)
         for _, message in entries(poll)
-        if (poll.index, canonical(message)) in sent
+        if (poll.index, canonical(message)) in sent and canonical(message) not in repeated
     ]
-
-
-_RULES: Final = (offset_conflicts, _lost, decreasing_offsets, _uncommitted)

@@ -26,6 +26,7 @@ from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
 from ..models.values import format_model_value
 from ..signatures import INTEGER, INTEGER_OR_NIL, Shape, Signature, Signatures
+from ..unread_writes import unread_writes
 from ..verdict import Verdict
 from . import jepsen_watches
 
@@ -62,14 +63,15 @@ class _Watches:
         return jepsen_watches.SIGNATURES if jepsen_watches.is_jepsen_format(history.operations) else SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        check_streams = jepsen_watches.check if jepsen_watches.is_jepsen_format(history.operations) else _check_streams
+        is_jepsen = jepsen_watches.is_jepsen_format(history.operations)
+        check_streams = jepsen_watches.check if is_jepsen else _check_streams
         anomalies, received, unknown = check_streams(history.operations)
         if not unknown and not received:
             unknown = "no change was delivered"
         changes = "1 change was" if received == 1 else f"{received:,} changes were"
-        result = verdict(
-            self.name, anomalies, f"{changes} delivered once, in order and without a gap", unknown_reason=unknown
-        )
+        summary = f"{changes} delivered once, in order and without a gap"
+        doubts = [] if is_jepsen or unknown else unread_writes(history, _changes_ahead_of_streams(history))
+        result = verdict(self.name, anomalies, summary, unknown_reason=unknown, doubts=doubts)
         if not anomalies:
             return result
 
@@ -88,7 +90,9 @@ def _check_streams(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly],
             0,
             f"operation {malformed.index} ({malformed.f}) does not match the format in docs/reference/models.md",
         )
-    values = [(each.key, each.input) for each in operations if each.f == "put"]
+    values = [(each.key, each.input) for each in operations if each.f == "put" and each.outcome != "fail"]
+    if any(value is None for _, value in values):
+        return [], 0, "null was put, but also stands for a deletion: write other values"
     if len(set(values)) < len(values):
         return [], 0, "a value was put twice under one key, so changes cannot be told apart: write unique values"
     reads = [each for each in operations if each.f in READS and each.outcome == "ok"]
@@ -103,6 +107,35 @@ def _check_streams(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly],
     unknown = next((f"{who} could not read its stream to the end" for who, last in drains.items() if last != "ok"), "")
     anomalies.sort(key=lambda finding: max(each.call for each in finding.operations))
     return anomalies, sum(len(_changes(read)) for read in reads), unknown
+
+
+def _changes_ahead_of_streams(history: History) -> Iterator[tuple[list[Operation], list[Operation]]]:
+    """For each watched key, yield the acknowledged changes that no stream has reached, and the key's reads."""
+    reads: dict[Value, list[Operation]] = {}
+    for operation in history:
+        if operation.f in READS:
+            reads.setdefault(operation.key, []).append(operation)
+    positions = {key: max(map(_next_revision, each)) for key, each in reads.items()}
+
+    for key, operations in history.by_key().items():
+        streams = reads.keys() & {key, None}
+        if not streams:
+            continue
+        position = max(positions[stream] for stream in streams)
+        changes = (each for each in operations if each.f in ("put", "delete") and each.outcome == "ok")
+        ahead = [change for change in changes if isinstance(change.output, int) and change.output >= position]
+        if ahead:
+            yield ahead, [read for stream in streams for read in reads[stream]]
+
+
+def _next_revision(read: Operation) -> int:
+    """Return the revision at which the stream continues after the read, or 0 if the read did not succeed."""
+    if read.outcome != "ok":
+        return 0
+    if isinstance(read.output, int):
+        return read.output
+    assert isinstance(read.input, int)
+    return max((change.revision + 1 for change in _changes(read)), default=read.input)
 
 
 class _ChangeLog:
@@ -160,19 +193,22 @@ class _ChangeLog:
             writer = self._writers.get(change)
             if writer is None or read.precedes(writer):
                 yield ValueAnomaly("invented change", f"{who} was told that {change}, which no client did", (read,))
+            elif read.key not in (None, change.key):
+                sentence = f"{who} was told that {change} while watching {read.key}"
+                yield ValueAnomaly("change of another key", sentence, (writer, read))
             elif change.revision <= before.revision:
                 sentence = f"{who} was told that {change} while expecting revision {before.revision + 1} or later"
                 yield ValueAnomaly("repeated or reordered change", sentence, (writer, read))
 
     def _missed_changes(self, read: Operation, start: int, changes: Sequence[Change]) -> Iterator[ValueAnomaly]:
-        """Find gaps before the last delivered change or, at the end of a stream, any acknowledged change left."""
+        """Find gaps before the last delivered change or, at the end of a stream, any known change left."""
         delivered = {change.revision for change in changes}
         is_end = read.f == "drain" and not changes
         stop = None if is_end else bisect_right(self._revisions, max(delivered, default=start - 1))
         for revision in self._revisions[bisect_left(self._revisions, start) : stop]:
             change, witness = self._by_revision[revision]
-            # At the end of a stream, only changes that were acknowledged before the drain began must have arrived.
-            is_due = not is_end or (witness.f not in READS and witness.precedes(read))
+            # At the end of a stream, only changes that were acknowledged or delivered before the drain began are due.
+            is_due = not is_end or witness.precedes(read)
             if is_due and revision not in delivered and read.key in (None, change.key):
                 sentence = f"{jepsen_watches.client_name(read)} was never told that {change}"
                 yield ValueAnomaly("missed change", sentence, (witness, read))

@@ -24,11 +24,13 @@ def judged(checker: Checker, *calls: tuple[str, Value, Value, Value]) -> Validit
 
 
 SENT = (("send", 7, 0), ("send", 8, 1), ("send", 9, 2))
+POLL_ALL = ("poll", 0, ((0, 7), (1, 8), (2, 9)))
 
 
 def test_a_poll_may_end_early_only_where_parts_are_allowed() -> None:
     for output in ((), ((0, 7),), ((0, 7), (1, 8))):
-        assert validity(log_in_parts, *SENT, ("poll", 0, output)) is (Validity.VALID if output else Validity.UNKNOWN)
+        assert validity(log_in_parts, *SENT, ("poll", 0, output)) is Validity.UNKNOWN
+        assert validity(log_in_parts, *SENT, ("poll", 0, output), POLL_ALL) is Validity.VALID
         assert validity(log, *SENT, ("poll", 0, output)) is Validity.INVALID
 
 

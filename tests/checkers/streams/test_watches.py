@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from samples.handmade import Step, build
+from samples.sequences import in_sequence, op
 
 from splitbrain import Budget, check
 from splitbrain.checkers.streams.watches import watches
@@ -43,6 +44,10 @@ def judged(*steps: tuple[Any, ...]) -> Verdict:
         ([("put", 30, 3)], "non-monotonic revision"),
         ([("compact", 5, None), ("watch", 5, 6)], "false compaction"),
         ([("compact", 5, None, "info"), ("watch", 2, 5), ("follow", 5, (GONE, B))], "2 changes were"),
+        ([("watch", 1, (A,))], "2 acknowledged writes were not read back"),
+        ([("put", 30, None, "info"), ("watch", 7, ((7, "x", 30),)), ("drain", 7, ())], "missed change"),
+        ([("put", None, None, "info"), ("watch", 7, ((7, "x", None),))], "null was put"),
+        ([("put", 20, None, "fail"), ("watch", 6, (B,))], "1 change was"),
         ([("watch", 1, ())], "no change was delivered"),
         ([("watch", 1, (A,)), ("drain", 3, None, "fail")], "process 4 could not read"),
         ([("watch", 1, "what")], "operation 3 (watch) does not match the format in"),
@@ -50,6 +55,12 @@ def judged(*steps: tuple[Any, ...]) -> Verdict:
 )
 def test_cases(steps: Sequence[tuple[Any, ...]], reason: str) -> None:
     assert judged(*WRITES, *steps).reason.startswith(reason)
+
+
+@pytest.mark.parametrize(("watched", "validity"), [("x", "valid"), (None, "valid"), ("y", "invalid")])
+def test_a_stream_delivers_only_its_key(watched: str | None, validity: str) -> None:
+    history = in_sequence(op("put", 10, 2), op("watch", 1, (A,), key=watched))
+    assert watches().check(history, Budget()).validity == validity
 
 
 def explained(puts: Sequence[Step], reads: Sequence[Any]) -> bool:

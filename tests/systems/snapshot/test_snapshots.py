@@ -91,6 +91,15 @@ def test_the_checker_counts_tokens_and_messages() -> None:
     assert ConsistentCut().check(history, Budget()).validity is Validity.INVALID
 
 
-def test_an_empty_snapshot_is_a_violation() -> None:
-    history = build([(0, "snapshot", None, (), "ok", 0, 1)])
+@pytest.mark.parametrize(
+    "parts",
+    [
+        pytest.param((), id="empty"),
+        pytest.param((("s1", 10, (("s2", 0),), (), ()),), id="server missing"),
+        pytest.param((("s1", 10, (), (), ()),) * 2, id="server repeated"),
+        pytest.param((("s1", 10, (("s2", 3),), (), ()), ("s2", 10, (), (), ())), id="channel missing"),
+    ],
+)
+def test_a_snapshot_has_each_server_and_channel_once(parts: Value) -> None:
+    history = build([(0, "snapshot", None, parts, "ok", 0, 1)])
     assert ConsistentCut().check(history, Budget()).validity is Validity.INVALID
