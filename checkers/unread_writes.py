@@ -52,9 +52,9 @@ def unread_writes(history: History, objects: Iterable[tuple[Sequence[Operation],
 
 
 def is_from_jepsen(history: History) -> bool:
-    """Whether the history was read from a file in one of Jepsen's formats."""
+    """Whether the history was read from a file whose events have Jepsen's fields."""
     mapping = history.source.reading
-    return mapping is not None and mapping.format in ("jepsen", "jepsen-log", "elle")
+    return mapping is not None and {("process",), ("type",), ("f",)} <= set(mapping.fields.values())
 
 
 def _end_of_faults(history: History) -> int | None:
