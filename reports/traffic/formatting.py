@@ -44,7 +44,7 @@ def words_in(cells: Collection[Cell]) -> set[str]:
 def pattern_of(request: Request) -> str:
     """Return the request with its values masked: `POST /pay/#`, `UPDATE stock SET n = #` or `GET cart:#`."""
     arguments = request.parameters if request.language == "redis" else ()
-    return re.sub(rf"{_STRING}|[\w-]*\d[\w-]*", "#", " ".join((request.text, *map(str, arguments))))
+    return re.sub(rf"{_STRING}|(?<![\w-])[\w-]*\d[\w-]*", "#", " ".join((request.text, *map(str, arguments))))
 
 
 def _without_markup(rows: tuple[Row, ...]) -> tuple[Row, ...]:

@@ -17,7 +17,7 @@ from .protocols.messages import Reply, Request
 
 MAX_KIND_CHARS: Final = 70
 _VALUE: Final = re.compile(r"'(?:[^']|'')*'|\$?\b\d[\d.]*\b")
-_WORD_WITH_DIGIT: Final = re.compile(r"[\w.-]*\d[\w.-]*")
+_WORD_WITH_DIGIT: Final = re.compile(r"(?<![\w.-])[\w.-]*\d[\w.-]*")
 _CHANGES: Final = re.compile(r"\b(INSERT|UPDATE|DELETE|MERGE|CREATE|ALTER|DROP|TRUNCATE|CALL)\b", re.IGNORECASE)
 _TRANSACTION_CONTROL: Final = re.compile(r"(BEGIN|START|SAVEPOINT|RELEASE|ROLLBACK|MULTI)\b[^;]*;?$", re.IGNORECASE)
 _COMMITS: Final = re.compile(r"(COMMIT|END|EXEC)\b", re.IGNORECASE)

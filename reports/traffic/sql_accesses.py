@@ -1,7 +1,7 @@
 """Finds the rows that a SQL statement reads or writes. It is loaded only for SQL, because sqlglot is slow to import."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import lru_cache
 from itertools import count
@@ -22,10 +22,11 @@ def accesses_of_statement(sql: str, parameters: Row) -> Iterator[Access]:
         return
     # Each write, by its target table. In sqlglot, `this` is a node's main operand.
     changes = {id(node.this.find(exp.Table)): node for node in tree.find_all(exp.Insert, exp.Update, exp.Delete)}
+    placeholders = {f"p{number}": value for number, value in enumerate(parameters, 1)}
     for table in tree.find_all(exp.Table):
         change = changes.get(id(table))
         pairs = _inserted(change) if isinstance(change, exp.Insert) else _required(change or table.parent_select)
-        known = {column: [_constant(node, parameters) for node in nodes] for column, nodes in pairs}
+        known = {column: [_constant(node, placeholders) for node in nodes] for column, nodes in pairs}
         row = {column: {*values} for column, values in known.items() if values and None not in values}
         assigned = [node.expression for node in change.expressions] if isinstance(change, exp.Update) else []
         # `SET n = 4` overwrites the old value, but `SET n = n - 1` does not.
@@ -68,9 +69,9 @@ def _required(statement: Any) -> Iterator[tuple[str | int, Any]]:
                 yield term.this.name.lower(), [term.expression] if isinstance(term, exp.EQ) else term.expressions
 
 
-def _constant(node: Any, parameters: Row) -> Cell:
+def _constant(node: Any, placeholders: Mapping[str, Cell]) -> Cell:
     """Return the value of a literal or a placeholder, or None if it is unknown."""
     node = node.this if isinstance(node, exp.Cast) else node
     if isinstance(node, exp.Placeholder):
-        return {f"p{number}": value for number, value in enumerate(parameters, 1)}.get(node.name)
+        return placeholders.get(node.name)
     return node.name if isinstance(node, exp.Literal) else None

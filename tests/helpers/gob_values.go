@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand"
+	"reflect"
 )
 
 type Put struct {
@@ -49,6 +50,33 @@ func value(depth int) interface{} {
 	return Batch{last.Pair, []interface{}{value(depth + 1)}, last.ByName, &last}
 }
 
+// named returns the expected form of an interface value, in which a struct has its type's name.
+func named(value interface{}) interface{} {
+	if reflect.ValueOf(value).Kind() != reflect.Struct {
+		return value
+	}
+	return map[string]interface{}{reflect.TypeOf(value).Name(): expected(value)}
+}
+
+// expected applies named to the interface values within a value.
+func expected(value interface{}) interface{} {
+	switch value := value.(type) {
+	case Envelope:
+		return Envelope{named(value.Command)}
+	case Batch:
+		batch := Batch{value.Pair, nil, value.ByName, nil}
+		for _, command := range value.Commands {
+			batch.Commands = append(batch.Commands, named(command))
+		}
+		if value.Next != nil {
+			next := expected(*value.Next).(Batch)
+			batch.Next = &next
+		}
+		return batch
+	}
+	return value
+}
+
 func main() {
 	gob.Register(Put{})
 	gob.Register(Batch{})
@@ -57,10 +85,11 @@ func main() {
 		var buffer bytes.Buffer
 		encoder := gob.NewEncoder(&buffer)
 		values := []interface{}{value(0), value(0), value(0)}
-		for _, each := range values {
+		for index, each := range values {
 			if err := encoder.Encode(each); err != nil {
 				panic(err)
 			}
+			values[index] = expected(each)
 		}
 		text, _ := json.Marshal(values)
 		fmt.Printf("%x %s\n", buffer.Bytes(), text)

@@ -13,6 +13,10 @@ from .messages import Reply, Request, UndecodableError, text_of
 
 MAX_BODY_BYTES: Final = 1 << 20
 """The maximum number of body bytes to keep."""
+MAX_PARTIAL_BYTES: Final = 1 << 14
+"""The same for an unfinished body, which is decoded again for each piece that arrives."""
+MAX_EXPANSION: Final = 64
+"""Beyond `MAX_PARTIAL_BYTES`, a compressed body is cut off at this multiple of its size."""
 
 _ROUTINE: Final = re.compile(
     rb"host|user-agent|accept.*|content-.*|connection|keep-alive|transfer-encoding|te|expect|date|sec-.*"
@@ -62,7 +66,7 @@ class _Direction:
         self._new_parser = new_parser
         self._parser: h11.Connection | None = None
         self._head: h11.Request | h11.Response | None = None
-        self._body = b""
+        self._body = bytearray()
 
     def feed(self, data: bytes) -> Iterator[tuple[h11.Request | h11.Response, bytes, bool]]:
         """Yield `(head, body so far, is complete)` for each message that the bytes extend."""
@@ -71,13 +75,14 @@ class _Direction:
             parser.receive_data(data)
             is_whole = self._read(parser)
             if self._head is not None:
-                yield self._head, _unpacked(self._head, self._body), is_whole
+                limit = MAX_BODY_BYTES if is_whole else MAX_PARTIAL_BYTES
+                yield self._head, _unpacked(self._head, bytes(self._body[:limit]), limit), is_whole
             if not is_whole:
                 return
             data, _ = parser.trailing_data
             self._parser = None
             self._head = None
-            self._body = b""
+            self._body.clear()
 
     def _read(self, parser: h11.Connection) -> bool:
         """Consume the parser's events, and return whether the message has ended."""
@@ -94,9 +99,10 @@ class _Direction:
         return False
 
 
-def _unpacked(head: h11.Request | h11.Response, body: bytes) -> bytes:
+def _unpacked(head: h11.Request | h11.Response, body: bytes, limit: int) -> bytes:
     if dict(head.headers).get(b"content-encoding") in (b"gzip", b"deflate"):
+        expanded_limit = max(MAX_PARTIAL_BYTES, MAX_EXPANSION * len(body))
         with suppress(zlib.error):
             # 32 accepts a gzip or zlib header.
-            return zlib.decompressobj(zlib.MAX_WBITS | 32).decompress(body, MAX_BODY_BYTES)
+            return zlib.decompressobj(zlib.MAX_WBITS | 32).decompress(body, min(limit, expanded_limit))
     return body

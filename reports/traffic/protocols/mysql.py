@@ -44,7 +44,7 @@ class _Statement:
     parameters: int = 0
     types: Sequence[Column] = ()
     columns: Sequence[Column] = ()
-    long_data: dict[int, bytes] = field(default_factory=dict)
+    long_data: dict[int, list[bytes]] = field(default_factory=dict)
 
 
 class Mysql:
@@ -123,7 +123,7 @@ class Mysql:
         elif command == _LONG_DATA:
             parts = self._prepared(body).long_data
             index = body.number(2)
-            parts[index] = parts.get(index, b"") + body.rest()
+            parts.setdefault(index, []).append(body.rest())
         elif command in _HANDSHAKES:
             self._expect_response(self._acceptance((_OK, _END, _ERROR)))
             yield handshake("sql", _HANDSHAKES[command])
@@ -138,12 +138,12 @@ class Mysql:
     def _parameters(self, body: Cursor, prepared: _Statement, count: int) -> Row:
         if not count:
             return ()
-        known = nulls(body, count) | {index: text_of(data) for index, data in prepared.long_data.items()}
+        known = nulls(body, count) | {index: text_of(b"".join(parts)) for index, parts in prepared.long_data.items()}
         prepared.long_data.clear()
         has_new_types = body.number(1)
         if has_new_types:
             prepared.types = parameter_types(body, count, has_names=bool(self._capabilities & _ATTRIBUTES))
-        return binary_row(body, prepared.types, known)
+        return binary_row(body, prepared.types[:count], known)
 
     def _expect_response(self, reader: _Reader[Reply]) -> None:
         next(reader)
@@ -172,10 +172,12 @@ class Mysql:
     def _results(self, query: _Statement, *, is_binary: bool) -> _Reader[Reply]:
         """Merge the multiple results of a procedure or a multi-statement query into one reply."""
         reply = yield from self._result(query, is_binary)
+        rows = [*reply.rows]
         while self._status & _MORE_RESULTS and not reply.is_error:
             more = yield from self._result(query, is_binary)
-            reply = replace(more, rows=reply.rows + more.rows, columns=reply.columns or more.columns)
-        return reply
+            rows += more.rows
+            reply = replace(more, columns=reply.columns or more.columns)
+        return replace(reply, rows=tuple(rows))
 
     def _result(self, query: _Statement, is_binary: bool) -> _Reader[Reply]:
         if (packet := (yield)).startswith((_OK, _ERROR)):
@@ -184,18 +186,19 @@ class Mysql:
         count = length(body)
         is_cached = self._capabilities & _CACHED_COLUMNS and not body.number(1)
         query.columns = (yield from self._columns(0 if is_cached else count)) or query.columns
+        columns = query.columns[:count]
         rows = []
         while not (packet := (yield)).startswith((_END, _ERROR)):
             # A binary row has a header byte, and a NULL bitmap whose first two bits are unused.
             body = Cursor(packet[1:] if is_binary else packet, "little")
-            rows.append(binary_row(body, query.columns, nulls(body, count, 2)) if is_binary else text_row(body, count))
+            rows.append(binary_row(body, columns, nulls(body, count, 2)) if is_binary else text_row(body, count))
         if packet.startswith(_ERROR):
             return _error(packet)
         if self._capabilities & _NO_EOF:
             self._ok(packet)
         else:
             self._status = int.from_bytes(packet[3:5], "little")  # An EOF packet: marker, warning count, status.
-        return Reply(rows=tuple(rows), columns=tuple(column.name for column in query.columns))
+        return Reply(rows=tuple(rows), columns=tuple(column.name for column in columns))
 
     def _columns(self, count: int) -> _Reader[list[Column]]:
         columns: list[Column] = []

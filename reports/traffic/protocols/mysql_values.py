@@ -43,8 +43,9 @@ def parameter_types(body: Cursor, count: int, *, has_names: bool) -> list[Column
 
 def nulls(body: Cursor, count: int, unused_bits: int = 0) -> dict[int, Cell]:
     """Read a NULL bitmap, and map the index of each NULL value to None."""
-    bits = body.number((count + unused_bits + 7) // 8) >> unused_bits
-    return {index: None for index in range(count) if bits >> index & 1}
+    bitmap = body.take((count + unused_bits + 7) // 8)
+    bits = range(unused_bits, unused_bits + count)
+    return {index: None for index, bit in enumerate(bits) if bitmap[bit // 8] >> (bit % 8) & 1}
 
 
 def text_row(body: Cursor, count: int) -> Row:

@@ -30,7 +30,7 @@ class _Statement:
 
     sql: str = "(an unknown prepared statement)"
     parameter_types: Sequence[int] = ()
-    columns: Sequence[str] = ()
+    columns: tuple[str, ...] = ()
     column_types: Sequence[int] = ()
 
 
@@ -120,7 +120,7 @@ class Postgres:
                 portal.statement.parameter_types = _numbers(body, 4)
             case b"T" | b"n":  # RowDescription, NoData
                 columns = [_column(body) for _ in range(body.number(2) if kind == b"T" else 0)]
-                portal.statement.columns = [name for name, _ in columns]
+                portal.statement.columns = tuple(name for name, _ in columns)
                 portal.statement.column_types = [type_ for _, type_ in columns]
                 if self._awaits("describe"):
                     self._awaited.popleft()
@@ -180,7 +180,7 @@ class Postgres:
         rows = tuple(self._rows)
         self._rows = []
         self._tags = []
-        return Reply(status, rows, tuple(portal.statement.columns), bool(self._error), self._in_transaction)
+        return Reply(status, rows, portal.statement.columns, bool(self._error), self._in_transaction)
 
 
 def _message(buffer: bytearray, *, has_type: bool) -> tuple[bytes, Cursor] | None:

@@ -10,9 +10,12 @@ from typing import Final
 from uuid import UUID
 
 from .cursor import Cursor
-from .messages import text_of
+from .messages import UndecodableError, text_of
 
 _EPOCH: Final = datetime(2000, 1, 1)
+_MAX_DIMENSIONS: Final = 6  # As in PostgreSQL.
+_MAX_PADDING: Final = 100
+"""A number that could need more zeros than this gets an exponent. Ten bytes can stand for 131,000 digits."""
 
 
 def field(body: Cursor) -> bytes | None:
@@ -40,12 +43,14 @@ def _numeric(data: bytes) -> str:
     digits = "".join(f"{digit:04}" for digit in struct.unpack_from(f"!{count}H", data, 8))
     minus = "-" if sign else ""
     number = Decimal(f"{minus}0{digits}E{4 * (weight + 1 - count)}")
-    return f"{number:.{scale}f}"
+    return str(number) if max(scale, 4 * (weight - count)) > _MAX_PADDING else f"{number:.{scale}f}"
 
 
 def _array(data: bytes) -> str:
     body = Cursor(data)
     dimensions, _has_null, type_ = (body.number(4) for _ in range(3))
+    if dimensions > _MAX_DIMENSIONS:
+        raise UndecodableError("too many dimensions")
     lengths = [body.number(4) for _ in range(2 * dimensions)][::2]  # Each is followed by its lowest index.
     count = prod(lengths) if lengths else 0
     elements = [field(body) for _ in range(count)]

@@ -17,6 +17,8 @@ _HANDSHAKES: Final = ("AUTH", "CLIENT", "COMMAND", "HELLO", "PING", "QUIT", "REA
 _STREAMS: Final = re.compile(r"(MONITOR|P?SYNC|CLIENT REPLY)\b", re.IGNORECASE)
 """After these, a request does not get exactly one reply."""
 _PUBLISHED: Final = re.compile(r"[ps]?(message|(un)?subscribe)")
+_MAX_LINE_BYTES: Final = 1 << 16
+"""An unfinished line is searched again for each piece that arrives. Bulk strings are not lines."""
 
 
 class Redis:
@@ -78,6 +80,9 @@ class _Stream:
             try:
                 item = _item(cursor)
             except TooShortError:
+                is_within_line = cursor.position == 1  # Only the type byte was read.
+                if is_within_line and len(self._buffer) > _MAX_LINE_BYTES:
+                    raise UndecodableError("a line is too long") from None
                 return
             del self._buffer[: cursor.position]
             self._add(*item)

@@ -34,11 +34,11 @@ class Budget:
     """Bounds the time and memory of all decoders of a run."""
 
     def __init__(self, values: int = MAX_VALUES) -> None:
-        self._values = values
+        self.remaining = values
 
     def spend(self, values: int = 1, *, depth: int = 0) -> None:
-        self._values -= values
-        if self._values < 0 or depth > MAX_DEPTH:
+        self.remaining -= values
+        if self.remaining < 0 or depth > MAX_DEPTH:
             raise UndecodableError("too many or too deeply nested values")
 
     def spend_bytes(self, size: int) -> None:

@@ -16,6 +16,8 @@ from .decoder import MAX_MESSAGE_BYTES, Budget, Decoded
 
 OPENING: Final = re.compile(rb"(?s)(?:[\0-\x7f]|\xff.|\xfe..)(?:\x7f|\xff.|\xfe..)[\x01-\x07]\x01[\x01\x02]")
 """A chunk's length, a negative type id, and the start of that type's definition."""
+_PACKAGE: Final = re.compile(r"^[^\[{]*\.")
+"""The start of a registered type name, such as `*paxos.` in `*paxos.Prepare`."""
 
 # The type ids that gob predefines. `_OPAQUE` describes a type that has its own encoding.
 _BOOL, _INT, _UINT, _FLOAT, _BYTES, _STRING, _COMPLEX, _INTERFACE = range(1, 9)
@@ -23,6 +25,8 @@ _DEFINITION, _ARRAY, _COMMON, _SLICE, _STRUCT, _FIELD, _FIELDS, _MAP, _OPAQUE = 
 _FIRST_USER_TYPE: Final = 64
 _ZEROS: Final = {_BOOL: False, _INT: 0, _UINT: 0, _FLOAT: 0.0, _STRING: ""}
 """Gob omits fields with these values, but `Success=false` is often the one that matters."""
+_MAX_KEY_VALUES: Final = 1_000
+"""The share of the budget that one map key may use."""
 
 
 class _Type(NamedTuple):
@@ -152,11 +156,22 @@ class Gob:
                 return [self._value(type_.element, depth) for _ in range(self._uint())]
             case "map":
                 entries = range(self._uint())
-                return {str(self._value(type_.key, depth)): self._value(type_.element, depth) for _ in entries}
+                return {self._key(type_.key, depth): self._value(type_.element, depth) for _ in entries}
         return self._scalar(_BYTES)
+
+    def _key(self, type_id: int, depth: int) -> str:
+        """Read a map key as text. If keys contain maps, escaping doubles that text at each level."""
+        before = self._budget.remaining
+        key = self._value(type_id, depth)
+        if before - self._budget.remaining > _MAX_KEY_VALUES:
+            raise UndecodableError("a map key is too large")
+        text = str(key)
+        self._budget.spend_bytes(len(text))
+        return text
 
     def _fields(self, type_: _Type, depth: int) -> dict[str, Any]:
         self._budget.spend(len(type_.fields))
+        self._budget.spend_bytes(sum(len(name) for name, _ in type_.fields))  # Sent once, but shown in each value.
         values: dict[str, Any] = {name: _ZEROS.get(type_id) for name, type_id in type_.fields}
         index = -1
         # Each field starts with its distance from the previous one. 0 ends the struct.
@@ -169,12 +184,16 @@ class Gob:
         return {name: value for name, value in values.items() if value is not None}
 
     def _interface(self, depth: int) -> Any:
-        registered_name = self._scalar(_BYTES)
+        """A struct keeps its type, as in `{"Prepare": {"Ballot": 3}}`, because others may have the same fields."""
+        registered_name = self._scalar(_STRING)
         if not registered_name:
             return None
         type_id = self._type_id(depth)
         self._uint()  # The value's length.
-        return self._top_level(type_id, depth)
+        value = self._top_level(type_id, depth)
+        if self._type(type_id).kind != "struct":
+            return value
+        return {_PACKAGE.sub("", registered_name): value}
 
     def _scalar(self, type_id: int) -> Any:
         if type_id == _INT:

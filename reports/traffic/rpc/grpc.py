@@ -7,13 +7,13 @@ DATA frames of a stream carry gRPC messages, whose header has a compression flag
 import zlib
 from collections import defaultdict
 from collections.abc import Iterator
-from typing import Final
+from typing import Any, Final
 from urllib.parse import unquote
 
 import hpack
 
 from ..protocols.cursor import Cursor
-from ..protocols.messages import UndecodableError
+from ..protocols.messages import UndecodableError, text_of
 from .decoder import MAX_MESSAGE_BYTES, Budget, Decoded
 from .protobuf import Schemas
 
@@ -68,10 +68,12 @@ class Grpc:
     def _headers(self, stream: int) -> Iterator[Decoded]:
         self._budget.spend(len(self._header_block))
         try:
-            headers = {str(name): str(value) for name, value in self._hpack.decode(bytes(self._header_block))}
+            fields: Any = self._hpack.decode(bytes(self._header_block), raw=True)  # Metadata may be binary.
         except hpack.HPACKError as error:
             raise UndecodableError(str(error)) from None
         self._header_block.clear()
+        self._budget.spend_bytes(sum(len(name) + len(value) for name, value in fields))  # One byte can repeat a field.
+        headers = {text_of(name): text_of(value) for name, value in fields}
         if ":path" in headers:
             if not headers.get("content-type", "").startswith("application/grpc"):
                 raise UndecodableError("HTTP/2 without gRPC")
@@ -80,9 +82,9 @@ class Grpc:
             yield Decoded(self._name(stream), {"status": status, "error": unquote(headers.get("grpc-message", ""))})
 
     def _data(self, stream: int, payload: bytes) -> Iterator[Decoded]:
-        name = self._name(stream)
         self._bodies[stream] += payload
         for header, body in self._split(self._bodies[stream], _MESSAGE_HEADER_BYTES, length=slice(1, 5)):
+            name = self._name(stream)
             message = _decompressed(body) if header[0] else body
             self._budget.spend_bytes(len(message))
             yield Decoded(name, self._schemas.decode(self._methods[stream], message, is_response=self._is_response))
@@ -92,6 +94,7 @@ class Grpc:
     def _name(self, stream: int) -> str:
         if stream not in self._methods:
             raise UndecodableError("a stream without a request")
+        self._budget.spend_bytes(len(self._methods[stream]))
         name = f"{self._methods[stream].rpartition('/')[2]}#{stream}"
         return f"{name} reply" if self._is_response else name
 
