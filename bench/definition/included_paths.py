@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final
 
-from .secret_files import is_hidden_secret, is_likely_secret
+from .secret_files import VERSION_CONTROL, is_hidden_secret, is_likely_secret
 
-GENERATED_FOLDERS: Final = frozenset((".git", ".hg", ".svn", "__pycache__", ".pytest_cache", ".mypy_cache", "runs"))
+GENERATED_FOLDERS: Final = VERSION_CONTROL | {"__pycache__", ".pytest_cache", ".mypy_cache", "runs"}
 GENERATED_MARKERS: Final = ("pyvenv.cfg", "*/campaign.json", "*/*/history.jsonl")
 """These identify a virtual environment or a runs directory with any name."""
 

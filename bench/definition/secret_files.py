@@ -1,35 +1,75 @@
 """Recognizes files that probably contain credentials. They are bundled only if the user asks for them."""
 
+import os
 import re
 from pathlib import Path
 from typing import Final
 
 HEADER_BYTES: Final = 16_384
 
-_HIDDEN: Final = re.compile(r"\.(env(rc|\..*)?|netrc|npmrc|pypirc|pgpass|git-credentials|ssh|aws|kube|gnupg|docker)")
-_KEY_FILE: Final = re.compile(r".*\.(env|key|p12|pfx|jks|keystore|tfvars)|id_(rsa|dsa|ecdsa|ed25519)|key-?file")
-_SECRET_WORD: Final = re.compile(r"(?<![a-z])(secret|credential|password|passwd|token|api[-_]?key)s?(?![a-z])")
-_DATA_SUFFIXES: Final = ("", ".txt", ".json", ".yaml", ".yml", ".toml", ".ini", ".cfg", ".conf", ".properties")
-_PRIVATE_KEY: Final = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----")
+VERSION_CONTROL: Final = frozenset((".git", ".hg", ".svn", ".bzr", ".jj", "_darcs", "CVS"))
+"""These folders can have access tokens, and secrets that were deleted from the project."""
+
+_HIDDEN: Final = re.compile(
+    r"\.(env(rc|\..*)?|netrc|npmrc|pypirc|pgpass|htpasswd|my\.cnf|git-credentials|ssh|aws|azure|kube|gnupg|docker)"
+)
+_KEY_FILE: Final = re.compile(
+    r".*\.(env|key|p12|pfx|ppk|jks|keystore|keytab|tfvars|tfstate)|id_(rsa|dsa|ecdsa|ed25519)|key-?file|kubeconfig"
+)
+_SECRET_WORD: Final = re.compile(
+    r"(secret|credential|(?<![a-z])cred|password|passwd|passphrase|token|(api|access|private)[-_]?key)s?(?![a-z])"
+)
+_CAMEL_CASE_BOUNDARY: Final = re.compile(r"(?<=[a-z])(?=[A-Z])")
+_CODE_FILE: Final = re.compile(
+    r".*\.(py[ci]?|[cm]?[jt]sx?|rb|lua|p[lm]|php|(ba)?sh|go|rs|[ch](pp)?|cc|cs|java|kt|scala|clj|exs?|erl|proto"
+    r"|jar|class|beam|wasm|dll|exe|dylib)"
+)
+_PRIVATE_KEY: Final = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY( BLOCK)?-----")
 _PROGRAM_HEADERS: Final = (b"\x7fELF", b"#!")
 
 
 def is_likely_secret(path: Path) -> bool:
-    """For example `.env`, `server.key` and `token.txt`, but not `token.py` or a program called `token-ring`."""
-    name = path.name.lower()
-    if is_hidden_secret(path) or _KEY_FILE.fullmatch(name):
+    """For example `.env`, `.git/config`, `db.password` and `secrets/prod/db.json`, but not code such as `token.py`."""
+    names = _own_names(path)
+    if is_hidden_secret(path) or _KEY_FILE.fullmatch(path.name.lower()) or not VERSION_CONTROL.isdisjoint(names):
         return True
-    try:
-        with open(path, "rb") as file:
-            header = file.read(HEADER_BYTES)
-    except OSError:
+    if not is_data(path):
         return False
-    if header.startswith(_PROGRAM_HEADERS) or path.suffix in (".py", ".js"):
-        return False
-    has_secret_name = _SECRET_WORD.search(name) is not None or path.parent.name == "secrets"
-    return (has_secret_name and path.suffix in _DATA_SUFFIXES) or _PRIVATE_KEY.search(header) is not None
+    words = _CAMEL_CASE_BOUNDARY.sub("-", "/".join(names)).lower()
+    return bool(_SECRET_WORD.search(words) or _PRIVATE_KEY.search(_header(path)))
 
 
 def is_hidden_secret(path: Path) -> bool:
     """Return whether the path is or is inside an entry such as `.env` or `.ssh`, which `ls` does not show."""
     return any(map(_HIDDEN.fullmatch, path.parts))
+
+
+def is_hidden_data(path: Path) -> bool:
+    """For example `.config/tool.json`, which may have a login, but not the program `.build/server`."""
+    return any(name.startswith(".") for name in _own_names(path)) and is_data(path)
+
+
+def is_data(path: Path) -> bool:
+    """Return whether the path is a file, but neither code nor part of a Node.js dependency."""
+    if _CODE_FILE.fullmatch(path.name) or "node_modules" in _own_names(path):
+        return False
+    return os.path.isfile(path) and not _header(path).startswith(_PROGRAM_HEADERS)
+
+
+def _own_names(path: Path) -> list[str]:
+    """Return the parts of the path, and of a link's target, that the working directory does not share.
+
+    A project in `~/.cache/token-service` is neither hidden nor secret.
+    """
+    here = Path.cwd()
+    shared = {here, *here.parents}
+    spellings = Path(os.path.abspath(path)), Path(os.path.realpath(path))
+    return [entry.name for spelling in spellings for entry in (spelling, *spelling.parents) if entry not in shared]
+
+
+def _header(path: Path) -> bytes:
+    try:
+        with open(path, "rb") as file:
+            return file.read(HEADER_BYTES)
+    except OSError:
+        return b""

@@ -25,7 +25,7 @@ from splitbrain.errors import UsageError
 
 from ..definition.catalogue import is_simulated_compose_file
 from ..definition.included_paths import included_paths
-from ..definition.secret_files import is_likely_secret
+from ..definition.secret_files import is_hidden_data, is_likely_secret
 from ..definition.test import Test
 from ..definition.user_files import UserFile, hashes, is_in_project, named_paths, project_files_of
 from .provenance import MANIFEST, commits_of
@@ -66,6 +66,12 @@ class Bundle:
     def manifest(self) -> Manifest:
         return read_manifest(io.BytesIO(self.archive))
 
+    @property
+    def paths(self) -> set[Path]:
+        """The absolute paths of its files, if it was packed in the working directory."""
+        names = (os.path.relpath(name, self.manifest.working_directory) for name in self.manifest.files)
+        return {Path(os.path.abspath(name)) for name in names}
+
     def unpack(self, folder: Path) -> Path:
         """Write the files into an empty folder, and return the working directory among them."""
         with zipfile.ZipFile(io.BytesIO(self.archive)) as archive:
@@ -82,7 +88,8 @@ def bundle_of(tests: Sequence[Test], extra_files: Iterable[UserFile] = ()) -> Bu
     for pattern in (pattern for test in tests for pattern in test.include.split(",")):
         if pattern and not any(included_paths(pattern)):
             raise UsageError(f"--include {pattern}: no file matches: paths are relative to the working directory")
-    used = {file for test in tests for file in project_files_of(test)}.union(extra_files)
+    used = {file for test in tests for file in project_files_of(test)}
+    used.update(file for file in extra_files if not is_hidden_data(file.path))
     included = {path for test in tests for path in included_paths(test.include) if is_in_project(path)}
     # A file that looks like a secret is packed only if `--include` selects it.
     files = [file for file in used if file.path in included or _is_bundled_by_default(file.path)]

@@ -5,6 +5,7 @@ short run without faults. Its *inputs* are the files that the simulator saw its 
 """
 
 import os
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Final
@@ -13,7 +14,7 @@ from msgspec.structs import replace
 
 from ...definition import catalogue
 from ...definition.paths import display_path
-from ...definition.secret_files import is_likely_secret
+from ...definition.secret_files import VERSION_CONTROL, is_data, is_hidden_data, is_likely_secret
 from ...definition.test import Test
 from ...definition.user_files import file_at, included, project_files_of, unbundled_data
 from ...runtimes.bundle import Bundle, bundle_of
@@ -33,7 +34,7 @@ class Bundler:
         self._tests = [job.test for job in jobs]
         self._note = note
         self._inputs: set[str] = set()
-        self._reported: set[Path] = set()
+        self._reported: defaultdict[str, set[Path]] = defaultdict(set)
         probes = dict.fromkeys(_probe(test) for test in self._tests if _runs_project_programs(test))
         with Pool(1, limits) as pool:
             run_jobs(probes, pool, self._add_probe, lambda: True)
@@ -55,10 +56,11 @@ class Bundler:
             )
 
     def _pack(self) -> Bundle:
-        self._report_omissions()
-        return bundle_of(self._tests, filter(None, map(file_at, self._inputs)))
+        bundle = bundle_of(self._tests, filter(None, map(file_at, self._inputs)))
+        self._report_contents(bundle.paths)
+        return bundle
 
-    def _report_omissions(self) -> None:
+    def _report_contents(self, bundled: set[Path]) -> None:
         # Files are `needed` if they are code or were read, `requested` by --include, and `mentioned` if code names
         # them.
         needed = {Path(os.path.abspath(path)) for path in self._inputs}
@@ -66,14 +68,21 @@ class Bundler:
         requested = {file.path for test in self._tests for file in included(test.include)}
         mentioned = {path for test in self._tests for path in unbundled_data(test)}
 
-        secrets = set(filter(is_likely_secret, needed - requested)) - self._reported
-        data = {path for path in mentioned - needed if not is_likely_secret(path)} - self._reported
-        self._reported |= secrets | data
-        if secrets:
-            self._note(f"likely secrets are not bundled, although your system uses them: {_listed(secrets)}")
-        if data:
-            advice = f"if it needs them, pass --include {_listed(data)}"
-            self._note(f"your code refers to files that are not bundled; {advice}")
+        added = filter(is_data, bundled - requested)
+        withheld = (path for path in needed - bundled if is_likely_secret(path) or is_hidden_data(path))
+        missing = (path for path in mentioned - needed if not is_likely_secret(path))
+        self._report("the bundle contains these data files, which your system uses:", added)
+        self._report(
+            "hidden files and likely secrets are not bundled, although your system uses them:",
+            map(_repository_or_file, withheld),
+        )
+        self._report("your code refers to files that are not bundled; if it needs them, pass --include", missing)
+
+    def _report(self, message: str, paths: Iterable[Path]) -> None:
+        """List the paths that were not yet reported with this message."""
+        if new := set(paths) - self._reported[message]:
+            self._reported[message] |= new
+            self._note(f"{message} {_listed(new)}")
 
 
 def _runs_project_programs(test: Test) -> bool:
@@ -89,6 +98,11 @@ def _runs_project_programs(test: Test) -> bool:
 def _probe(test: Test) -> Job:
     simulated = replace(test, world="simulated", network="loopback")
     return Job(test=replace(simulated, seed=0, faults="none", schedule=(), plan=None, operations=PROBE_OPERATIONS))
+
+
+def _repository_or_file(path: Path) -> Path:
+    """Shorten `.git/refs/heads/main` to `.git`."""
+    return next((folder for folder in path.parents if folder.name in VERSION_CONTROL), path)
 
 
 def _listed(paths: Iterable[Path]) -> str:

@@ -11,6 +11,9 @@ from msgspec.structs import replace
 from traced import needs_tracer
 
 from splitbrain import Outline, Plan, Test, UsageError
+from splitbrain.bench.campaign.execution.bundling import Bundler
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.pool import Limits
 from splitbrain.bench.cli.recorded_runs import in_bundle
 from splitbrain.bench.definition.input_files import current_hashes, input_hashes
 from splitbrain.bench.definition.user_files import file_at
@@ -127,9 +130,37 @@ def test_including_everything_skips_secrets_and_generated_folders(project, patte
     assert set(bundle_of([Test("raft", seed=1, include=pattern)]).manifest.files) == {"kv.conf", "token.js"}
 
 
-def test_a_secret_is_bundled_only_on_request(project):
-    assert not bundle_of([Test("raft", seed=1)], [file_at(".env")]).manifest.files
-    assert set(bundle_of([Test("raft", seed=1, include=".env")]).manifest.files) == {".env"}
+@pytest.mark.parametrize(
+    "name",
+    [
+        *(".env", ".htpasswd", ".config/tool.json", ".git/config", "vendor/lib/.git/hooks/check.sh", ".hg/hgrc"),
+        *("db.password", "jwt.token", "credentials.xml", "secrets/prod/db.json", "dbPasswordProd.csv"),
+    ],
+)
+def test_a_secret_is_bundled_only_on_request(project, name):
+    write(project, {name: "placeholder"})
+    (project / "link").symlink_to(name)
+    assert not bundle_of([Test("raft", seed=1)], [file_at(name), file_at("link")]).manifest.files
+    assert set(bundle_of([Test("raft", seed=1, include=name)]).manifest.files) == {name}
+
+
+def test_code_and_the_name_of_the_project_are_no_secrets(tmp_path, monkeypatch):
+    names = ("kv.conf", "tokenizer.json", "token/Token.class", "node_modules/.pnpm/js-tokens/package.json")
+    files = dict.fromkeys(names, "") | {".build/token-ring": "#!/bin/sh"}
+    write(tmp_path / ".cache/token-service", files)
+    monkeypatch.chdir(tmp_path / ".cache/token-service")
+    assert set(bundle_of([Test("raft", seed=1)], map(file_at, files)).manifest.files) == set(files)
+
+
+def test_added_data_and_withheld_files_are_listed_once(project):
+    names = ("kv.conf", "../shared.conf", "table.js", "chosen.conf", ".git/config", ".git/HEAD", "jwt.token")
+    write(project, dict.fromkeys((*names, "late.conf"), ""))
+    notes = []
+    bundler = Bundler([Job(test=Test("raft", include="chosen.conf"))], Limits(), notes.append)
+    bundler.extend(names)
+    bundler.extend(["kv.conf", "late.conf"])
+    listed = [{os.path.basename(path) for path in note.rpartition(": ")[2].split(",")} for note in notes]
+    assert listed == [{"kv.conf", "shared.conf"}, {".git", "jwt.token"}, {"late.conf"}]
 
 
 def test_a_project_in_the_home_folder_excludes_its_toolchains(project, monkeypatch):
