@@ -63,9 +63,16 @@ class CompatFlags(Struct, frozen=True):
     """Whether `files.errors` and `files.full` skip a server that has the other fault."""
     clears_sync_flags: bool = True
     """Whether a service's descriptor loses O_SYNC when its number is reused for the same file."""
+    inherits_every_stage: bool = True
+    """Whether a Dockerfile stage passes on its settings even if it is empty, or is named in another letter case."""
+    reports_aborts: bool = True
+    """Whether a client reports that it aborted a test program. Otherwise the text of the error decides."""
 
 
-_PLANNER_7: Final = CompatFlags()
+_PLANNER_7: Final = CompatFlags(
+    inherits_every_stage=False,
+    reports_aborts=False,
+)
 _PLANNER_6: Final = replace(
     _PLANNER_7,
     operations_lift_time=False,
