@@ -26,7 +26,7 @@ from typing import Final
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.support.units import Duration
-from splitbrain.systems.database import Adapter, Check, Connection, Group, Program, Site, Unknown
+from splitbrain.systems.database import Adapter, Check, Connection, Group, Program, ProgramAborted, Site, Unknown
 
 from ..runtimes.adapters.application_contract import JOB_FILE, QUIET_FILE
 from ..runtimes.assertions.files import folder_of
@@ -252,7 +252,8 @@ class Driver:
             advice = LOCALHOST_HINT if re.search(r"localhost|127\.0\.0\.1", result.output) else ""
             if result.code is None and self._application.follows_antithesis:
                 advice += " (raise --timeout)"
-            raise Unknown(f"{result.launch_error or result.summary}{advice}")
+            error_type = ProgramAborted if result.code is None else Unknown
+            raise error_type(f"{result.launch_error or result.summary}{advice}")
 
     def close(self) -> None:
         """Do nothing: no resources are held between operations."""

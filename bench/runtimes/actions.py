@@ -80,6 +80,8 @@ class Completed(Struct, frozen=True):
     output: Value = None
     error: str | None = None
     exchanges: tuple[Exchange, ...] = ()
+    is_aborted: bool = False
+    """Whether the client killed the operation's program at its time limit."""
 
 
 class Injected(Struct, frozen=True):

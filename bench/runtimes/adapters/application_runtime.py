@@ -73,6 +73,7 @@ class ApplicationRuntime(AdapterRuntime):
         self._needs_start_control = False  # Whether to request a control run.
         self._ends_with_checks = bool(config.plan and config.plan.outline.ends_with_checks)
         """Whether the checks follow fault injection immediately, without further requests."""
+        self._reports_aborts = config.test.rules.reports_aborts
         self._unfinished_operations: dict[int, str] = {}
         """The name of each operation that is still pending or was aborted, by operation number."""
 
@@ -90,13 +91,16 @@ class ApplicationRuntime(AdapterRuntime):
             raise self._start_error
         events = super().advance(until)
         for event in events:
-            if isinstance(event, Completed) and ABORTED_ERROR_TEXT not in (event.error or ""):
+            if isinstance(event, Completed) and not self._is_aborted(event):
                 self._unfinished_operations.pop(event.operation, None)
                 self._has_successful_operation |= event.outcome == "ok"
         return events
 
     def record(self) -> RuntimeRecord:
         return replace(super().record(), needs_control_run=self._needs_start_control)
+
+    def _is_aborted(self, event: Completed) -> bool:
+        return event.is_aborted if self._reports_aborts else ABORTED_ERROR_TEXT in (event.error or "")
 
     def _connect_injector(self, faults: Sequence[Fault]) -> None:
         """Let the injector and the interceptor call each other, and intercept the traffic if a fault needs that."""

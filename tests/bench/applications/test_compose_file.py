@@ -14,7 +14,7 @@ from splitbrain.bench.applications.service import Volume
 from splitbrain.bench.campaign.execution.job import Job
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.runner.preparation import plan_of, resolve
 from splitbrain.nemesis.schedule_validation import validate_schedule
 from splitbrain.systems.running.compose import split_extension
 
@@ -176,6 +176,15 @@ def test_a_project_needs_a_driver_that_can_be_run(project: Path) -> None:
     (project / "tests/parallel_driver_ask").touch()
     with pytest.raises(UsageError, match=r"parallel_driver_ask cannot be run: make it executable with `chmod \+x`"):
         system_of("compose.yaml", {}, None)
+
+
+@pytest.mark.parametrize(("planner", "value"), [(8, "1"), (7, None)])
+@pytest.mark.parametrize("stages", ["FROM base AS empty\nFROM empty", "FROM base AS App\nENV B=2\nFROM app"])
+def test_settings_pass_through_every_stage(project: Path, stages: str, planner: int, value: str | None) -> None:
+    dockerfile = f"FROM python AS base\nENV A=1\n{stages}\nCMD serve\n"
+    write(project, {"compose.yaml": "services: {app: {build: .}}", "Dockerfile": dockerfile, **DRIVER})
+    system, _ = resolve(Test("compose.yaml", mode="simulated", planner=planner))
+    assert system.database.services["app"].container.environment.get("A") == value
 
 
 def test_the_notes_say_what_differs_from_docker(project: Path) -> None:

@@ -157,10 +157,10 @@ class Client:
             self._server = response.server
             self._recorder.sent(self._pending_operation, self._server)
         elif self._pending_operation is not None:
-            outcome, output, error, self._server, span, exchanges = response
+            outcome, output, error, self._server, span, exchanges, is_aborted = response
             self._recorder.sent(self._pending_operation, self._server)
             self._recorder.timed(self._pending_operation, *span)
-            self._mailbox.add(Completed(self._pending_operation, outcome, output, error, exchanges))
+            self._mailbox.add(Completed(self._pending_operation, outcome, output, error, exchanges, is_aborted))
             self._pending_operation = None
 
     def _explained(self, error: BaseException) -> BaseException:

@@ -24,6 +24,7 @@ from splitbrain.systems.database import (
     ClientExited,
     Connection,
     Dial,
+    ProgramAborted,
     Refused,
     Site,
     Unknown,
@@ -82,6 +83,8 @@ class Session:
         """The raw requests and responses of the last operation, if the client is that of a declared store."""
         self.client_exit = ""
         """How the client's program ended during the last operation, if it did."""
+        self.has_aborted = False
+        """Whether the last operation ended because the client killed its program."""
         self.is_busy = False
         """Whether an operation is in progress."""
         self._connector = connector
@@ -97,6 +100,7 @@ class Session:
         """Execute an operation. Adapter errors that do not map to an outcome propagate."""
         self.is_busy = True
         self.client_exit = ""
+        self.has_aborted = False
         self.exchanges = ()
         try:
             return self._execute(op)
@@ -160,6 +164,7 @@ class Session:
             self.server = self._server()
             if not isinstance(reason, Refused):  # A late response could be mistaken for that of the next operation.
                 self.disconnect()
+        self.has_aborted = isinstance(reason, ProgramAborted)
         if isinstance(reason, ClientExited):
             self.client_exit = str(reason)
         if isinstance(reason, Unreachable):

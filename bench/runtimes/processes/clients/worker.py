@@ -72,8 +72,8 @@ OperationRequest: TypeAlias = tuple[tuple[Any, ...], Site | None, bool]
 
 Requests and responses are plain tuples, because pickling a class takes longer than pickling all their values.
 """
-OperationResponse: TypeAlias = tuple[Outcome, Value, str | None, str, tuple[int, int], tuple[Exchange, ...]]
-"""(outcome, output, error, server name, (start time, end time), raw requests and responses of a `store()` client)"""
+OperationResponse: TypeAlias = tuple[Outcome, Value, str | None, str, tuple[int, int], tuple[Exchange, ...], bool]
+"""(outcome, output, error, server name, (start time, end time), raw exchanges of a `store()` client, is aborted)"""
 
 
 class Call(NamedTuple):
@@ -212,7 +212,7 @@ def execute_request(request: OperationRequest, session: Session) -> OperationRes
     if renew:
         session.renew()
     outcome, output, error = session.execute(op)
-    return outcome, output, error, session.server, session.span, session.exchanges
+    return outcome, output, error, session.server, session.span, session.exchanges, session.has_aborted
 
 
 def enter_network(location: WorkerLocation) -> None:
