@@ -28,12 +28,13 @@ def orders_only(transactions: Transactions) -> Transactions:
     kept = {(t, position): elements for t, position, elements in reads}
 
     def steps_of(t: int) -> Iterator[Sequence[Value]]:
-        for position, (f, key, value, *rest) in enumerate(transactions.steps_of(t)):
+        for position, step in enumerate(transactions.steps_of(t)):
+            f, key, value = step[:3]
             is_list_read = f in READS and canonical(key) in lists
             if (t, position) in kept:
-                yield f, key, kept[t, position], *rest
+                yield f, key, kept[t, position]
             elif not is_list_read and not isinstance(value, AmbiguousRead):
-                yield f, key, value, *rest
+                yield step
 
     reduced = transactions_of(history_with(transactions, steps_of))
     return replace(reduced, rows=transactions.rows, omitted=transactions.omitted)
