@@ -39,6 +39,7 @@ class Timing:
         due_at: When each fault was injected or armed, by unit (fault id).
         requested: When each operation was assigned to its client, if the history has the clients' own times.
         first_final: The number of the first final request.
+        first_final_write: The number of the first liveness probe after the final requests.
         chosen: The faults that a crash-point or churn run chose, or all faults of a run with thread suspension.
         timeouts: The timeout of each operation that exceeded a timeout of its own.
         undone_at: When the runner ended each fault, by unit.
@@ -48,6 +49,7 @@ class Timing:
     due_at: Mapping[int, int] = field(default_factory=dict)
     requested: Mapping[int, int] = field(default_factory=dict)
     first_final: int | None = None
+    first_final_write: int | None = None
     chosen: tuple[Fault, ...] = ()
     timeouts: Mapping[int, int] = field(default_factory=dict)
     undone_at: Mapping[int, int] = field(default_factory=dict)
@@ -147,6 +149,7 @@ def _timing_of(finished: FinishedRun, events: Sequence[Event], chosen_faults: tu
         due_at=summary.due_at,
         requested=requested_at,
         first_final=summary.first_final,
+        first_final_write=summary.first_final_write,
         chosen=chosen_faults,
         timeouts=summary.timeouts,
         undone_at=summary.undone_at,

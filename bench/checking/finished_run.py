@@ -46,6 +46,8 @@ class RunnerSummary:
     warnings: tuple[str, ...] = ()
     first_final: int | None = None
     """The operation index of the first final request, if the run got that far."""
+    first_final_write: int | None = None
+    """The operation index of the first liveness probe after the final requests."""
     timeouts: Mapping[int, int] = field(default_factory=dict)
     """For each operation that exceeded a per-request timeout, that timeout."""
     changes: tuple[QuorumChange, ...] = ()

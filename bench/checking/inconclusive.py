@@ -23,13 +23,12 @@ from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.metrics.fault_phase import SLICE_COUNT, count_by_slice
 from splitbrain.reports.model.record import Grade
-from splitbrain.systems.database import READS
 
 from .fault_coverage import is_any_tested
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import requires_final_reads, unread_keys
 from .unserved_majority import unserved_majority
-from .writes import acknowledged_writes
+from .writes import NEVER_REFUSED, acknowledged_writes
 
 TRY_OTHER_SEEDS: Final = "; try other seeds (--seeds 20)"
 """Advice for a single run, which is left out where many seeds are run."""
@@ -44,9 +43,6 @@ NO_SPLIT_BRAIN: Final = (
 NO_STALL: Final = "no thread was suspended: the servers are single-threaded, or no thread reached a planned location"
 MIN_APPLICATION_SUCCESSES: Final = 5
 """The number of successes that an application needs before the heal, if most of its operations fail."""
-
-NEVER_REFUSED: Final = frozenset({*READS, "write", "put", "set", "append", "add", "enqueue"})
-"""A system that serves these operations has no reason to refuse them. A `cas` or a `dequeue` may rightly fail."""
 
 
 class InconclusiveReason(NamedTuple):

@@ -67,8 +67,10 @@ class RunMetrics:
     @cached_property
     def final_operations(self) -> Sequence[Operation]:
         """The workload's final requests, with their retries."""
-        first = self.finished.summary.first_final
-        return () if first is None else self.finished.history.operations[first:]
+        summary = self.finished.summary
+        if summary.first_final is None:
+            return ()
+        return self.finished.history.operations[summary.first_final : summary.first_final_write]
 
     @cached_property
     def leaders(self) -> Leaders:

@@ -18,14 +18,14 @@ def unread_keys(run: RunMetrics) -> str:
     """Describe the written keys that lack a successful final read. Return "" if there are none."""
     final_reads = [op for op in run.final_operations if not is_write(op)]
     if keys := _keys_with_failed_reads(run, final_reads):
-        subject = "" if keys == [None] else f" of {_format_keys(keys)}"
+        subject = "" if keys == [None] else f" of {format_keys(keys)}"
         return (
             f"no final read{subject} succeeded, so a lost write would go unnoticed: see the server logs, "
             "or raise `liveness` if recovery takes longer"
         )
     if keys := _omitted_keys(run, final_reads):
         return (
-            f"the final reads omit {_format_keys(keys)}, so a lost write would go unnoticed: "
+            f"the final reads omit {format_keys(keys)}, so a lost write would go unnoticed: "
             "read every written key in the workload's `final`"
         )
     return ""
@@ -37,6 +37,12 @@ def requires_final_reads(run: RunMetrics) -> bool:
     promises_recovery = run.system.fault_model.liveness is not None and not run.test.beyond_tolerance
     # The flag is off for runs of earlier releases, which did not read every key.
     return promises_recovery and run.test.rules.reads_every_key
+
+
+def format_keys(keys: Sequence[Value]) -> str:
+    noun = "key" if len(keys) == 1 else "keys"
+    more = f" and {len(keys) - MAX_LISTED_KEYS:,} more" if len(keys) > MAX_LISTED_KEYS else ""
+    return f"{noun} {', '.join(map(str, keys[:MAX_LISTED_KEYS]))}{more}"
 
 
 def _keys_with_failed_reads(run: RunMetrics, final_reads: Sequence[Operation]) -> list[Value]:
@@ -84,9 +90,3 @@ def _keys_of(operations: Iterable[Operation]) -> dict[Value, None]:
 def _may_cover_many_keys(key: Value) -> bool:
     """A read without a key returns the whole state, and the key of a scan is a range."""
     return key is None or isinstance(key, tuple)
-
-
-def _format_keys(keys: Sequence[Value]) -> str:
-    noun = "key" if len(keys) == 1 else "keys"
-    more = f" and {len(keys) - MAX_LISTED_KEYS:,} more" if len(keys) > MAX_LISTED_KEYS else ""
-    return f"{noun} {', '.join(map(str, keys[:MAX_LISTED_KEYS]))}{more}"

@@ -11,7 +11,7 @@ from typing import Final
 from splitbrain.checkers.checker import Checker, model_in
 from splitbrain.checkers.models.model import Model
 from splitbrain.histories.event import Invocation
-from splitbrain.histories.operation import Operation
+from splitbrain.histories.operation import Operation, Value
 from splitbrain.histories.transactions.step_lists import are_steps
 
 WRITES: Final = frozenset({
@@ -21,6 +21,8 @@ WRITES: Final = frozenset({
 """The operation names that count as writes if no model identifies them."""
 READS: Final = ("r", "read", "scan")
 """The steps of a transaction that change nothing."""
+NEVER_REFUSED: Final = frozenset({"read", "get", "write", "put", "set", "append", "add", "enqueue"})
+"""A system that serves these operations has no reason to refuse them. A `cas` or a `dequeue` may rightly fail."""
 
 
 def acknowledged_writes(operations: Sequence[Operation], checkers: Sequence[Checker]) -> list[Operation] | None:
@@ -53,6 +55,20 @@ def is_write(operation: Operation | Invocation) -> bool:
         # A step is (function, key, value).
         return any(isinstance(step, tuple) and step[0] not in READS for step in steps)
     return operation.f in WRITES
+
+
+def written_keys(op: Invocation) -> Sequence[Value]:
+    """Return the keys that the operation may change. The keys of a bank are its accounts."""
+    match op.f, op.input:
+        case "read" | "get", _:
+            return ()
+        case "txn", tuple(steps) if are_steps(steps):
+            return [step[1] for step in steps if isinstance(step, tuple) and step[0] not in READS]
+        case "multi_put", tuple(pairs):
+            return [pair[0] for pair in pairs if isinstance(pair, tuple) and pair]
+        case "swap" | "transfer", tuple(arguments) if op.key is None:
+            return arguments[:2]
+    return () if op.key is None else (op.key,)
 
 
 def _reads(model: Model, succeeded: Sequence[Operation]) -> set[int]:

@@ -39,6 +39,7 @@ PHASE_LABELS = {
     "probes": "checking recovery",
     "away": "checking availability",
     "final": "running final operations",
+    "writes": "checking recovery",
 }
 """Labels for the phases in which clients send requests."""
 

@@ -10,7 +10,7 @@ from splitbrain.checkers.models.model import Model
 from splitbrain.errors import ContractError
 from splitbrain.histories.argument_errors import argument_error
 from splitbrain.histories.event import Invocation
-from splitbrain.histories.operation import Operation
+from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.loading import resolve
 from splitbrain.support.tracebacks import is_programming_error, line_of
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -34,6 +34,8 @@ class Calls:
             pass if a written key stays unread. A generator must retry its own reads that name a `thread`.
         settle: Nanoseconds between the recovery of all clients and the final requests.
         warms_up: Whether faults on external servers wait for the first successful request.
+        write_to: Creates a write to the given key, or returns None to skip the key. After the final requests, each
+            written key must accept one. If all checkers have models, the default takes such writes from `probes`.
     """
 
     faults: Generator
@@ -43,6 +45,7 @@ class Calls:
     warms_up: bool = True
     reconfigure: Callable[[], Request] | None = None
     """Creates a request that moves data between servers. Quorum churn sends these during failovers."""
+    write_to: Callable[[Value], Request | None] | None = None
 
 
 @dataclass(frozen=True, repr=False)

@@ -58,7 +58,7 @@ class OpenOperation(Struct, frozen=True):
 class ClientPool:
     """Writes operations to `journal`, and appends the actions for the runtime to `outbox`.
 
-    `phases` is a live view of the runner's remaining phases. `faults` and `recovery` are notified of each success.
+    `phases` is a live view of the runner's remaining phases. `faults` and `recovery` are notified of outcomes.
     """
 
     def __init__(
@@ -204,8 +204,8 @@ class ClientPool:
             self._record(completion)
         except HistoryError as problem:
             raise _malformed_response(pending.op, problem) from None
+        self._recovery.completed(pending.thread, pending.op, completion)
         if outcome == "ok":
-            self._recovery.succeeded(pending.op, now)
             self._faults.succeeded()
         abandons_session = outcome == "fail" and self._phases and self._phases[0].renews_sessions()
         if outcome == "info" or abandons_session:

@@ -20,6 +20,7 @@ from ..definition.test import Test
 from ..definition.workload import Calls
 from .liveness import AnyClientProbes, Probes
 from .phase import Phase
+from .requests.keyed_probes import KeyedProbes
 
 ProbesByThread: TypeAlias = Mapping[int, Sequence[Callable[[], Request]]]
 """For each thread, factories for the requests that must succeed."""
@@ -65,6 +66,7 @@ def plan_probes(
     *,
     backs_off: bool = False,
     key_reads: Sequence[Request] = (),
+    keyed: KeyedProbes | None = None,
 ) -> tuple[ProbesByThread, list[Absence]]:
     """Return the probes to run as soon as the fault phase ends, and the absences that follow them.
 
@@ -72,7 +74,7 @@ def plan_probes(
     untimed requests once. With the requests a, b, c, d and two absences, a and b come first, and the absences get c and
     d. At least one request comes first, and an absence that gets none is dropped.
 
-    `for_each_client` builds the generator for probes that every client must pass. `backs_off` and `key_reads` are
+    `for_each_client` builds the generator for probes that every client must pass. The keyword arguments are
     passed on to `AnyClientProbes`.
     """
     faults = [fault for fault in plan if fault.after_heal]
@@ -95,7 +97,13 @@ def plan_probes(
         # Only one thread has probes here. It tries first, and the others join if it is not served.
         thread = max(by_thread, key=lambda thread: len(by_thread[thread]))
         return AnyClientProbes(
-            by_thread[thread], thread, bound, attempt_timeout(test, bound), backs_off=backs_off, key_reads=key_reads
+            by_thread[thread],
+            thread,
+            bound,
+            attempt_timeout(test, bound),
+            backs_off=backs_off,
+            key_reads=key_reads,
+            keyed=keyed,
         )
 
     return probes, [

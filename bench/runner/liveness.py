@@ -6,18 +6,20 @@ the system's liveness `bound`. With `Probes` every client must succeed, and with
 For example, the bound is 10 s and the `timeout` 1 s. A write that gets no response is abandoned after 5 s, half the
 bound. Further attempts get 1 s each, until the probe is missed at 10 s. A rejected attempt is retried after a pause.
 
-A probe that writes could hide a lost write. So `_guard` first sends a read of its key, and *postpones* the probe.
+`ProbeAttempts` chooses the request of each attempt. It may first send a read of the key, and *postpone* the probe.
 """
 
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 
+from splitbrain.histories.operation import Value
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from ..definition.generators import DONE, Context, Request, Step, Update, Wait, soonest
-from .requests.read_before_write import ReadBeforeWrite
+from .requests.keyed_probes import KeyedProbes
+from .requests.probe_attempts import ProbeAttempts
 
 
 class Probes:
@@ -30,6 +32,7 @@ class Probes:
         backs_off: Whether the short pauses between attempts grow.
         slow: The operations that get the whole bound for one attempt.
         key_reads: Reads that must succeed before a probe may change their keys.
+        keyed: Builds retries on the same key. Without it, each retry is a new request from the probe's factory.
     """
 
     MIN_PAUSE_NS = 50 * MILLISECOND
@@ -44,8 +47,9 @@ class Probes:
         backs_off: bool = False,
         slow: Collection[str] = (),
         key_reads: Sequence[Request] = (),
+        keyed: KeyedProbes | None = None,
     ) -> None:
-        self._guard = ReadBeforeWrite(key_reads)
+        self._attempts = ProbeAttempts(key_reads, keyed)
         self._backs_off = backs_off
         self._slow = slow
         self._timeout = timeout
@@ -57,6 +61,10 @@ class Probes:
         self._remaining = {thread: list(factories) for thread, factories in probes.items()}
         """The probes that each thread has yet to pass; the first is the current one."""
         self._current_f: dict[int, str] = {}
+        self._current_key: dict[int, Value] = {}
+        self.missed_keys: dict[Value, None] = {}
+        """The keys of the missed probes' last attempts, as an ordered set."""
+        self.has_passed_any = False
         self._last_rejection: dict[int, str] = {}
         self._errors: dict[int, Counter[str]] = {thread: Counter() for thread in probes}
         """The errors of the tries of each thread's current probe."""
@@ -106,7 +114,7 @@ class Probes:
                 continue
             if context.now >= self._retry_at.get(thread, 0):
                 self._first_tried_at.setdefault(thread, context.now)
-                request = self._guard.request(thread, self._remaining[thread][0])
+                request = self._attempts.request(thread, self._remaining[thread][0])
                 self._current_f[thread] = request.f
                 return replace(request, thread=thread)
             waits.append(Wait(self._retry_at[thread]))
@@ -116,10 +124,12 @@ class Probes:
         if update.completion is None:
             return
         thread = update.thread
-        self._guard.update(update)
-        if self._guard.has_postponed(thread):  # The inserted read does not count against the probe's bound.
+        self._current_key[thread] = update.op.key
+        self._attempts.update(update)
+        if self._attempts.has_postponed(thread):  # The inserted read does not count against the probe's bound.
             self._first_tried_at[thread] += update.completion.time - update.op.time
         elif update.completion.outcome == "ok":
+            self.has_passed_any = True
             del self._remaining[thread][0]
             self._first_tried_at.pop(thread, None)
             self._errors[thread].clear()
@@ -154,7 +164,8 @@ class Probes:
 
     def _give_up(self, thread: int) -> None:
         """Record the thread's current probe as missed, and move on to its next one."""
-        self._guard.disable()  # The remaining probes show whether writes are served although reads are not.
+        self._attempts.give_up(thread)
+        self.missed_keys[self._current_key[thread]] = None
         del self._remaining[thread][0]
         quoted = self._last_rejection.get(thread, "").removeprefix(": ")
         del self._errors[thread][quoted]
@@ -170,7 +181,8 @@ class AnyClientProbes:
 
     It tests availability while servers are down. One client tries first. Its server may be one of them, so after half
     the bound all clients try, each attempt with `timeout` and in a new session. `missed` describes the probe that never
-    succeeded, and `since` is when it was first tried. `backs_off` and `key_reads` are as for `Probes`.
+    succeeded, and `since` is when it was first tried. If each probe tests one key, `keys` lists them for that
+    message. The other keyword arguments are as for `Probes`.
     """
 
     def __init__(
@@ -180,15 +192,18 @@ class AnyClientProbes:
         bound: int,
         timeout: int,
         *,
+        keys: Sequence[Value] = (),
         backs_off: bool = False,
         key_reads: Sequence[Request] = (),
+        keyed: KeyedProbes | None = None,
     ) -> None:
-        self._guard = ReadBeforeWrite(key_reads)
+        self._attempts = ProbeAttempts(key_reads, keyed, is_shared=True)
         self._backs_off = backs_off
         self.missed: tuple[str, ...] = ()
         self.since: int | None = None
         self.uses_all_clients = False
         self._probes = probes
+        self._keys = keys
         self._first_thread = first
         self._bound = bound
         self._timeout = timeout
@@ -215,15 +230,14 @@ class AnyClientProbes:
         if now >= end:
             self.since = first_tried_at
             seconds = self._bound / SECOND
-            self.missed = (
-                f"no {self._current_f} from any client succeeded within {seconds:g} s{self._last_rejection}",
-            )
+            subject = self._current_f + (f" on key {self._keys[self._passed_count]}" if self._keys else "")
+            self.missed = (f"no {subject} from any client succeeded within {seconds:g} s{self._last_rejection}",)
             return DONE
         self.uses_all_clients = self.uses_all_clients or now >= all_join_at
         eligible = [thread for thread in context.free if self.uses_all_clients or thread == self._first_thread]
         for thread in eligible:
             if now >= self._retry_at.get(thread, 0):
-                request = self._guard.request(thread, self._probes[self._passed_count])
+                request = self._attempts.request(thread, self._probes[self._passed_count])
                 self._probe_by_thread[thread] = self._passed_count
                 self._current_f = request.f
                 return replace(request, thread=thread)
@@ -236,12 +250,12 @@ class AnyClientProbes:
         # Ignore a late response to a probe that another client has already passed.
         if completion is None or self._probe_by_thread[update.thread] != self._passed_count:
             return
-        self._guard.update(update)
-        if self._guard.has_postponed(update.thread):
+        self._attempts.update(update)
+        if self._attempts.has_postponed(update.thread):
             self._first_tried_at = None  # The inserted read was served, so the probe's bound starts now.
             return
         if completion.outcome == "ok":
-            self._guard.drop_postponed()
+            self._attempts.start_next_probe()
             self._passed_count += 1
             self._first_tried_at = None
             self._last_rejection = ""

@@ -6,6 +6,7 @@ For example, a replicated register promises to recover within 10 s. `Recovery.ph
     away     The plan may have further faults (*absences*). For example, n1 is down until some client has
              passed the probes (`until_served`), which shows that the other servers have recovered too.
     final    The workload's final requests, such as a read of each key.
+    writes   Each key that has not accepted a write since the last fault must accept one within 10 s.
 
 `Recovery.liveness` then gives the verdict. A client whose assigned server is gone is *stranded*, and need not succeed.
 
@@ -19,22 +20,26 @@ from statistics import median_low
 from typing import Final
 
 from splitbrain.checkers.stats import displayed_error
-from splitbrain.histories.event import Invocation
+from splitbrain.histories.event import Completion, Invocation
+from splitbrain.histories.operation import Value
 from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.reports.model.record import Liveness
 from splitbrain.support.units import SECOND
 from splitbrain.systems.system import System
 
+from ..checking.unread_keys import format_keys
 from ..definition.catalogue import TESTS
 from ..definition.generators import After, Each, Request
 from ..definition.test import Test
-from ..definition.workload import Calls
+from ..definition.workload import Calls, Workload
 from .faults_after_heal import Absence, ProbesByThread, attempt_timeout, is_stranded, plan_probes
-from .liveness import Probes
+from .liveness import AnyClientProbes, Probes
 from .patient_clients import ExtendedTimeouts
 from .phase import Phase
 from .requests.final import FinalRequests
 from .requests.final_reads import FinalReads
+from .requests.final_writes import FinalWrites
+from .requests.keyed_probes import KeyedProbes
 
 PROGRAM_ATTEMPTS: Final = 3
 """A test program that hangs after the heal is stopped early enough to leave time for this many attempts."""
@@ -54,6 +59,7 @@ class Recovery:
         self,
         test: Test,
         system: System,
+        workload: Workload,
         calls: Calls,
         plan: Sequence[Fault],
         reads: Sequence[Request],
@@ -84,6 +90,11 @@ class Recovery:
         self._backs_off = test.rules.probes_back_off and (system.fault_model.sockets or system.fault_model.traced)
         self._slow = _only_final(calls) if test.requests else set()
         self._key_reads = key_reads if test.rules.reads_every_key and not test.requests else ()
+        self._keyed: KeyedProbes | None = None
+        self._final_writes: FinalWrites | None = None
+        if test.rules.probes_every_key and self.promised is not None and not test.requests:
+            self._keyed = KeyedProbes(workload, calls, test.keys)
+            self._final_writes = FinalWrites(self._keyed.write_to, test.keys, self._probes_for_keys)
 
         probes, self._absences = plan_probes(
             test,
@@ -94,6 +105,7 @@ class Recovery:
             reads,
             backs_off=self._backs_off,
             key_reads=self._key_reads,
+            keyed=self._keyed,
         )
         self._has_probes = any(probes.values())
         self._probes = [self._probes_for_each_client(probes)]
@@ -101,10 +113,18 @@ class Recovery:
         if reads:
             self._probes.append(self._probes_for_each_client(dict.fromkeys(self._threads, calls.probes)))
 
-    def succeeded(self, op: Invocation, now: int) -> None:
+    def completed(self, thread: int, op: Invocation, completion: Completion) -> None:
+        if self._final_writes is not None:
+            self._final_writes.record(thread, op, completion)
+        if completion.outcome != "ok":
+            return
         self.succeeded_functions.add(op.f)
         if self._runs_programs:
-            self._program_durations.setdefault(op.f, []).append(now - op.time)
+            self._program_durations.setdefault(op.f, []).append(completion.time - op.time)
+
+    def healed(self, now: int) -> None:
+        if self._final_writes is not None:
+            self._final_writes.healed(now)
 
     def begin(self) -> None:
         """Extend the bound so that each client can run the slowest test program, which is not a slow recovery."""
@@ -115,7 +135,7 @@ class Recovery:
             self._probes[0].set_limits(self.bound, min(self._test.timeout, self.bound // PROGRAM_ATTEMPTS))
 
     def phases(self, is_read: Callable[[Invocation], bool]) -> list[Phase]:
-        """The probes, the absences, and the workload's final requests."""
+        """The probes, the absences, the workload's final requests, and the final writes."""
         calls = self._calls
         probes, *postponed_probes = self._probes
         absence_phases = [phase for absence in self._absences for phase in absence.phases()]
@@ -135,11 +155,16 @@ class Recovery:
             final = FinalReads(final, is_read, timeout, has_failed=lambda: self.first_failure() is not None)
         elif self._test.rules.repeats_final_reads:
             final = FinalRequests(final, is_read, timeout)
-        return [
+        phases = [
             Phase("probes", probes, probes.deadline),
             *absence_phases,
             Phase("final", After(calls.settle, final), lambda thread, now: now + timeout),
         ]
+        if writes := self._final_writes:
+            phases.append(
+                Phase("writes", writes, writes.deadline, renews_sessions=lambda: writes.probes.uses_all_clients)
+            )
+        return phases
 
     def liveness(self, *, has_lost_servers: bool, is_over: bool) -> Liveness:
         """The verdict so far. `is_over` says whether the run came to the end of all probes."""
@@ -183,6 +208,10 @@ class Recovery:
             sentence = failed.describe_failure(self._units[failed.fault.unit].nodes)
             since = failed.probes.since
             reason = f"{failed.probes.reason} after {failed.fault.family}"
+        elif writes := self._missed_final_write():
+            (sentence,) = writes.missed
+            since = writes.since
+            reason = writes.reason
         else:
             return None
         return Liveness(
@@ -202,6 +231,8 @@ class Recovery:
             yield "no operation ever succeeded"
         elif unserved:
             yield f"no {' or '.join(unserved)} ever succeeded (if that is unsupported, choose another --workload)"
+        elif self._keyed is not None and probes.has_passed_any and None not in probes.missed_keys:
+            yield f"affected {format_keys(list(probes.missed_keys))}"
         if error := probes.most_common_error:
             yield f"most common client error: {displayed_error(error)}"
 
@@ -210,7 +241,7 @@ class Recovery:
         if not absence.probes.missed:
             return False
         away = self._units[absence.fault.unit].nodes if absence.fault.until_served else ()
-        return not all(self._is_stranded(thread, (*away, *self._failed_servers())) for thread in self._threads)
+        return not self._are_all_stranded(away)
 
     def _probes_for_each_client(self, by_thread: ProbesByThread) -> Probes:
         """Return probes that must succeed for each client, unless its own server has failed permanently."""
@@ -226,7 +257,23 @@ class Recovery:
             backs_off=self._backs_off,
             slow=self._slow,
             key_reads=self._key_reads,
+            keyed=self._keyed,
         )
+
+    def _probes_for_keys(self, writes: Mapping[Value, Callable[[], Request]], first_thread: int) -> AnyClientProbes:
+        """Return probes that must succeed for any one client. Each key has the whole bound."""
+        timeout = self._attempt_timeout or self.bound
+        return AnyClientProbes(
+            list(writes.values()), first_thread, self.bound, timeout, keys=list(writes), backs_off=self._backs_off
+        )
+
+    def _missed_final_write(self) -> AnyClientProbes | None:
+        if self._final_writes is None or not self._final_writes.probes.missed:
+            return None
+        return None if self._are_all_stranded() else self._final_writes.probes
+
+    def _are_all_stranded(self, away: Sequence[str] = ()) -> bool:
+        return all(self._is_stranded(thread, (*away, *self._failed_servers())) for thread in self._threads)
 
     def _failed_servers(self) -> list[str]:
         """The servers that are permanently down. Unlike a kill, a `crash` fault is never followed by a restart."""

@@ -1,6 +1,6 @@
 """Steps a run through its phases. It is a state machine without I/O, which returns actions and receives events.
 
-    faults ──▶ heal ──▶ probes ──▶ away ──▶ final ──▶ done
+    faults ──▶ heal ──▶ probes ──▶ away ──▶ final ──▶ writes ──▶ done
 
 The fault phase lasts until the workload is exhausted or its time is over, and no operation is open. Then the faults are
 healed, each client probes for service, servers are taken away, and the workload's final operations follow
@@ -90,7 +90,7 @@ class Runner:
         self._extended_timeouts = ExtendedTimeouts()
         self._faults, requests = build_fault_phase(test, system, workload, calls, plan)
         self._recovery = Recovery(
-            test, system, calls, plan.faults, reads, self._faults.units, self._extended_timeouts, key_reads
+            test, system, workload, calls, plan.faults, reads, self._faults.units, self._extended_timeouts, key_reads
         )
         fault_timeouts = self._faults.timeouts
 
@@ -104,6 +104,7 @@ class Runner:
         """The remaining phases. The first is the current one."""
         self._warmed_at = 0
         self._first_final: int | None = None
+        self._first_final_write: int | None = None
         self._exchanges: list[Exchange] = []  # the raw requests and responses of a `store()`
         self._warm_up = warm_up(test, system, workload, calls, self._recovery.promised, self._exchanges)
         if self._warm_up is not None:
@@ -146,7 +147,7 @@ class Runner:
 
     @property
     def phase(self) -> str:
-        """`warm-up`, `faults`, `probes`, `away`, `final`, or `done`."""
+        """`warm-up`, `faults`, `probes`, `away`, `final`, `writes`, or `done`."""
         return self._phases[0].name if self._phases else "done"
 
     @property
@@ -190,6 +191,7 @@ class Runner:
             started_at=self._started_at,
             warmed_at=self._warmed_at,
             first_final=self._first_final,
+            first_final_write=self._first_final_write,
             exchanges=self._exchanges,
             timeouts=self._pool.request_timeouts,
             changes=controller.reported_changes if isinstance(controller, ChurnController) else (),
@@ -261,6 +263,7 @@ class Runner:
             case FaultsOver() if self.phase == "faults":
                 self._stop_requests()
             case Healed() if self._healed_at is not None:  # a later heal, which ends an `away` phase
+                self._recovery.healed(now)
                 self._is_healing = False
             case Healed():
                 self._is_healing = False
@@ -268,6 +271,7 @@ class Runner:
                 self._extended_timeouts.units.clear()
                 self._pool.reset_deadlines(now + self._recovery.bound)
                 self._faults.healed()
+                self._recovery.healed(now)
                 self._incidents.healed(now)
             case HostLost(server, reason):
                 self._incidents.host_lost(server, reason, now)
@@ -322,8 +326,8 @@ class Runner:
     def _begin_next_phase(self) -> None:
         """Skip the phases that no longer apply, and inject the next phase's fault if it has one."""
         if self._incidents.lost_hosts or self._recovery.first_failure() is not None:
-            # Liveness has failed or cannot be checked, so take no further servers away.
-            self._phases[:] = [phase for phase in self._phases if phase.name != "away"]
+            # Liveness has failed or cannot be checked, so test it no further.
+            self._phases[:] = [phase for phase in self._phases if phase.name not in ("away", "writes")]
         # Skip a phase that `follows` a fault which never started.
         while self._phases and self._phases[0].follows not in (None, *self._faults.units):
             del self._phases[0]
@@ -332,6 +336,8 @@ class Runner:
             self._outbox.append(Inject(self._phases[0].away))
         if self.phase == "final":
             self._first_final = self._pool.invoked_count
+        if self.phase == "writes":
+            self._first_final_write = self._pool.invoked_count
 
     def _end_phase(self) -> None:
         ended = self._phases.pop(0)

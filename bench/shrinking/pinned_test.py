@@ -16,6 +16,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
+from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import REQUESTS
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
@@ -37,14 +38,15 @@ def pinned_tests(result: RunResult) -> Iterator[Test]:
     """
     test = result.test
     record = result.record
-    operations = result.history.operations
+    operations = result.history.operations[: result.timing.first_final_write]
+    final_writes = result.history.operations[len(operations) :]
     started_at = record.started_at
     healed_at = record.ended_at if record.healed_at is None else record.healed_at
 
-    # The operations have three parts: the fault phase, the recovery probes and the final requests.
+    # The other operations have three parts: the fault phase, the recovery probes and the final requests.
     before_heal = [op for op in operations if op.invoked < healed_at]
     after_heal = [op for op in operations if op.invoked >= healed_at]
-    probe_count = max(0, len(after_heal) - _final_count(result))
+    probe_count = max(0, len(after_heal) - _final_count(result, len(operations)))
     probes = after_heal[:probe_count]
     final_operations = after_heal[probe_count:]
     under_faults = _timed_requests(result, before_heal, _operations_on_new_clients(before_heal, test.clients))
@@ -66,7 +68,9 @@ def pinned_tests(result: RunResult) -> Iterator[Test]:
     yield from _pinned(result, under_faults, faults, healed_at)
 
     # 2. After a liveness failure, also the probes that show it.
-    if absences and record.liveness.since is not None:
+    if final_writes and record.liveness.since is not None:  # Only the last key was missed.
+        yield from _pinned(result, [*under_faults, _request(test, final_writes[-1])], faults, healed_at)
+    elif absences and record.liveness.since is not None:
         # One probe for the recovery and for each absence. `since` is the time of the first unserved request.
         starts = [healed_at, *(effects[fault.unit].started or 0 for fault in absences[:-1]), record.liveness.since]
         first_probes = [next(_request(test, op) for op in after_heal if op.invoked >= start) for start in starts]
@@ -91,6 +95,13 @@ def pinned_tests(result: RunResult) -> Iterator[Test]:
     yield from _pinned(
         result, under_faults + _timed_requests(result, probes) + final_requests, all_faults, recovered_at
     )
+
+    # 5. Also the writes after the final requests. These requests now have times, which shrinking may move. That is
+    # safe only if no checker has failed, because final reads that come too early can look like the same violation.
+    if final_writes and all(verdict.validity is not Validity.INVALID for verdict in result.verdicts):
+        *earlier, last = *after_heal, *final_writes
+        requests = [*under_faults, *_timed_requests(result, earlier), _request(test, last)]
+        yield from _pinned(result, requests, all_faults, last.invoked)
 
 
 def _pinned(result: RunResult, requests: Sequence[Request], schedule: tuple[Fault, ...], end: int) -> Iterator[Test]:
@@ -179,8 +190,8 @@ def _in_fault_phase(absence: Fault, effect: Effect, started_at: int) -> Fault:
     return replace(absence, at=(effect.started or 0) - started_at, on=",".join(effect.targets), until=None)
 
 
-def _final_count(result: RunResult) -> int:
-    """Count the final operations that are pinned without a time, including retried reads."""
+def _final_count(result: RunResult, end: int) -> int:
+    """Count the final operations that are pinned without a time, including retried reads, up to index `end`."""
     test, first_final = result.test, result.timing.first_final
     _, workload = resolve(test)
     calls = workload.calls(test, stream(test.seed, "workload", "calls"))
@@ -188,7 +199,7 @@ def _final_count(result: RunResult) -> int:
         return len(calls.final) if isinstance(calls.final, tuple) else 0
     # Other generators, such as the drain of a queue, depend on the responses. Their requests keep their times.
     is_fixed = isinstance(calls.final, tuple) or test.workload == STALE_READS
-    return len(result.history) - first_final if is_fixed else 0
+    return end - first_final if is_fixed else 0
 
 
 def _operations_on_new_clients(operations: Sequence[Operation], clients: int) -> set[int]:

@@ -53,13 +53,16 @@ class Consumers:
             return Request("commit", input=offsets, thread=thread)
         chance = self._random.random()
         if chance < 0.5:
-            return Request("send", self._random.choice(self.keys), next(self._numbers), thread)
+            return self.send(self._random.choice(self.keys), thread)
         logs = self._random.sample(self.keys, self._random.randint(1, len(self.keys)))
         if chance < 0.5 + FETCH_OFFSETS_SHARE / 2:
             return Request("committed", input=tuple(logs), thread=thread)
         if chance < 0.5 + (FETCH_OFFSETS_SHARE + REWIND_SHARE) / 2:
             self.rewind(thread)
         return self.poll(thread, logs)
+
+    def send(self, log: Value, thread: int | None = None) -> Request:
+        return Request("send", log, next(self._numbers), thread)
 
     def poll(self, thread: int, logs: Sequence[Value]) -> Request:
         """The client's next read of some logs."""

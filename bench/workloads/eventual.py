@@ -39,6 +39,7 @@ def calls(test: Test, random: random.Random, *, deletes: bool = False) -> Calls:
         # Probes use a separate key, so that they cannot hide earlier violations.
         probes=(lambda: Request("write", "probe", next(values)), lambda: Request("read", "probe")),
         final=tuple(Request("read", key, server) for key in key_names(test) for server in servers),
+        write_to=lambda key: Request("write", key, next(values)),
         settle=SETTLE_NS,
     )
 
@@ -67,6 +68,7 @@ def transactions(test: Test, random: random.Random) -> Calls:
             Request("txn", input=tuple(("read", key, f"s{number}") for key in keys))
             for number in range(1, test.servers + 1)
         ),
+        write_to=lambda key: Request("txn", input=(("write", key, next(values)),)),
         settle=SETTLE_NS,
     )
 

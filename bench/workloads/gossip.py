@@ -125,6 +125,7 @@ def logs(test: Test, random: random.Random) -> Calls:
             lambda: Request("committed", next(keys)),
         ),
         final=tuple(Request("poll", key, 0) for key in key_names(test)),
+        write_to=lambda key: Request("send", key, next(values)),
     )
 
 

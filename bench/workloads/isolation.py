@@ -15,6 +15,7 @@ from typing import Final, TypeAlias
 
 from splitbrain.checkers.transactions import EVERY
 from splitbrain.checkers.transactions.checker import Isolation
+from splitbrain.histories.operation import Value
 
 from ..definition.generators import Each, Repeat, Request
 from ..definition.test import Test
@@ -108,10 +109,10 @@ def range_calls(test: Test, random: Random) -> Calls:
         for low in range(0, end, RANGE_SIZE * RANGE_SIZE):
             yield Request("txn", input=(("scan", (low, low + RANGE_SIZE * RANGE_SIZE), None),))
 
-    return Calls(faults=Repeat(transaction), probes=(transaction,), final=Each(final()))
+    return Calls(faults=Repeat(transaction), probes=(transaction,), final=Each(final()), write_to=_writes("w"))
 
 
-def calls(pattern: Pattern, test: Test, random: Random) -> Calls:
+def calls(pattern: Pattern, test: Test, random: Random, *, write: str = "w") -> Calls:
     """The transactions of a pattern. Final reads of all keys show lost writes and the order of the last appends."""
     transactions = pattern(test.keys, random)
     written: set[int] = set()
@@ -126,7 +127,13 @@ def calls(pattern: Pattern, test: Test, random: Random) -> Calls:
         for first in range(0, len(keys), FINAL_KEYS):
             yield Request("txn", input=tuple(("r", key, None) for key in keys[first : first + FINAL_KEYS]))
 
-    return Calls(faults=Repeat(transaction), probes=(transaction,), final=Each(final()))
+    return Calls(faults=Repeat(transaction), probes=(transaction,), final=Each(final()), write_to=_writes(write))
+
+
+def _writes(write: str) -> Callable[[Value], Request]:
+    """Return a factory for transactions that write an unused value to a key. Their read shows the version order."""
+    values = count(MAX_WRITES_PER_KEY + 1)
+    return lambda key: Request("txn", input=(("r", key, None), (write, key, next(values))))
 
 
 def _workload(name: str, summary: str, requests: Callable[[Test, Random], Calls]) -> Workload:
@@ -136,7 +143,9 @@ def _workload(name: str, summary: str, requests: Callable[[Test, Random], Calls]
 
 
 APPEND = _workload(
-    "append", "transactions that read lists and append to them", partial(calls, partial(random_steps, "append"))
+    "append",
+    "transactions that read lists and append to them",
+    partial(calls, partial(random_steps, "append"), write="append"),
 )
 RW = _workload("rw", "transactions that read and write registers", partial(calls, partial(random_steps, "w")))
 WRITE_SKEW = _workload(

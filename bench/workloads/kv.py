@@ -23,6 +23,7 @@ def calls(test: Test, random: random.Random) -> Calls:
             lambda: Request("put", next(keys), next(pieces)),
         ),
         final=tuple(Request("get", key) for key in key_names(test)),
+        write_to=lambda key: Request("append", key, next(pieces)),
     )
 
 

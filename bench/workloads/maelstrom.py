@@ -45,6 +45,7 @@ def registers(test: Test, random: random.Random) -> Calls:
             lambda: Request("cas", next(keys), (ABSENT, next(values))),
         ),
         final=tuple(Request("read", key) for key in key_names(test)),
+        write_to=lambda key: Request("write", key, next(values)),
     )
 
 
@@ -71,7 +72,7 @@ def echoes(test: Test, random: random.Random) -> Calls:
 def consumers(test: Test, random: random.Random) -> Calls:
     """Send and consume messages. Finally every client reads all logs."""
     read = Consumers(key_names(test), random)
-    return Calls(faults=read, probes=(), final=CatchUp(read), settle=settle_time_ns(test.options))
+    return Calls(faults=read, probes=(), final=CatchUp(read), settle=settle_time_ns(test.options), write_to=read.send)
 
 
 ECHO = replace(

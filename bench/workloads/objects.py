@@ -65,6 +65,7 @@ def calls(test: Test, random: random.Random) -> Calls:
             lambda: request("put-if", next(keys), NO_TAG, contents),
         ),
         final=tuple(Request("get", key) for key in key_names(test)),
+        write_to=lambda key: request("put", key, None, contents),
     )
 
 

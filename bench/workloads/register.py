@@ -61,6 +61,7 @@ def calls(test: Test, random: random.Random) -> Calls:
             lambda: Request("cas", next(keys), (None, next(values))),
         ),
         final=tuple(Request("read", key) for key in key_names(test)),
+        write_to=lambda key: Request("write", key, next(values)),
     )
 
 
@@ -85,6 +86,7 @@ def reads_and_writes(test: Test, random: random.Random) -> Calls:
         faults=PerKey(random, {key: one() for key in key_names(test)}),
         probes=(lambda: Request("read", next(keys)), lambda: Request("write", next(keys), next(values))),
         final=tuple(Request("read", key) for key in key_names(test)),
+        write_to=lambda key: Request("write", key, next(values)),
     )
 
 

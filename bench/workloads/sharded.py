@@ -49,6 +49,7 @@ def calls(test: Test, random: random.Random) -> Calls:
             lambda: Request("query", CONFIGURATION, NEWEST),
         ),
         final=tuple(Request("get", key) for key in key_names(test)),
+        write_to=lambda key: None if key == CONFIGURATION else Request("append", key, next(pieces)),
         reconfigure=lambda: move(random),  # Quorum churn sends these during failovers.
     )
 

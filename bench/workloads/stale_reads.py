@@ -40,6 +40,7 @@ def calls(test: Test, random: random.Random) -> Calls:
         probes=(requests.probe, lambda: replace(requests.read, key="unwritten")),
         final=_FinalReads(requests.read, requests.keys, readers=min(servers or 1, test.clients)),
         settle=max(SETTLE_NS, system.fault_model.liveness or 0),
+        write_to=requests.write_to,
     )
 
 
@@ -68,10 +69,12 @@ class _NewKeys:
         if update.op.f != self.read.f and update.completion is not None and update.completion.outcome == "ok":
             self.keys.append(update.op.key)
 
-    def _write(self) -> Request:
+    def write_to(self, key: Value) -> Request:
         self._count += 1
-        key = f"k{self._count}"
         return Request("put", key, str(self._count)) if self._has_strings else Request("write", key, self._count)
+
+    def _write(self) -> Request:
+        return self.write_to(f"k{self._count + 1}")
 
 
 class _FinalReads:

@@ -44,6 +44,7 @@ def calls(test: Test, random: random.Random) -> Calls:
         ),
         probes=(get, put, lambda: everything),
         final=(everything, everything),
+        write_to=lambda key: Request("multi_put", input=((key, f"{next(numbers)}"),)) if key in names else None,
     )
 
 

@@ -4,11 +4,13 @@
 """
 
 import random
+from collections import defaultdict
 from collections.abc import Iterator
 from itertools import count, cycle
 
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models.versioned import versioned
+from splitbrain.histories.operation import Value
 
 from ..definition.generators import Context, Generator, Mix, PerKey, Repeat, Request, Step, Update
 from ..definition.test import Test
@@ -23,7 +25,10 @@ class PutNext:
         self._seen = 0
 
     def next(self, context: Context) -> Step:
-        return Request("put", input=(next(self._values), self._seen))
+        return self.request()
+
+    def request(self, key: Value = None) -> Request:
+        return Request("put", key, (next(self._values), self._seen))
 
     def update(self, update: Update) -> None:
         op, completion = update.op, update.completion
@@ -44,18 +49,20 @@ def calls(test: Test, random: random.Random) -> Calls:
     """As many gets as puts."""
     values = count(1)
     keys = cycle(key_names(test))
+    puts: defaultdict[Value, PutNext] = defaultdict(lambda: PutNext(values))
 
-    def value() -> Generator:
-        return Mix(random, (1, Repeat(lambda: Request("get"))), (1, PutNext(values)))
+    def value(key: str) -> Generator:
+        return Mix(random, (1, Repeat(lambda: Request("get"))), (1, puts[key]))
 
     return Calls(
-        faults=PerKey(random, {key: value() for key in key_names(test)}),
+        faults=PerKey(random, {key: value(key) for key in key_names(test)}),
         probes=(
             lambda: Request("get", next(keys)),
             # A new key has version 0, so this put's condition holds.
             lambda: Request("put", f"new-{(value := next(values))}", (value, 0)),
         ),
         final=tuple(Request("get", key) for key in key_names(test)),
+        write_to=lambda key: puts[key].request(key),
     )
 
 

@@ -12,6 +12,7 @@ from typing import Final
 
 from splitbrain.checkers.streams.watches import watches
 from splitbrain.errors import UsageError
+from splitbrain.histories.operation import Value
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from ..definition.generators import DONE, Context, Request, Reserve, Step, Update, Wait
@@ -36,7 +37,10 @@ class Writers:
         self._compacted = 0
 
     def put(self) -> Request:
-        return Request("put", self._random.choice(self._keys), next(self._values))
+        return self.put_to(self._random.choice(self._keys))
+
+    def put_to(self, key: Value) -> Request:
+        return Request("put", key, next(self._values))
 
     def next(self, context: Context) -> Step:
         draw = self._random.random()
@@ -127,6 +131,7 @@ def calls(test: Test, random: random.Random) -> Calls:
         faults=Reserve((test.clients // 2, writers), rest=watchers),
         probes=(writers.put,),
         final=CatchUp(writers, watchers),
+        write_to=writers.put_to,
     )
 
 

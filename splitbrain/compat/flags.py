@@ -55,6 +55,10 @@ class CompatFlags(Struct, frozen=True):
     """Whether a simulated server counts as listening once it has bound its port for UDP."""
     reads_every_key: bool = True
     """Whether each key must be read after the faults: before a probe overwrites it, and in the final reads."""
+    probes_every_key: bool = True
+    """Whether a liveness probe is retried on the same key, and each written key must accept a write in the end."""
+    keeps_losses_visible: bool = True
+    """Whether transactional probes read a key before they overwrite it, and `eventual` has keys without deletes."""
     operations_lift_time: bool = True
     """Whether an explicit number of `operations` lifts the default time limit."""
     triggers_select_roles: bool = True
@@ -70,6 +74,8 @@ class CompatFlags(Struct, frozen=True):
 
 
 _PLANNER_7: Final = CompatFlags(
+    probes_every_key=False,
+    keeps_losses_visible=False,
     inherits_every_stage=False,
     reports_aborts=False,
 )

@@ -73,6 +73,9 @@ loses_and_recovers_late = sharded_store(loses_z=True, refusals=18)
 recovers_late = sharded_store(loses_z=False, refusals=18)
 never_recovers = sharded_store(loses_z=True, refusals=FOREVER)
 promises_nothing = sharded_store(loses_z=True, refusals=FOREVER, liveness=None)
+without_probes = replace(
+    READ_WRITE, calls=lambda test, random: replace(READ_WRITE.calls(test, random), probes=(), write_to=None)
+)
 omits_z = replace(
     READ_WRITE,
     calls=lambda test, random: Calls(
@@ -102,8 +105,14 @@ def test_liveness_is_not_reported_as_met_without_probes() -> None:
         assert not record.liveness.promised
 
 
-def test_a_key_that_stays_unreadable_is_named_after_the_liveness_bound() -> None:
+def test_a_key_that_stays_unavailable_violates_liveness() -> None:
     for record in records("never_recovers"):
+        assert (record.grade, record.liveness.met) == ("invalid", False)
+        assert "key z" in record.sentence
+
+
+def test_a_key_that_stays_unreadable_is_named_after_the_liveness_bound() -> None:
+    for record in records("never_recovers", workload=f"{__name__}:without_probes"):
         assert (record.grade, record.reason_code) == ("vacuous", "unread-keys")
         assert "no final read of key z succeeded" in record.sentence
         assert 5 * SECOND <= record.ended_at - record.healed_at < 6 * SECOND
