@@ -25,17 +25,20 @@ def calls(test: Test, random: random.Random, *, deletes: bool = False) -> Calls:
     """Mix reads and unique writes equally. Finally read every key at every server."""
     values = count(1)
 
-    def register() -> Mix:
+    # A delete may win any conflict, so only a key without deletes can show that all data was lost.
+    never_deleted = key_names(test)[1::2] if test.rules.keeps_losses_visible else ()
+
+    def register(key: str) -> Mix:
         return Mix(
             random,
             (5, Repeat(lambda: Request("write", input=next(values)))),
             (5, Repeat(lambda: Request("read"))),
-            (2 if deletes else 0, Repeat(lambda: Request("delete"))),
+            (2 if deletes and key not in never_deleted else 0, Repeat(lambda: Request("delete"))),
         )
 
     servers = [f"s{number}" for number in range(1, test.servers + 1)]
     return Calls(
-        faults=PerKey(random, {key: register() for key in key_names(test)}),
+        faults=PerKey(random, {key: register(key) for key in key_names(test)}),
         # Probes use a separate key, so that they cannot hide earlier violations.
         probes=(lambda: Request("write", "probe", next(values)), lambda: Request("read", "probe")),
         final=tuple(Request("read", key, server) for key in key_names(test) for server in servers),

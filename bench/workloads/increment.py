@@ -37,7 +37,7 @@ def calls(test: Test, random: random.Random) -> Calls:
     def increment() -> Request:
         return Request("increment", "count")
 
-    return Calls(faults=Repeat(increment), probes=(increment,), final=(increment(),))
+    return Calls(faults=Repeat(increment), probes=(increment,), final=(increment(),), write_to=lambda key: increment())
 
 
 WORKLOAD = Workload(

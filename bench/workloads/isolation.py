@@ -117,17 +117,25 @@ def calls(pattern: Pattern, test: Test, random: Random, *, write: str = "w") -> 
     transactions = pattern(test.keys, random)
     written: set[int] = set()
 
-    def transaction() -> Request:
+    def transaction(*, reads_first: bool = False) -> Request:
         steps = next(transactions)
         written.update(key for f, key, _ in steps if f != "r" and isinstance(key, int))
-        return Request("txn", input=steps)
+        return Request("txn", input=_without_blind_writes(steps) if reads_first else steps)
 
     def final() -> Iterator[Request]:
         keys = sorted(written)
         for first in range(0, len(keys), FINAL_KEYS):
             yield Request("txn", input=tuple(("r", key, None) for key in keys[first : first + FINAL_KEYS]))
 
-    return Calls(faults=Repeat(transaction), probes=(transaction,), final=Each(final()), write_to=_writes(write))
+    probe = partial(transaction, reads_first=test.rules.keeps_losses_visible)
+    return Calls(faults=Repeat(transaction), probes=(probe,), final=Each(final()), write_to=_writes(write))
+
+
+def _without_blind_writes(steps: Steps) -> Steps:
+    """Add a read of each register that is written before it is read, because that write could hide a lost value."""
+    first_steps = {key: f for f, key, _ in reversed(steps)}
+    reads = (("r", key, None) for key, f in first_steps.items() if f == "w")
+    return *reads, *steps
 
 
 def _writes(write: str) -> Callable[[Value], Request]:

@@ -33,7 +33,9 @@ def calls(test: Test, random: random.Random) -> Calls:
     def swap() -> Request:
         return Request("swap", input=tuple(random.sample(names, 2)))
 
-    everything = Request("multi_get", input=names)
+    def get_all() -> Request:
+        return Request("multi_get", input=names)
+
     return Calls(
         faults=Mix(
             random,
@@ -42,8 +44,9 @@ def calls(test: Test, random: random.Random) -> Calls:
             (5 if len(names) > 1 else 0, Repeat(swap)),
             (2, master_requests(random)),
         ),
-        probes=(get, put, lambda: everything),
-        final=(everything, everything),
+        # Each client reads all keys first, because its put could overwrite a lost value.
+        probes=(get_all, put, get) if test.rules.keeps_losses_visible else (get, put, get_all),
+        final=(get_all(), get_all()),
         write_to=lambda key: Request("multi_put", input=((key, f"{next(numbers)}"),)) if key in names else None,
     )
 
