@@ -17,6 +17,7 @@ from splitbrain.systems.stores.adapter import StoreAdapter
 
 from ..definition.catalogue import bundled
 from .missed_faults import missed_faults
+from .responses.ambiguities import discarded_acknowledgement_caveat
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import unread_keys
 
@@ -32,6 +33,7 @@ def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ..
             "no-failover": _no_failover(run),
             "incomplete-final-reads": unread_keys(run) or _failed_final_requests(run),
         }
+    texts["discarded-acknowledgement"] = discarded_acknowledgement_caveat(run.finished.summary.exchanges)
     return (
         *(Caveat(code, text) for code, text in texts.items() if text),
         *(Caveat("unverified-writes", text) for text in caveats_in(verdicts)[:1]),

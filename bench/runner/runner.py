@@ -22,7 +22,7 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import Journal
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.model.record import Finding
-from splitbrain.systems.stores.exchange import Exchange
+from splitbrain.systems.stores.exchange import Exchange, with_trusted_status
 from splitbrain.systems.system import System
 
 from ..checking.finished_run import RunnerSummary
@@ -106,6 +106,7 @@ class Runner:
         self._first_final: int | None = None
         self._first_final_write: int | None = None
         self._exchanges: list[Exchange] = []  # the raw requests and responses of a `store()`
+        self._rates_bodies = test.rules.rates_bodies
         self._warm_up = warm_up(test, system, workload, calls, self._recovery.promised, self._exchanges)
         if self._warm_up is not None:
             self._phases.insert(0, Phase("warm-up", self._warm_up, self._warm_up.deadline))
@@ -239,7 +240,9 @@ class Runner:
         match event:
             case Completed():
                 if event.operation in self._pool.open:  # Otherwise it has timed out already.
-                    self._exchanges += event.exchanges
+                    self._exchanges += (
+                        event.exchanges if self._rates_bodies else map(with_trusted_status, event.exchanges)
+                    )
                     self._pool.respond(event, now)
             case Injected(unit, since):
                 self._outbox += self._faults.began(unit, now)

@@ -61,6 +61,16 @@ PROCESS_ADVICE: Final = (
     "If it needs more time, raise --timeout"
 )
 ACCEPTED_ADVICE: Final = "HTTP 202 does not promise that the write was applied. If your store does, pass ok=202."
+UNREAD_BODY_ADVICE: Final = (
+    "If the server rejects a request without reading its body, that body garbles the next request on the connection: "
+    "read the body, or pass `keep_alive=False`."
+)
+ADVICE_BY_STATUS: Final = {
+    HTTPStatus.ACCEPTED: ACCEPTED_ADVICE,
+    HTTPStatus.BAD_REQUEST: UNREAD_BODY_ADVICE,
+    HTTPStatus.NOT_IMPLEMENTED: UNREAD_BODY_ADVICE,
+}
+"""The advice for an unrecognized response with this status."""
 READ_BACK_ADVICE: Final = (
     "Check that the read request fetches the key that the write request stores, and that `ok`, `value` and `missing` "
     "match only their own responses. If the declaration is right, the store drops or corrupts all writes"
@@ -415,9 +425,8 @@ class StoreWarmUp(ProbeWarmUp):
         return any((op.key, value) in written for op in operations for value in values_in(op.output))
 
     def _not_read_back(self, write: Request, written: Completion, read: Completion, time_limit: int) -> str:
-        exchanges = [
-            exchange for exchange in self._exchanges if exchange.operation in (written.operation, read.operation)
-        ]
+        operations = written.operation, read.operation
+        exchanges = [each for each in self._exchanges if each.operation in operations and each.has_response]
         calls = (
             f"{write.f} {write.key} {write.input!r}: {written.error or 'ok'}",
             f"read {write.key}: {read.error or repr(read.output)}",
@@ -443,11 +452,10 @@ class StoreWarmUp(ProbeWarmUp):
                     line = f"{label}: {problem}"
                     errors.setdefault(_deduplication_key(line, request), line)
         if errors:
-            has_202 = any(
-                exchange.status == HTTPStatus.ACCEPTED and exchange.meaning == "unknown" for exchange in self._exchanges
-            )
-            advice = (ACCEPTED_ADVICE, DECLARE_RESPONSES) if has_202 else (DECLARE_RESPONSES,)
-            lines = "before any fault, these requests failed:", *errors.values(), *advice, self._client_advice
+            statuses = {exchange.status for exchange in self._exchanges if exchange.meaning == "unknown"}
+            status_advice = dict.fromkeys(text for status, text in ADVICE_BY_STATUS.items() if status in statuses)
+            advice = *status_advice, DECLARE_RESPONSES, self._client_advice
+            lines = "before any fault, these requests failed:", *errors.values(), *advice
             self.problem = "\n  ".join(lines)
 
     def _reads_missing_key(self, read: Request) -> Coroutine[Request, Completion, bool]:

@@ -22,4 +22,4 @@ def response_lines(exchanges: Sequence[Exchange]) -> Iterator[str]:
 
 def response_text(exchange: Exchange) -> str:
     """Return the status and the quoted text, as in `503 'leader not found'`."""
-    return str(Response(exchange.text, exchange.status))
+    return str(Response(exchange.text, exchange.status)) if exchange.has_response else "no response"

@@ -25,6 +25,8 @@ class CompatFlags(Struct, frozen=True):
     """Whether a search of Python nodes or asyncio services includes quorum churn."""
     varies_node_search: bool = True
     """Whether that search also has the steps of bench/search/churn/variations.py, and chooses the workload."""
+    rates_bodies: bool = True
+    """Whether a store's response is a guess if only its status is declared, or only a word makes it an error."""
     confirms_responses: bool = True
     """Whether a declared store's warm-up reads back a value, and explicit requests must confirm guessed responses."""
     has_walk_triggers: bool = True
@@ -78,6 +80,7 @@ _PLANNER_7: Final = CompatFlags(
     keeps_losses_visible=False,
     inherits_every_stage=False,
     reports_aborts=False,
+    rates_bodies=False,
 )
 _PLANNER_6: Final = replace(
     _PLANNER_7,

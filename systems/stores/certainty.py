@@ -9,8 +9,12 @@ acknowledgement, and the write then appears lost:
     ok="STORED"            202 STORED                ok         ambiguous
     (none)                 200 leadership lost       ok         guess
     missing="not found"    503 leader not found      missing    guess
+    missing=404            404                       missing    certain
+    missing=404            404 shard not found       missing    guess
+    (none)                 200 saved, no replica     unknown    guess
 
 A violation may rest on a guess only if other responses of the run confirm it, and never on an ambiguous response.
+The last row is the opposite risk: if that response is an acknowledgement, its unknown outcome can hide a lost write.
 
 `protocol` holds the declaration. A pattern is a status (int), a phrase (str), a regular expression or a function.
 `affirming_patterns` is `matching_patterns` without negated matches, such as `NOT_STORED` for "STORED".
@@ -21,7 +25,7 @@ from http import HTTPStatus
 from typing import Final
 
 from .exchange import Certainty, Meaning
-from .protocol import StoreProtocol
+from .protocol import Kind, StoreProtocol
 from .responses import Pattern, Response, affirming_patterns, is_whole_response, matching_patterns, phrase_expression
 from .values import STORED_VALUE
 
@@ -29,31 +33,48 @@ _JSON_FIELD: Final = re.compile(r'\{?"[^"]+":\s*\S')
 """A phrase with a field's name and its value, such as `"success": true`."""
 
 
-def certainty_of(protocol: StoreProtocol, meaning: Meaning, response: Response) -> Certainty:
+def certainty_of(protocol: StoreProtocol, kind: Kind, meaning: Meaning, response: Response) -> Certainty:
     """Return how well the declaration supports the meaning that the client gave to the response."""
+    by_status = status_implies(protocol, meaning, response)
+    if by_status and not response.text:  # Any body may contradict the status, so it is rated too.
+        return "certain"
     match meaning:
         case "ok":
-            return _acknowledgement_certainty(protocol, response)
+            return _acknowledgement_certainty(protocol, response, by_status=by_status)
         case "value":
             return _value_certainty(protocol, response)
         case "missing" | "mismatch":
             patterns = matching_patterns(getattr(protocol, meaning), response)
-            return "certain" if any(_is_definite(pattern, response) for pattern in patterns) else "guess"
+            is_definite = any(_is_definite(pattern, response, by_status=by_status) for pattern in patterns)
+            return "certain" if is_definite else "guess"
         case "not_leader":
-            return _rejection_certainty(protocol, response)
+            return _rejection_certainty(protocol, response, by_status=by_status)
+        case "unknown" if kind != "read" and protocol.may_be_acknowledgement(response):
+            return "guess"
     return "certain"
 
 
-def _acknowledgement_certainty(protocol: StoreProtocol, response: Response) -> Certainty:
-    if protocol.ok is None:
-        return "certain" if protocol.is_plain_acknowledgement(response) else "guess"
-    for pattern in affirming_patterns(protocol.ok, response):
-        if isinstance(pattern, int) or callable(pattern):
-            return "certain"
-        is_strict = not isinstance(pattern, str) or is_whole_response(pattern, response) or _JSON_FIELD.match(pattern)
-        if is_strict and response.status != HTTPStatus.ACCEPTED:  # After 202 Accepted, the write may never be applied.
-            return "certain"
-    return "ambiguous" if response.status == HTTPStatus.ACCEPTED else "guess"
+def status_implies(protocol: StoreProtocol, meaning: Meaning, response: Response) -> bool:
+    """Whether the response's status has this meaning, in the declaration or in HTTP."""
+    if meaning not in ("ok", "missing", "mismatch", "not_leader"):
+        return False
+    if meaning == "ok" and protocol.ok is None:
+        return response.status in (HTTPStatus.CREATED, HTTPStatus.NO_CONTENT)
+    if meaning in ("missing", "mismatch") and response.status == HTTPStatus.NOT_FOUND:
+        return True
+    return response.status in matching_patterns(getattr(protocol, meaning), response)
+
+
+def _acknowledgement_certainty(protocol: StoreProtocol, response: Response, *, by_status: bool) -> Certainty:
+    patterns = [] if protocol.ok is None else affirming_patterns(protocol.ok, response)
+    if any(map(callable, patterns)):
+        return "certain"
+    if response.status == HTTPStatus.ACCEPTED and not by_status:  # The write may never be applied.
+        return "ambiguous"
+    if (protocol.ok is None or by_status) and protocol.is_plain_acknowledgement(response):
+        return "certain"
+    has_field = any(isinstance(pattern, str) and _JSON_FIELD.match(pattern) for pattern in patterns)
+    return "certain" if has_field or any(_covers_text(pattern, response) for pattern in patterns) else "guess"
 
 
 def _value_certainty(protocol: StoreProtocol, response: Response) -> Certainty:
@@ -70,18 +91,23 @@ def _value_certainty(protocol: StoreProtocol, response: Response) -> Certainty:
     return "certain" if STORED_VALUE.fullmatch(value) and value != "0" else "guess"
 
 
-def _is_definite(pattern: Pattern, response: Response) -> bool:
-    """Whether a match of `missing` or `mismatch` is certain. Text in a 5xx response is not: it may be any error."""
-    if isinstance(pattern, int) or callable(pattern) or response.status == HTTPStatus.NOT_FOUND:
-        return True
-    if (response.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR:
-        return False
-    return not isinstance(pattern, str) or is_whole_response(pattern, response)
+def _is_definite(pattern: Pattern, response: Response, *, by_status: bool) -> bool:
+    """Whether a match of `missing` or `mismatch` is certain. Text with an undeclared 5xx status may be any error."""
+    if (response.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR and not by_status:
+        return callable(pattern)
+    return _covers_text(pattern, response)
 
 
-def _rejection_certainty(protocol: StoreProtocol, response: Response) -> Certainty:
+def _covers_text(pattern: Pattern, response: Response) -> bool:
+    """Whether a matching pattern accounts for the whole text. Expressions and functions are trusted to."""
+    return is_whole_response(pattern, response) if isinstance(pattern, str) else not isinstance(pattern, int)
+
+
+def _rejection_certainty(protocol: StoreProtocol, response: Response, *, by_status: bool) -> Certainty:
     """A rejection usually also names the leader, so its phrase need not be the whole response."""
     patterns = matching_patterns(protocol.not_leader, response)
+    if by_status:
+        return "guess" if all(isinstance(pattern, int) for pattern in patterns) else "certain"
     partial_phrases = [
         pattern for pattern in patterns if isinstance(pattern, str) and not is_whole_response(pattern, response)
     ]

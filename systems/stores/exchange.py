@@ -4,6 +4,7 @@ import re
 from typing import Final, Literal, TypeAlias
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 Meaning: TypeAlias = Literal["ok", "value", "missing", "mismatch", "not_leader", "unknown", "unrecognized"]
 """The client argument that matched. `unrecognized` is a read that reported no error, but matched nothing."""
@@ -15,7 +16,7 @@ _PADDING: Final = re.compile(r"_[0-9a-f]{100,}")
 
 
 class Exchange(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """A request and its complete response. An operation has several if a server rejected it.
+    """A request and its response. An operation has several if a server rejected it.
 
     Attributes:
         operation: The index of the operation in the history.
@@ -24,6 +25,8 @@ class Exchange(Struct, frozen=True, kw_only=True, omit_defaults=True):
         status: The HTTP status or the exit code.
         text: The response's text. Like `request` and `value`, it is `abbreviated`.
         value: The value that a write sent, or that could be extracted from the response to a read.
+        by_status: Whether the status implies the meaning. It is still a guess if the text is not declared.
+        has_response: False if the request ended without a complete response, as after a timeout.
     """
 
     operation: int
@@ -37,6 +40,19 @@ class Exchange(Struct, frozen=True, kw_only=True, omit_defaults=True):
     value: str = ""
     meaning: Meaning
     certainty: Certainty = "certain"
+    by_status: bool = False
+    has_response: bool = True
+
+    @property
+    def is_discarded_acknowledgement(self) -> bool:
+        """Whether a successful response to a write was taken for an error only because of a word in it."""
+        return self.meaning == "unknown" and self.certainty == "guess"
+
+
+def with_trusted_status(exchange: Exchange) -> Exchange:
+    """Rate the exchange as releases up to 0.9 did, which doubted neither a status nor an unknown outcome."""
+    was_certain = exchange.by_status or exchange.is_discarded_acknowledgement
+    return replace(exchange, certainty="certain", by_status=False) if was_certain else exchange
 
 
 def abbreviated(text: str) -> str:

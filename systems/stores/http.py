@@ -39,10 +39,8 @@ class Http(TcpProtocol):
             return True
         return super().is_rejection(response, names_other_server)
 
-    def is_plain_acknowledgement(self, response: Response) -> bool:
-        """Whether the response certainly acknowledges a write, even if the user has declared no `ok` pattern."""
-        is_explicit = response.status in (HTTPStatus.CREATED, HTTPStatus.NO_CONTENT)
-        return is_explicit or super().is_plain_acknowledgement(response)
+    def may_be_acknowledgement(self, response: Response) -> bool:
+        return response.status != HTTPStatus.ACCEPTED and super().may_be_acknowledgement(response)
 
     def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
         """After 202 Accepted, the write may be applied later, or never (RFC 9110, section 15.3.3)."""

@@ -164,6 +164,13 @@ class StoreProtocol:
         """Whether a successful response to a write has only one possible meaning, even without `ok`."""
         return response.text.strip('"').lower() in ("ok", "true")
 
+    def may_be_acknowledgement(self, response: Response) -> bool:
+        """Whether only a word makes a write's outcome unknown, as in `{"success": true, "replicated": false}`."""
+        if self.ok is not None or response.is_error or matches(self.unknown, response):
+            return False
+        is_plain_refusal = response.text.strip('"').lower() == "false"
+        return bool(failure_words(response.text)) and not is_plain_refusal
+
     def _meaning(self, kind: Kind, response: Response) -> Meaning:
         if kind == "read":
             return self._meaning_of_read(response)
@@ -205,7 +212,7 @@ class StoreProtocol:
         return any(alternative not in stored_values for alternative in patterns)
 
     def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
-        """Many servers report failures as `200 {"success": false}`. In doubt the outcome is unknown, which is safe."""
+        """Many servers report failures as `200 {"success": false}`. In doubt the outcome is unknown."""
         if self.ok is not None and affirming_patterns(self.ok, response):
             return True
         # `ok` describes the response to a write, so a join may also succeed by its status alone.

@@ -1,5 +1,6 @@
 """A store's response, and the patterns that recognize it and extract its value."""
 
+import html
 import json
 import re
 from collections.abc import Callable, Mapping
@@ -20,6 +21,8 @@ _FAILURE: Final = re.compile(
 # The text around a negated phrase: `NOT_` before `STORED`, and `": false` or `": 0}` after `success`.
 _NEGATION_BEFORE: Final = re.compile(r"(?<![^\W_])not[ _-]$", re.IGNORECASE)
 _NEGATION_AFTER: Final = re.compile(r'"?\s*[:=]\s*false\b|":\s*0\s*[,}]', re.IGNORECASE)
+_HTML_PAGE: Final = re.compile(r"<(!doctype html|html)\b", re.IGNORECASE)
+_MARKUP: Final = re.compile(r"<(style|script)\b.*?(</\1>|$)|<[^>]*>?", re.IGNORECASE | re.DOTALL)
 
 
 @dataclass(frozen=True)
@@ -44,7 +47,7 @@ class Response:
     def __str__(self) -> str:
         status = "" if self.status is None else f"{self.status} "
         location = f" (Location: {self.headers['location']})" if "location" in self.headers else ""
-        return f"{status}{quoted(self.text)}{location}"
+        return f"{status}{quoted(_without_markup(self.text))}{location}"
 
 
 Pattern: TypeAlias = "int | str | re.Pattern[str] | Callable[[Response], object] | tuple[Pattern, ...] | list[Pattern]"
@@ -149,6 +152,13 @@ def phrase_expression(phrase: str) -> re.Pattern[str]:
     start = r"(?<![^\W_])" if phrase[0].isalnum() else ""  # Like `\b`, except that an underscore also separates words.
     end = r"(?![^\W_])" if phrase[-1].isalnum() else ""
     return re.compile(start + expression + end, re.IGNORECASE)
+
+
+def _without_markup(text: str) -> str:
+    """Reduce an HTML page to its words, because its head alone would fill a quotation. Keep any other text."""
+    if not _HTML_PAGE.match(text):
+        return text
+    return " ".join(("<html>", *html.unescape(_MARKUP.sub(" ", text)).split()))
 
 
 def _is_negated(phrase: re.Match[str]) -> bool:

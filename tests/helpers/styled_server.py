@@ -57,6 +57,20 @@ STYLES = {
         "500 key $K not found",
         "503 leader not found",
     ),
+    # In these four, only the body tells a result from an error.
+    "sharded": ("http", "204 ", "204 ", "404 no shard", "200 $V", "404 key not found", "404 shard not found"),
+    "envelope": (
+        "http",
+        *['200 {"success":true}'] * 2,
+        '200 {"success":false,"error":"no quorum"}',
+        "200 $V",
+        "404 ",
+        "404 404 page not found",
+    ),
+    "queue": ("http", *["201 stored"] * 2, "201 queued", "200 $V", "500 no such key", "500 no leader"),
+    "exit-codes": ("raw", *["0 stored"] * 2, "0 queued", "0 $V", "1 no such key", "1 no leader"),
+    # Its acknowledgement of an overwrite has a word that suggests an error.
+    "upsert": ("http", '200 {"created":true}', '200 {"created":false}', "503 busy", "200 $V", "404 ", "503 busy"),
     "redis": ("raw", "+OK", "+OK", "-UNBLOCKED force unblock", "$$L\r\n$V", "$-1", "-LOADING Redis is loading"),
     "redis-status": ("raw", "+DONE", "+DONE", "+QUEUED", "$$L\r\n$V", "$-1", "-TRYAGAIN later"),
     "memcached": ("raw", "STORED", "STORED", "NOT_STORED", "VALUE $K 0 $L\r\n$V\r\nEND", "END", "SERVER_ERROR busy"),
@@ -103,6 +117,8 @@ class Store:
         name = "declined write" if is_declined else "updated" if key in self.data else "created"
         is_faulty = self.behavior in BEHAVIORS[1:4] and self.count > HEALTHY_REQUESTS and not self.has_exposed_loss
         if is_declined and self.random.random() < 0.5:
+            return name
+        if self.behavior == "ignores-overwrites" and key in self.data:
             return name
         if is_faulty and not is_declined:
             self.damaged_keys.add(key)

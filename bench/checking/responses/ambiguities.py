@@ -37,15 +37,13 @@ def describe_guess(guess: Exchange, exchanges: Sequence[Exchange]) -> AmbiguousR
     # The response matched both `missing` and `value`.
     elif guess.meaning == "missing" and guess.value:
         confirmation = "pass a `value` that does not match it"
-    # With 202 Accepted or a server error, a match on the text would remain uncertain, so ask for the status.
-    elif guess.status == HTTPStatus.ACCEPTED:
-        confirmation = f"add {guess.status} to `{guess.meaning}`"
-    elif (guess.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR:
-        confirmation = f"add {guess.status} or a function to `{guess.meaning}`"
     else:
-        confirmation = f"list {pattern} in `{guess.meaning}`, with any other response that means this"
+        # With 202 Accepted or a server error, a match on the text alone would remain uncertain.
+        needs_status = guess.status == HTTPStatus.ACCEPTED or (guess.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR
+        patterns = f"{guess.status} and {pattern}" if needs_status or guess.by_status else pattern
+        confirmation = f"list {patterns} in `{guess.meaning}`, with any other response that means this"
 
-    denial = f"pass unknown={guess.status if guess.status == HTTPStatus.ACCEPTED else pattern}"
+    denial = f"pass unknown={guess.status if guess.status == HTTPStatus.ACCEPTED and not guess.by_status else pattern}"
     if guess.meaning == "ok" and not guess.text:
         denial = "pass the usual response as `ok`"
     sentence = (
@@ -53,6 +51,20 @@ def describe_guess(guess: Exchange, exchanges: Sequence[Exchange]) -> AmbiguousR
         f"If {CLAIMS[guess.meaning]}, {confirmation}; otherwise {denial}"
     )
     return AmbiguousResponse("ambiguous-response", sentence, guess)
+
+
+def describe_discarded_acknowledgement(write: Exchange, exchanges: Sequence[Exchange]) -> AmbiguousResponse:
+    """Describe a response that was taken for an error, but would change the verdict as an acknowledgement."""
+    sentence = f"the verdict depends on an ambiguous response: {_with_write_advice(write, exchanges)}"
+    return AmbiguousResponse("ambiguous-response", sentence, write)
+
+
+def discarded_acknowledgement_caveat(exchanges: Sequence[Exchange]) -> str:
+    """Return the caveat for successful responses to writes that were taken for errors, or ""."""
+    writes = [exchange for exchange in exchanges if exchange.is_discarded_acknowledgement]
+    if not writes:
+        return ""
+    return f"a possible acknowledgement was taken for an error: {_with_write_advice(writes[0], exchanges)}"
 
 
 def describe_unrecognized_reads(reads: Sequence[Exchange], exchanges: Sequence[Exchange]) -> AmbiguousResponse:
@@ -74,6 +86,14 @@ def describe_unrecognized_reads(reads: Sequence[Exchange], exchanges: Sequence[E
     advice.append(f"If it is an error, pass unknown={pattern}")
     problem = f"{pluralize(len(reads), 'successful read')} had an unrecognized response: {_described(read)}"
     return AmbiguousResponse("unrecognized-read", ". ".join((problem, *advice)), read)
+
+
+def _with_write_advice(write: Exchange, exchanges: Sequence[Exchange]) -> str:
+    pattern = pattern_for(write, exchanges)
+    return (
+        f"{_described(write)}. If {CLAIMS['ok']}, list {pattern} in `ok`, with any other response that means this; "
+        f"otherwise pass unknown={pattern}"
+    )
 
 
 def _described(exchange: Exchange) -> str:

@@ -179,7 +179,7 @@ class _HistoryIndex:
 
 
 def _guessed_meanings(exchanges: Sequence[Exchange]) -> set[str]:
-    return {exchange.meaning for exchange in exchanges if exchange.certainty == "guess"}
+    return {exchange.meaning for exchange in exchanges if exchange.certainty == "guess"} - {"unknown"}
 
 
 def _is_rejected_read(exchange: Exchange) -> bool:
@@ -188,10 +188,11 @@ def _is_rejected_read(exchange: Exchange) -> bool:
 
 
 def _comparison_key(sample: _Sample) -> Hashable:
-    """Group the responses that should share a form: by meaning, and rejections also by request type."""
+    """Group the responses that should share a form: by meaning, and rejections also by request and declared status."""
     exchange = sample.exchange
-    is_rejection = exchange.meaning in ("mismatch", "not_leader")
-    return exchange.meaning, exchange.kind if is_rejection else ""
+    if exchange.meaning in ("mismatch", "not_leader"):
+        return exchange.meaning, exchange.kind, exchange.status if exchange.by_status else None
+    return exchange.meaning
 
 
 def _confirmed_samples(samples: Sequence[_Sample]) -> Iterator[_Sample]:
@@ -243,12 +244,18 @@ def _rival_forms(samples: Sequence[_Sample]) -> set[Form]:
     # A form is a plausible result if it has a witness and occurs without faults. Two such forms are rivals.
     candidates = witnessed & {sample.form for sample in samples if sample.is_fault_free}
     if samples[0].exchange.meaning != "ok":
-        return candidates if len(candidates) > 1 else set()
+        return _rivals_among([sample for sample in samples if sample.form in candidates])
     # An acknowledgement may depend on the server and the request, as `created` and `updated` do.
     comparable = (sample for sample in samples if sample.form in candidates and sample.is_new_key is not None)
-    rivals: set[Form] = set()
     groups = _group_by(comparable, lambda sample: (sample.exchange.server, sample.exchange.kind, sample.is_new_key))
-    for group in groups:
+    return {form for group in groups for form in _rivals_among(group)}
+
+
+def _rivals_among(samples: Sequence[_Sample]) -> set[Form]:
+    """Each declared status may have its own form, as with `ok=(200, 201)`."""
+    are_declared = all(sample.exchange.by_status for sample in samples)
+    rivals: set[Form] = set()
+    for group in _group_by(samples, lambda sample: sample.exchange.status if are_declared else None):
         forms = {sample.form for sample in group}
         if len(forms) > 1:
             rivals |= forms

@@ -8,7 +8,7 @@ import re
 from base64 import b64encode
 from typing import Final, NamedTuple
 
-from splitbrain.systems.stores.exchange import Exchange
+from splitbrain.systems.stores.exchange import MAX_TEXT_CHARACTERS, Exchange
 
 # Matches `n2`, `-1` or `10.0.0.1` as one word. A trailing "…" marks text that was abbreviated.
 _WORD: Final = re.compile(r"-?\w+(?:[-.]\w+)*…?")
@@ -43,4 +43,7 @@ def form_of(exchange: Exchange) -> tuple[Form, tuple[str, ...]]:
     # Remove any literal "#", so that each one in the form stands for a variable.
     text = _WORD.sub(mask, text.replace("#", " "))
     text = text.replace("=", "")  # The padding of Base64 varies with the length.
+    if len(exchange.text) > MAX_TEXT_CHARACTERS:  # Where it was cut off depends on the lengths of its variables.
+        text = text[: MAX_TEXT_CHARACTERS // 2]
+        del variables[text.count("#") :]
     return Form(exchange.is_error, exchange.status if exchange.is_error else None, text), tuple(variables)

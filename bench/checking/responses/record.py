@@ -11,7 +11,8 @@ from msgspec.structs import replace
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.reports.model.record import RunRecord
 
-from ..finished_run import FinishedRun
+from ..finished_run import AmbiguousResponse, FinishedRun
+from .ambiguities import describe_discarded_acknowledgement
 
 
 def with_responses(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdict]) -> RunRecord:
@@ -19,7 +20,8 @@ def with_responses(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdi
     ambiguity = run.ambiguous_response
 
     # 1. Withdraw a liveness failure if the store did respond, but the client could not interpret the responses.
-    if ambiguity is not None and _only_lacks_reads(record, run, verdicts):
+    if _only_liveness_failed(record, verdicts) and (unclear := _ambiguity_in_recovery(run, record.liveness.since)):
+        ambiguity = unclear
         warning = f"liveness was not confirmed: {record.liveness.sentence}"
         # Unmet liveness fails a run only if it is `promised`.
         liveness = replace(record.liveness, promised=False)
@@ -48,18 +50,20 @@ def with_responses(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdi
     )
 
 
-def _only_lacks_reads(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdict]) -> bool:
-    """Whether liveness alone failed, while the store was sending unrecognized responses that may have been results."""
+def _only_liveness_failed(record: RunRecord, verdicts: Sequence[Verdict]) -> bool:
     # Findings are failures outside the history, such as broken invariants.
     has_other_failure = record.findings or any(verdict.validity is Validity.INVALID for verdict in verdicts)
-    if (
-        record.grade != "invalid"
-        or has_other_failure
-        or run.ambiguous_response is None
-        or record.liveness.since is None
-    ):
-        return False
-    exchange = run.ambiguous_response.exchange
-    # `liveness.since` is the invocation time of the first request that was not served during recovery.
-    is_after_faults = run.history.operations[exchange.operation].invoked >= record.liveness.since
-    return exchange.meaning == "unrecognized" and is_after_faults
+    return record.grade == "invalid" and not has_other_failure
+
+
+def _ambiguity_in_recovery(run: FinishedRun, since: int | None) -> AmbiguousResponse | None:
+    """Find a response that may have been a result. `since` is the invocation time of the first unserved request."""
+    if since is None:
+        return None
+    exchanges = run.summary.exchanges
+    in_recovery = [exchange for exchange in exchanges if run.history.operations[exchange.operation].invoked >= since]
+    known = run.ambiguous_response
+    if known is not None and known.exchange.meaning == "unrecognized" and known.exchange in in_recovery:
+        return known
+    writes = [exchange for exchange in in_recovery if exchange.is_discarded_acknowledgement]
+    return describe_discarded_acknowledgement(writes[-1], exchanges) if writes else None

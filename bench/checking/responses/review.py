@@ -7,6 +7,8 @@ operations with unconfirmed guesses (confirmation.py) get an unknown outcome, an
 - Otherwise the run is inconclusive, and its `ambiguous_response` tells the user which response to declare.
 
 A successful read whose response the client did not recognize also prevents a pass, because it may show lost data.
+So does a *discarded acknowledgement*, such as `200 {"success": true, "replicated": false}`, if the history would be
+invalid with that write as a success. The client took it for an error only because of the word "false".
 
 An `Exchange` is a request with its raw response, and the `meaning` that the client assigned to it.
 """
@@ -33,7 +35,7 @@ from ..finished_run import FinishedRun
 from ..grades import CHECK_INTERRUPTED
 from ..guarded_checker import GuardedChecker
 from ..stages import check_in_stages
-from .ambiguities import describe_guess, describe_unrecognized_reads
+from .ambiguities import describe_discarded_acknowledgement, describe_guess, describe_unrecognized_reads
 from .confirmation import contested_guesses, unconfirmed_guesses, values_in, written_by
 
 UNCONFIRMED: Final = "the result depends on an unconfirmed response"
@@ -42,42 +44,76 @@ _EMPTY_FIELD: Final = re.compile(r'":\s*(null|"")')
 
 def review_responses(run: FinishedRun, test: Test, checkers: Sequence[Checker], budget: Budget) -> FinishedRun:
     """Return the run with the history to check, and with any ambiguous response that keeps it from passing."""
-    history, exchanges = run.history, run.summary.exchanges
+    exchanges = run.summary.exchanges
     if reads := _unrecognized_reads(exchanges):
         run = replace_data(run, ambiguous_response=describe_unrecognized_reads(reads, exchanges))
     # Skip runs that an earlier release shrank (to explicit `requests`). They may lack the confirming operations.
     if test.requests and not test.rules.confirms_responses:
         return run
 
-    def is_invalid_without(ignored: Sequence[Exchange]) -> bool:
-        checked = _without_guesses(history, ignored, test.clients)
-        verdicts = next(check_in_stages(checked, [*map(GuardedChecker, checkers)], budget, requested=True)).verdicts
+    def is_invalid(history: History) -> bool:
+        verdicts = next(check_in_stages(history, [*map(GuardedChecker, checkers)], budget, requested=True)).verdicts
         return any(verdict.validity is Validity.INVALID for verdict in verdicts)
 
+    run = _review_guesses(run, test.clients, is_invalid)
+    if run.is_revised or run.interrupted or run.ambiguous_response:  # It cannot pass anyway.
+        return run
+    return _review_discarded_acknowledgements(run, is_invalid)
+
+
+def _review_guesses(run: FinishedRun, clients: int, is_invalid: Callable[[History], bool]) -> FinishedRun:
+    """Keep a violation from resting on unconfirmed guesses."""
+    history, exchanges = run.history, run.summary.exchanges
     guesses = [*dict.fromkeys(unconfirmed_guesses(history, exchanges) + contested_guesses(history, exchanges))]
     if not guesses:
         return run
-    revised = replace_data(run, history=_without_guesses(history, guesses, test.clients), is_revised=True)
+    revised = replace_data(run, history=_without_guesses(history, guesses, clients), is_revised=True)
     if run.interrupted:
         return revised
     try:
-        # First check the history as recorded. Without a violation, the guesses do no harm.
-        if not is_invalid_without(()):
+        if not is_invalid(history):  # Without a violation, the guesses do no harm.
             return run
-        if is_invalid_without(guesses):
+        if is_invalid(revised.history):
             return revised
-        return replace_data(
-            revised, ambiguous_response=describe_guess(_decisive_guess(guesses, is_invalid_without), exchanges)
-        )
+        guess = _decisive(guesses, lambda ignored: not is_invalid(_without_guesses(history, ignored, clients)))
     except KeyboardInterrupt:
         return replace_data(revised, interrupted=CHECK_INTERRUPTED)
+    return replace_data(revised, ambiguous_response=describe_guess(guess, exchanges))
 
 
-def _decisive_guess(guesses: Sequence[Exchange], is_invalid_without: Callable[[Sequence[Exchange]], bool]) -> Exchange:
-    """Find a guess that a violation depends on: the end of the shortest prefix whose removal leaves no violation."""
-    # The last index needs no check: the caller found no violation without all the guesses.
-    index = bisect_left(range(len(guesses) - 1), True, key=lambda last: not is_invalid_without(guesses[: last + 1]))
+def _review_discarded_acknowledgements(run: FinishedRun, is_invalid: Callable[[History], bool]) -> FinishedRun:
+    """Keep a pass from resting on the guess that these responses are errors."""
+    exchanges = run.summary.exchanges
+    discarded = [exchange for exchange in exchanges if exchange.is_discarded_acknowledgement]
+
+    def is_invalid_with(acknowledgements: Sequence[Exchange]) -> bool:
+        return is_invalid(History.from_events(_with_successes(run.history, acknowledgements)))
+
+    try:
+        if not discarded or not is_invalid_with(discarded) or is_invalid(run.history):
+            return run
+        decisive = _decisive(discarded, is_invalid_with)
+    except KeyboardInterrupt:
+        return replace_data(run, interrupted=CHECK_INTERRUPTED)
+    return replace_data(run, ambiguous_response=describe_discarded_acknowledgement(decisive, exchanges))
+
+
+def _decisive(guesses: Sequence[Exchange], changes_verdict: Callable[[Sequence[Exchange]], bool]) -> Exchange:
+    """Find a guess that the verdict depends on: the end of the shortest prefix whose reversal changes the verdict."""
+    # The last index needs no check: the caller has tried all the guesses.
+    index = bisect_left(range(len(guesses) - 1), True, key=lambda last: changes_verdict(guesses[: last + 1]))
     return guesses[index]
+
+
+def _with_successes(history: History, acknowledgements: Sequence[Exchange]) -> Iterator[Event]:
+    """Yield the history's events, with the writes that got these responses as successes."""
+    acknowledged = {exchange.operation for exchange in acknowledgements}
+    for event in history.events():
+        if isinstance(event, Completion) and event.operation in acknowledged:
+            is_cas = history.operations[event.operation].f == "cas"
+            yield replace(event, outcome="ok", output=True if is_cas else None, error=None)
+        else:
+            yield event
 
 
 def _unrecognized_reads(exchanges: Sequence[Exchange]) -> list[Exchange]:

@@ -9,11 +9,11 @@ busy at 17             busy at 18, …          re.compile('^busy at [1-9][0-9]*
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 
 from splitbrain.systems.stores.exchange import Exchange
-from splitbrain.systems.stores.responses import phrase_expression, quoted
+from splitbrain.systems.stores.responses import MAX_QUOTED_CHARACTERS, phrase_expression
 
 from .confirmation import MAX_STATUS_CODES
 from .forms import form_of
@@ -31,15 +31,28 @@ def pattern_for(exchange: Exchange, exchanges: Sequence[Exchange]) -> str:
     form, _ = form_of(exchange)
     parts = _generalized(exchange, [other for other in exchanges if form_of(other)[0] == form])
     phrase = "".join(parts)
+    if len(phrase) > MAX_QUOTED_CHARACTERS:
+        other_texts = {other.text for other in exchanges if form_of(other)[0] != form}
+        return f"re.compile({_distinctive_line(_expression_source(parts), other_texts)!r})"
     expression = phrase_expression(phrase)
     is_part_of_another = any(
         expression.search(other.text) and not expression.fullmatch(other.text) for other in exchanges
     )
     # A phrase is easier to read, but it also matches inside a longer response, and cannot express a counter.
     if COUNTER not in parts and not is_part_of_another:
-        return quoted(phrase)
-    source = "".join(WILDCARDS.get(part) or re.escape(part).replace("\\ ", " ") for part in parts)
-    return f"re.compile({quoted(f'^{source}$')})"
+        return repr(phrase)
+    return f"re.compile({f'^{_expression_source(parts)}$'!r})"
+
+
+def _expression_source(parts: Sequence[str]) -> str:
+    return "".join(WILDCARDS.get(part) or re.escape(part).replace("\\ ", " ") for part in parts)
+
+
+def _distinctive_line(source: str, other_texts: Collection[str]) -> str:
+    """Shorten the expression for a long response, such as an HTML page, to its first line that no other text has."""
+    source = source.removesuffix("…")  # The response was abbreviated.
+    lines = (line.strip(" ") for line in source.split(re.escape("\n")))
+    return next((line for line in lines if not any(re.search(line, text) for text in other_texts)), source)
 
 
 def _generalized(exchange: Exchange, same_form: Sequence[Exchange]) -> list[str]:

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from traced import needs_tracer
 
-from splitbrain import Fault, Lines, RunResult, UsageError, run, store
+from splitbrain import Fault, Http, Lines, RunResult, UsageError, run, store
 from splitbrain.bench.cli.new import TEMPLATES
 from splitbrain.support.units import SECOND
 
@@ -21,6 +21,19 @@ pytestmark = [needs_tracer, pytest.mark.slow]
 SERVER = f"{sys.executable} -S ../../helpers/joining_server.py {{address}} {{first.address}} {{port}}"
 BARE = Lines(write="set {key} {value}", read="get {key}", join="join {address}", keep_alive=False)
 CLIENT = replace(BARE, value="value {value}", missing="none", not_leader="follower")
+LEAVES_BODY_UNREAD = """
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def do_PUT(self):
+        self.send_response(409)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+ThreadingHTTPServer(("", 7000), Handler).serve_forever()
+"""
 Run = Callable[..., RunResult]
 
 
@@ -96,3 +109,13 @@ def test_the_bug_of_the_template_replays_exactly(monkeypatch: pytest.MonkeyPatch
     assert first.record.event_log == second.record.event_log != ""
     assert first.history.operations == second.history.operations
     assert len(os.listdir("/proc/self/fd")) <= descriptors
+
+
+def test_a_server_that_leaves_a_body_unread_gets_the_remedy(run_store: Run, tmp_path: Path) -> None:
+    server = tmp_path / "server.py"
+    server.write_text(LEAVES_BODY_UNREAD)
+    client = Http(write="PUT /{key} {value}", read="GET /{key}", not_leader=409)
+    with pytest.raises(UsageError) as raised:
+        run_store(client, command=f"{sys.executable} {server}", servers=1)
+    raised.match("501 .*Unsupported method")
+    raised.match("read the body, or pass `keep_alive=False`")

@@ -9,6 +9,7 @@ import pytest
 from store_clients import ADDRESSES, Client
 
 from splitbrain import Command, ContractError, Http, Lines, Redis, Refused, Site, Unknown, store
+from splitbrain.reports.counterexample.responses import response_lines
 from splitbrain.systems.stores.adapter import may_contact_any_server
 
 HTTP = Http(write="PUT /kv/{key} {value}", read="GET /kv/{key}", not_leader=409)
@@ -274,3 +275,10 @@ def test_client_class() -> None:
     assert not may_contact_any_server(store("server", port=7000, client=Redis()).database)
     with pytest.raises(ContractError, match="append returned False"):
         client("append", "1 ")
+
+
+def test_raw_responses_include_the_attempt_that_timed_out() -> None:
+    client = Client(HTTP, Servers(n1=[http(409)], n2=[[]]))
+    assert client("write", 7) is Unknown
+    _, *rows = response_lines(client.connection.store_exchanges)
+    assert rows == ["  'PUT /kv/x 7' → 409 '' (not_leader)", "  'PUT /kv/x 7' → no response (unknown)"]

@@ -2,6 +2,7 @@
 
 import sys
 from collections.abc import Callable
+from dataclasses import replace
 from itertools import product
 from pathlib import Path
 from types import ModuleType
@@ -12,7 +13,7 @@ from styled_server import BEHAVIORS
 from styled_stores import CLIENTS, declared
 from traced import needs_tracer
 
-from splitbrain import SECOND, Fault, RunResult, System, UsageError, check, run, verify
+from splitbrain import SECOND, Fault, RunRecord, RunResult, System, UsageError, check, run, verify
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.tally import Tally
 
@@ -61,6 +62,17 @@ def test_a_question_is_stored_and_fails_a_test_suite(named: Name, tmp_path: Path
     assert check(tmp_path / "run").grade == "unknown"
     with pytest.raises(AssertionError, match="unknown='leader not found'"):
         verify(result.test, runs_dir=tmp_path)
+
+
+def test_a_discarded_acknowledgement_is_a_caveat_unless_the_verdict_depends_on_it(named: Name) -> None:
+    def record_of(behavior: str, **options: Any) -> RunRecord:
+        system = declared("upsert", behavior, 1)
+        system = replace(system, fault_model=replace(system.fault_model, liveness=None))
+        return run(named(system), seed=1, clients=1, **FAULT_FREE, **options).record
+
+    assert [caveat.code for caveat in record_of("correct").caveats] == ["discarded-acknowledgement"]
+    assert record_of("ignores-overwrites").reason_code == "ambiguous-response"
+    assert record_of("ignores-overwrites", planner=7).grade == "valid"
 
 
 def test_a_campaign_does_not_allow_for_an_unrecognized_read(named: Name) -> None:
