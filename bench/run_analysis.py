@@ -115,11 +115,11 @@ class RunAnalysis:
                 servers = servers_of(tuple(prepared.deployment.servers), events, steps, finished.runtime.roles)
             elif self.result.found_by:
                 key_events, servers = self._trace_programs()
-                with_source, was_replayed = self._with_source_lines(cpu_seconds)
+                with_source, is_verified = self._with_source_lines(cpu_seconds)
                 if with_source is not None:
                     key_events, servers = self._use_trace(with_source)
-                if prepared.kind.is_deterministic and not log.forced:  # `forced`: a program had to be preempted.
-                    self._check_determinism(was_replayed=was_replayed)
+                if prepared.kind.is_deterministic:
+                    self._check_determinism(is_verified=is_verified)
             if key_events is None and self.result.found_by:
                 key_events = summarize_history(CheckedRun(self.result.record, finished.history, verdicts, servers))
         except KeyboardInterrupt:
@@ -217,26 +217,22 @@ class RunAnalysis:
         if self._trace is None or not self._finished.runtime.trace.server_files():
             return None, False
         from .diagnosis.source_lines import with_source_lines  # Its libraries exist only where the tracer does.
+        from .replay_check import needs_rerun
 
         announce = partial(self._on_progress, Progress("rerunning to record source lines", 0, 0, KEEPS_FAILURE))
-        free_seconds = 0.0 if self._is_replay else cpu_seconds  # The time that a separate check would take.
+        # The time that a separate check would take.
+        free_seconds = cpu_seconds if needs_rerun(self._finished, self._recording) else 0.0
         return with_source_lines(self._prepared, self._failed_run, self._trace, free_seconds, announce)
 
-    @property
-    def _is_replay(self) -> bool:
-        """Whether this run replays a saved run, or equals an unsaved one. Neither needs a determinism check."""
-        recording = self._recording or Recording(None, "")
-        return bool(recording.event_log) or recording.attempt_log == self.result.record.event_log
+    def _check_determinism(self, *, is_verified: bool) -> None:
+        """Record how exactly a failure of external programs replays, and how a rerun differed."""
+        from .replay_check import verified_guarantee  # Only failures need it.
 
-    def _check_determinism(self, *, was_replayed: bool) -> None:
-        """Rerun a failure of external programs, unless it was replayed already, and record any differences."""
-        from .diagnosis.rerun import rerun_differences  # Only failures need it.
-
-        finished, record = self._finished, self.result.record
-        is_verified = was_replayed or self._is_replay
-        self._on_progress(Progress("rerunning to check determinism", 0, 0, KEEPS_FAILURE))
-        differences = [] if is_verified else rerun_differences(self._prepared, finished)
-        guarantee = replay_guarantee(self._prepared.test, finished.runtime.trace, not differences)
+        record = self.result.record
+        announce = partial(self._on_progress, Progress("rerunning to check determinism", 0, 0, KEEPS_FAILURE))
+        guarantee, differences = verified_guarantee(
+            self._prepared, self._finished, self._recording, announce, is_verified=is_verified
+        )
         with INTERRUPTS.deferred():
             warnings = (*record.warnings, *differences)
             self._update_result(msgspec.structs.replace(record, again=guarantee, warnings=warnings), self._checked)

@@ -10,6 +10,7 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.argument_errors import argument_error
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
+from splitbrain.reports.model.record import NO_PROMISE
 from splitbrain.support.units import Duration
 from splitbrain.systems.system import System
 
@@ -50,13 +51,15 @@ class Recording:
         plan: The fault schedule, or None to take it from the test. Releases up to 0.5 stored only the faults.
         command: The command that reproduces the run.
         event_log: The event hash of the saved run that is replayed, if known.
-        attempt_log: The event hash of an unsaved run of the same test. A match replaces the determinism check.
+        guarantee: The `RunRecord.again` of that run, which an identical replay of external programs keeps.
+        attempt_log: The event hash of an unsaved run of the same test, for replay_check.py.
     """
 
     plan: Plan | tuple[Fault, ...] | None
     command: str
     _: KW_ONLY
     event_log: str = ""
+    guarantee: str = NO_PROMISE
     attempt_log: str = ""
     annotations: Annotations = Annotations()
 

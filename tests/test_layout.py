@@ -37,6 +37,7 @@ ORDERS = {
             "traced_rerun",
             "run_result",
             "run_settings",
+            "replay_check",
             "run_analysis",
             "run",
             "secondary_failures",

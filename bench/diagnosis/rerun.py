@@ -6,7 +6,7 @@ For nodes that are Python objects in this process (a mode that can be *inspected
 
 For external programs:
 - `replay_programs` repeats the run exactly, and can record the source lines that ran.
-- `rerun_differences` uses that to verify that the run is deterministic.
+- `rerun_differences` uses that to verify that the run is deterministic (bench/replay_check.py).
 
 Each opens a runtime, creates a `Runner`, and calls `drive`, the main loop of a run. `own_loop` hides the caller's
 asyncio loop, so that the run can start its own. A live checker stops the rerun where it stopped the original.
@@ -16,7 +16,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, closing, suppress
 from dataclasses import dataclass, replace
 from math import inf
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from msgspec import structs
 
@@ -38,6 +38,11 @@ from .divergence import RunObservation, divergence
 
 if TYPE_CHECKING:
     from ..runtimes.tracer.lines.recorder import LineRecording
+
+ENVIRONMENT_ADVICE: Final = (
+    "The rerun's clients had extra environment variables, as in another shell. "
+    "To rule that out, use a `Process` or `Command` client whose command starts with `env -i`."
+)
 
 
 @dataclass(frozen=True)
@@ -73,27 +78,30 @@ def replay_with_steps(
 
 
 def rerun_differences(prepared: PreparedRun, finished: FinishedRun) -> list[str]:
-    """Replay a run whose mode cannot be inspected, and describe any differences from the original."""
+    """Replay a run of external programs as from another shell, and describe any differences from the original."""
     # This comes first, because the rerun may change the files that the call log hashes.
     original = RunObservation(finished.history.operations, finished.runtime.trace.calls())
     try:
-        replay, events = replay_programs(prepared)
+        replay, events = replay_programs(prepared, pads_environment=True)
     except ContractError as error:
         return [f"The rerun ended with an error: {error}"]
     if replay.trace.hash == finished.runtime.trace.hash:
         return []
     # As in the original run, narrow each operation to the times that its client measured.
     history = History.from_events(narrowed(events, replay.spans))
-    return divergence(original, RunObservation(history.operations, replay.trace.calls()))
+    differences = divergence(original, RunObservation(history.operations, replay.trace.calls()))
+    return [*differences, ENVIRONMENT_ADVICE] if replay.trace.inherits_environment else differences
 
 
 def replay_programs(
-    prepared: PreparedRun, lines: "LineRecording | None" = None
+    prepared: PreparedRun, lines: "LineRecording | None" = None, pads_environment: bool = False
 ) -> tuple[RuntimeRecord, Sequence[Event]]:
     """Replay a run of external programs, optionally recording their source lines."""
     test = prepared.test
     live_checker = live_checker_for(prepared, has_monitors=False)
-    config = RuntimeConfig(test, prepared.system, prepared.deployment, plan=prepared.plan)
+    config = RuntimeConfig(
+        test, prepared.system, prepared.deployment, plan=prepared.plan, pads_environment=pads_environment
+    )
     if lines is not None:
         config = replace(config, trace=True, line_recorder=lines.recorder)
     with closing(EventRecorder(None, live_checker)) as events, own_loop(), prepared.kind.open(config) as runtime:

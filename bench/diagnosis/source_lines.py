@@ -20,6 +20,7 @@ from splitbrain.reports.traffic.execution import Execution
 from ..checking.finished_run import FinishedRun
 from ..definition.catalogue import bundled
 from ..runner.prepared_run import PreparedRun
+from ..runtimes.runtime import RuntimeLog
 from ..runtimes.tracer.lines.project import Project
 from ..runtimes.tracer.lines.recorder import LineRecording
 from ..runtimes.tracer.lines.tables import LineTables
@@ -39,45 +40,60 @@ CHECK_INTERVAL_SECONDS: Final = 0.2
 def with_source_lines(
     prepared: PreparedRun, failed: FailedRun, trace: Trace, free_seconds: float, announce: Callable[[], None]
 ) -> tuple[Explained | None, bool]:
-    """Return a trace with source lines or the reason for their absence, and whether a replay was identical.
+    """Return a trace with source lines or the reason for their absence, and whether the replay verified the run.
 
     The trace is None if there is nothing to add to the given one. `free_seconds` extends the CPU time limit, for a
     replay that takes the place of another one. `announce` is called before the replay.
     """
     try:
-        execution = _record(prepared, failed.finished, trace, free_seconds, announce)
+        execution, is_verified = _record(prepared, failed.finished, trace, free_seconds, announce)
         explained = failed.build_trace(execution) if execution.steps or execution.problem else None
     except Exception as error:  # The verdict and its report do not depend on the recording.
         if os.environ.get(TRACEBACK):
             print_exception(error)
         reason = str(error) if isinstance(error, SplitbrainError) else f"{type(error).__name__}: {error}"
         return failed.build_trace(Execution(problem=f"recording failed: {reason}")), False
-    return explained, bool(execution.steps)
+    return explained, is_verified
 
 
 def _record(
     prepared: PreparedRun, finished: FinishedRun, trace: Trace, free_seconds: float, announce: Callable[[], None]
-) -> Execution:
+) -> tuple[Execution, bool]:
     setting = os.environ.get(VARIABLE, "")
     original = finished.runtime.trace
     # A bundled system is not the user's code, unless the user passed their own `binaries`.
     if setting == "off" or (bundled(prepared.test.system) and not prepared.test.binaries):
-        return Execution()
+        return Execution(), False
     if setting and not os.path.isdir(setting):
-        return Execution(problem=f"{VARIABLE}={setting} is not a directory; set it to the source directory or to off")
+        problem = f"{VARIABLE}={setting} is not a directory; set it to the source directory or to off"
+        return Execution(problem=problem), False
     limit = _CpuLimit(MAX_CPU_SECONDS + free_seconds)
     tables = LineTables(Project(Path(setting).resolve() if setting else None), limit.check)
     if not _may_have_source(original.server_files(), tables):
-        return Execution(problem=_missing_source(tables))
+        return Execution(problem=_missing_source(tables)), False
     if original.forced:  # A program was preempted at a moment that the seed did not choose.
-        return Execution(problem="this run cannot be reproduced exactly")
+        return Execution(problem="this run cannot be reproduced exactly"), False
     announce()
-    recording = LineRecording(tables, windows_of(trace), original.origin, limit.check)
-    replay, _ = replay_programs(prepared, recording)
-    if limit.problem or replay.trace.hash != original.hash:
-        return Execution(problem=limit.problem or "the replay with line recording differed from this run")
-    has_lines = any(step.lines for steps in recording.steps.values() for step in steps)
-    return Execution(recording.steps, "" if has_lines else _missing_source(tables))
+    for pads_environment in _environment_paddings(original):
+        recording = LineRecording(tables, windows_of(trace), original.origin, limit.check)
+        replay, _ = replay_programs(prepared, recording, pads_environment)
+        if limit.problem:
+            return Execution(problem=limit.problem), False
+        if replay.trace.hash == original.hash:
+            has_lines = any(step.lines for steps in recording.steps.values() for step in steps)
+            return Execution(recording.steps, "" if has_lines else _missing_source(tables)), pads_environment
+    return Execution(problem="the replay with line recording differed from this run"), False
+
+
+def _environment_paddings(original: RuntimeLog) -> tuple[bool, ...]:
+    """Return, for each replay to try, whether its clients get extra environment variables.
+
+    Only such a replay verifies the run (bench/replay_check.py). If the variables change the run, one without them
+    can still record the lines.
+    """
+    if original.heap_dependent_client:
+        return (False,)
+    return (True, False) if original.inherits_environment else (True,)
 
 
 class _CpuLimit:

@@ -40,6 +40,8 @@ class RuntimeConfig:
     """The fault schedule, for a runtime that must prepare some faults before its servers start."""
     line_recorder: Callable[[str, Callable[[Path], Path], Callable[[int], int]], Any] | None = None
     """Creates the recorder of a simulated server's source lines (tracer/lines/recorder.py). It requires `trace`."""
+    pads_environment: bool = False
+    """Whether simulated clients get unrelated environment variables, to show whether the run depends on the shell."""
 
 
 @dataclass(frozen=True)

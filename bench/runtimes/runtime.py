@@ -40,6 +40,10 @@ class RuntimeLog(Struct, frozen=True, kw_only=True):
     """The libraries whose random numbers the seed does not control."""
     forced: bool = False
     """Whether a program was interrupted at a moment that the seed did not choose."""
+    inherits_environment: bool = False
+    """Whether simulated clients saw the caller's environment variables, which differ between shells."""
+    heap_dependent_client: str = ""
+    """A library of those clients whose behavior is known to depend on heap addresses, which the variables shift."""
     keys: Mapping[str, Value] = {}
     """Maps each key's text in messages to the key in the history."""
     transfers: Sequence[Transfer] = ()

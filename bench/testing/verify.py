@@ -13,6 +13,7 @@ from typing import Final, Unpack
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.model.failure import IGNORED_PREFIX, anomaly_of, failure_of
+from splitbrain.reports.model.record import short_command_label
 from splitbrain.reports.model.violation import violation_of
 from splitbrain.reports.terminal.brief import counterexample, failure_facts
 from splitbrain.reports.terminal.event_table import WIDTH
@@ -233,7 +234,7 @@ def _message(result: RunResult, runs: Path, *, is_regression_test: bool) -> Iter
         yield from ("Report:", f"  {saved.directory}{os.sep}{REPORT}", *_reproduce_lines(saved))
         return
     assert saved.directory is not None
-    yield from ("Reproduce, with a report:", f"  {replay_command(saved.directory)}")
+    yield from (f"{short_command_label(saved.record)}, with a report:", f"  {replay_command(saved.directory)}")
     if not (is_regression_test or result.test.requests):
         shrinking = replay_command(saved.directory, "shrink")
         yield from ("Save as a regression test:", f"  {shrinking} --emit-test test_{failure_identifier(saved)}.py")

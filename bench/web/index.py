@@ -337,7 +337,7 @@ class RunIndex:
             runs=section.runs_like(group.kind) if section.name else None,  # Multi-seed runs save only failures.
             required_faults=example.required_faults,
             report=self._url(report),
-            commands=[("Reproduce", first.command)] if first.command else [],
+            commands=[(example.command_label, first.command)] if first.command else [],
             examples=[(first.seed, self._url(report))],
         )
 

@@ -18,6 +18,7 @@ from markupsafe import Markup
 
 from ..formatting import labels
 from ..formatting.text import duration, either, pluralize, sanitize_text, truncate_text
+from ..model.record import short_command_label
 from ..terminal.verbose import TONES
 
 HERE: Final = Path(__file__).parent
@@ -78,6 +79,7 @@ def _environment() -> Environment:
     environment.filters.update(tone=lambda grade: TONES.get(grade, "unsure"), number="{:,}".format, sentence=_sentence)
     environment.filters.update(with_code=_with_code, verdict=labels.verdict_name, status=labels.status_name)
     environment.filters.update(failure=labels.group_name, fault=labels.fault_name, facts=labels.display_facts)
+    environment.filters.update(short_command_label=short_command_label)
     return environment
 
 

@@ -28,6 +28,7 @@ Doubt = Literal[
 """A condition that qualifies a run's verdict. docs/reference/results.md describes each."""
 
 EXACT_REPLAY = "replays it exactly"
+EXACT_BUT_FOR_SETS = "reproduces it, unless a node depends on set iteration order"
 SAME_SEED = "runs it again with the same seed"
 NO_PROMISE = "runs the same test again"
 COMMAND_LABELS = {EXACT_REPLAY: "Reproduce", SAME_SEED: "Run again", NO_PROMISE: "Run again"}
@@ -220,3 +221,12 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
 
     def __repr__(self) -> str:
         return f"<RunRecord: {self.grade}, {self.sentence}>"
+
+
+def short_command_label(record: RunRecord | None) -> str:
+    """Return the label of a run's command where a caveat has no room. Without a record, nothing is promised."""
+    if record is None:
+        return COMMAND_LABELS[NO_PROMISE]
+    is_seeded_pass = record.grade == "valid" and record.again == SAME_SEED  # Only simulated Python code gets this.
+    is_verified = record.again in (EXACT_REPLAY, EXACT_BUT_FOR_SETS)
+    return COMMAND_LABELS[EXACT_REPLAY if is_verified or is_seeded_pass else NO_PROMISE]

@@ -10,7 +10,7 @@ from splitbrain.checkers.anomaly_names import anomaly_name
 from ..events.rows import Cells
 from ..formatting.labels import verdict_label
 from ..formatting.text import pluralize, sanitize_text
-from ..model.record import COMMAND_LABELS, EXACT_REPLAY, SAME_SEED, RunRecord, Size
+from ..model.record import COMMAND_LABELS, RunRecord, Size, short_command_label
 from ..model.trace_summary import TableRow, TraceSummary
 from ..model.violation import Violation
 from .event_table import conclusion_lines, state_lines, table_lines
@@ -90,7 +90,7 @@ def reproduce_lines(record: RunRecord) -> list[Line]:
     if not record.command:
         return []
     if record.grade == "valid":
-        return [command_line("Reproduce" if record.again in (EXACT_REPLAY, SAME_SEED) else "Run again", record.command)]
+        return [command_line(short_command_label(record), record.command)]
     # `again` says how faithfully the command reproduces the run. Its other values are too long for a label.
     if record.again in COMMAND_LABELS:
         return [command_line(record.command_label, record.command)]

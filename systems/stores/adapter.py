@@ -11,13 +11,14 @@ to its first server (`request_join`). `Fields.fill` fills a template for one ser
 requests to one server.
 """
 
+import re
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import TypeAlias, TypeGuard
+from typing import Final, TypeAlias, TypeGuard
 
 from ..database import Adapter, Site
 from ..groups import group_of
@@ -27,12 +28,14 @@ from .command import Command, shell_operator_in, split_command
 from .fields import Fields, FieldSettings
 from .process import Process
 from .process_channel import ProcessChannel
-from .protocol import Arguments, Kind, StoreProtocol, TcpProtocol
+from .protocol import Arguments, Kind, StoreProtocol, TcpProtocol, Template
 from .responses import quoted
 
 Text: TypeAlias = str | Callable[[Site], str]
 """A template, or a function that returns the finished text for a server."""
 CommandLine: TypeAlias = str | Callable[[Site], str | Sequence[object]]
+
+_EMPTY_ENVIRONMENT: Final = re.compile(r"(\S*/)?env +(-i?|--ignore-environment) ")
 
 
 @dataclass(eq=False, kw_only=True)
@@ -140,13 +143,7 @@ def shell_syntax_warning(database: Adapter) -> str:
     """Return a warning if one of a store's command templates seems to expect a shell, or ""."""
     if not isinstance(database, StoreAdapter):
         return ""
-    templates: list[object] = [*database.command.values(), database.bootstrap, database.join]
-    if isinstance(database.client, Process):
-        templates.append(database.client.command)
-    elif isinstance(database.client, Command):
-        templates.extend(database.client.templates.values())
-
-    for template in templates:
+    for template in (*database.command.values(), database.bootstrap, database.join, *_client_commands(database)):
         if isinstance(template, str) and (operator := shell_operator_in(template)):
             return (
                 f"no shell runs {quoted(template)}, so `{operator}` is passed on as text: "
@@ -175,6 +172,23 @@ def may_contact_any_server(database: Adapter) -> bool:
 
 def is_sans_io(database: Adapter) -> TypeGuard[StoreAdapter]:
     """Whether the adapter reaches servers only through `site.dial`, and uses no clock, process or thread."""
-    if not isinstance(database, StoreAdapter) or any(group.database for group in database.groups.values()):
+    return _uses_only_its_client(database) and isinstance(database.client, TcpProtocol)
+
+
+def clears_environment(database: Adapter) -> bool:
+    """Whether the adapter reaches servers only through programs that it starts with `env -i`."""
+    commands = _client_commands(database) if _uses_only_its_client(database) else []
+    return bool(commands) and all(isinstance(line, str) and _EMPTY_ENVIRONMENT.match(line) for line in commands)
+
+
+def _uses_only_its_client(database: Adapter) -> TypeGuard[StoreAdapter]:
+    """Whether this is a store without a `set_up` function or a supported database among its servers."""
+    if not isinstance(database, StoreAdapter):
         return False
-    return isinstance(database.client, TcpProtocol) and database.after_start is None
+    return database.after_start is None and not any(group.database for group in database.groups.values())
+
+
+def _client_commands(database: StoreAdapter) -> list[Template]:
+    if isinstance(database.client, Process):
+        return [database.client.command]
+    return [*database.client.templates.values()] if isinstance(database.client, Command) else []

@@ -63,7 +63,7 @@ def judge(runs, code, printed):
         proved = {
             each.outcome for each in failed if each.had <= RISKY and (each.outcome == "crash" or "idle" in each.had)
         }
-        excuses = [line for line in printed.splitlines() if "ignored: " in line and "Reproduce: " in line]
+        excuses = [line for line in printed.splitlines() if "ignored: " in line and "Run again: " in line]
         assert all(each.outcome in proved for each in failed)
         assert all(any(anomaly_name(each.outcome) in line for line in excuses) for each in failed)
     else:
@@ -173,7 +173,7 @@ def test_skipped_time_excuses_only_what_it_causes_alone(arguments, needs, code, 
 def test_the_command_of_an_excuse_shows_the_failure_and_is_printed_even_when_quiet(monkeypatch, capsys):
     made = MadeUpRuns(monkeypatch, lambda had: "crash" if "idle" in had else "valid")
     assert command([*SEARCH, "-q"]) == 0
-    shown = capsys.readouterr().out.partition(". Reproduce: splitbrain ")[2].splitlines()[0]
+    shown = capsys.readouterr().out.partition(". Run again: splitbrain ")[2].splitlines()[0]
     assert command(shown.split()) == 1
     assert made.runs[-1].had == {"idle"}
 

@@ -116,7 +116,7 @@ class Store:
     def write(self, key: str, value: str, is_declined: bool) -> str:
         name = "declined write" if is_declined else "updated" if key in self.data else "created"
         is_faulty = self.behavior in BEHAVIORS[1:4] and self.count > HEALTHY_REQUESTS and not self.has_exposed_loss
-        if is_declined and self.random.random() < 0.5:
+        if is_declined and self.random.random() < 0.5 and self.behavior != "applies-declined":
             return name
         if self.behavior == "ignores-overwrites" and key in self.data:
             return name

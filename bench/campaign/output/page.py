@@ -14,6 +14,7 @@ from urllib.parse import quote
 from splitbrain.reports.formatting.text import pluralize as number_of
 from splitbrain.reports.html import campaign_page as view
 from splitbrain.reports.model.checked_run import shrinkage
+from splitbrain.reports.model.record import short_command_label
 
 from ...exit_codes import INVALID, VALID
 from ...runner.replay_command import replay_command
@@ -107,7 +108,7 @@ def _group(
     """Build the row of a group that occurred. `unfinished` is the reason why shrinking stopped early, or empty."""
     example = group.explanation
     status = triage.status(group)
-    commands = [("Reproduce", example.command)]
+    commands = [(short_command_label(example.results.record if example.results else None), example.command)]
     is_minimized = example.is_shrunk and example.required_fault_types is not None and not unfinished
     if example.report and group.failed and not is_minimized and not plan.job_of(example.row).is_real_time:
         run = example.report.parent / (SHRUNK_DIR if example.is_shrunk else "")

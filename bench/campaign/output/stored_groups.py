@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from splitbrain.reports.html.campaign_page import FailureGroupRow, TrendPoint
+from splitbrain.reports.model.record import short_command_label
 
 from ...storage.file_names import REPORT, SHRUNK_DIR
 from ...storage.run_directory import read_results
@@ -19,6 +20,8 @@ class SavedExample(NamedTuple):
 
     summary: str = ""
     required_faults: str = ""
+    command_label: str = short_command_label(None)
+    """The label of the command that reruns the original run."""
 
 
 def saved_example(report: Path | None) -> SavedExample:
@@ -67,7 +70,9 @@ def trend(entries: Mapping[str, StatusEntry], failure_db: FailureDatabase) -> li
 def _read_example(directory: Path, _modified: int) -> SavedExample:
     """Cached until the report changes, because `serve` rebuilds its page every two seconds."""
     minimized = read_results(directory / SHRUNK_DIR) if (directory / SHRUNK_DIR / REPORT).exists() else None
-    results = minimized or read_results(directory)
+    original = read_results(directory)
+    results = minimized or original
     if results is None or results.violation is None:
         return SavedExample()
-    return SavedExample(results.violation.title, fault_list(required_faults(results, is_shrunk=bool(minimized))))
+    faults = fault_list(required_faults(results, is_shrunk=bool(minimized)))
+    return SavedExample(results.violation.title, faults, short_command_label(original.record if original else None))

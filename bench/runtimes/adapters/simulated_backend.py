@@ -29,8 +29,9 @@ from splitbrain.reports.traffic.transfer import Transfer
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Site
 from splitbrain.systems.random_streams import derive, stream
-from splitbrain.systems.stores.adapter import is_sans_io
+from splitbrain.systems.stores.adapter import clears_environment, is_sans_io
 
+from ...definition.catalogue import TESTS
 from ..actions import Completed
 from ..assertions.files import Deliver
 from ..kind import RuntimeConfig
@@ -42,6 +43,7 @@ from ..runtime import RuntimeLog, RuntimeRecord, StoppedProcess
 from ..tracer.assertion_files import traced_files
 from ..tracer.capture import PacketCapture
 from ..tracer.changes import SyncScope
+from ..tracer.environment import PADDING_VARIABLES, heap_dependent_library
 from ..tracer.file_calls import FileCalls
 from ..tracer.inline_workers import InlineLauncher
 from ..tracer.limits import limits_in
@@ -143,6 +145,8 @@ class SimulatedBackend(Backend):
         if is_sans_io(self.database):
             return InlineLauncher(adapter, simulation, self.clock, self.network)
         address = self._addresses[self.clients[0]]
+        if self.config.pads_environment:
+            variables = {**PADDING_VARIABLES, **variables}
         process = TracedLauncher(simulation, self.clock, address, self._log, variables, WORKER_MODULES)
         self._machines |= dict.fromkeys(self.clients, process.machine)
         launcher = ProcessLauncher(process, adapter, by_name)
@@ -222,10 +226,13 @@ class SimulatedBackend(Backend):
         relay, simulation = self.network, self._simulation
         origin = simulation.now - self.clock.now  # The history begins when the servers are ready.
         packets, digest = relay.arrivals
+        inherits_environment = self._clients_inherit_environment()
         trace = RuntimeLog(
             count=packets,
             hash=digest,
             forced=simulation.forced,  # Whether a thread was interrupted at a point that depended on real time.
+            inherits_environment=inherits_environment,
+            heap_dependent_client=heap_dependent_library(simulation.client_files()) if inherits_environment else "",
             transfers=_relative_to(origin, relay.transfers),
             undelivered=_relative_to(origin, relay.undelivered),
             file_calls=[replace(call, time=call.time - origin) for log in self._file_calls for call in log.calls],
@@ -251,6 +258,11 @@ class SimulatedBackend(Backend):
             self._capture.close()
         if self._log.exists() and not self._log.stat().st_size:
             self._log.unlink()
+
+    def _clients_inherit_environment(self) -> bool:
+        """Whether any of the user's client code sees the caller's variables. An application's tests have their own."""
+        is_application = self.config.test.workload == TESTS
+        return not (is_application or is_sans_io(self.database) or clears_environment(self.database))
 
     def _register_host_names(self) -> None:
         """Register host names. A group's host names resolve to all its servers.

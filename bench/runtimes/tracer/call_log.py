@@ -103,6 +103,10 @@ class TracerFiles:
         entries = os.fsdecode(self.paths).split("\0")
         return [_source_of(entry[1:]) for entry in entries if entry.startswith(_SERVER_PREFIX)]
 
+    def client_files(self) -> list[str]:
+        """Return the same for the adapter and the programs that it starts."""
+        return [entry for entry in os.fsdecode(self.paths).split("\0") if entry.startswith("/")]
+
     def _opened_paths(self) -> list[str]:
         entries = (entry.removeprefix(_SERVER_PREFIX) for entry in os.fsdecode(self.paths).split("\0"))
         paths = {_source_of(path) for path in entries if not path.startswith(_SIMULATED_PATHS)}

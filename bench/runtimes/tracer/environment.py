@@ -41,6 +41,15 @@ SEARCH_PATHS: Final[Mapping[bytes, Sequence[str]]] = {
 }
 """Each runtime's library search variables, keyed by a pattern found in executables that load or start it."""
 
+PADDING_VARIABLES: Final[Mapping[str, str]] = {f"UNRELATED_{number}": "x" * 29 * number for number in range(47)}
+"""Stands for another shell's variables. They have many sizes, because allocators keep a pool for each size."""
+
+HEAP_DEPENDENT_LIBRARIES: Final[Mapping[str, str]] = {"/grpc/_cython/cygrpc.": "grpcio", "/libgrpc.so": "gRPC"}
+"""Libraries whose threads wake in an order that depends on heap addresses, keyed by a part of their path.
+
+A short run has only a few possible orders, so a rerun with `PADDING_VARIABLES` is too often identical by chance.
+"""
+
 SHELLS: Final = ("sh", "bash", "dash", "zsh")
 _GO_ELF_NOTE: Final = b"\4\0\0\0Go\0\0"
 """Go's linker puts it near the start of a program."""
@@ -72,6 +81,11 @@ def adapter_environment(caller: Mapping[str, str]) -> dict[str, str]:
         return name.startswith("LC_") or name in ("LANGUAGE", "TMPDIR") or name.lower().endswith("_proxy")
 
     return {name: value for name, value in caller.items() if not configures_python(name)} | dict(FIXED_VARIABLES)
+
+
+def heap_dependent_library(paths: Sequence[str]) -> str:
+    """Return the name of the first of `HEAP_DEPENDENT_LIBRARIES` that is among these files, or ""."""
+    return next((name for part, name in HEAP_DEPENDENT_LIBRARIES.items() for path in paths if part in path), "")
 
 
 def tracer_environment(caller: Mapping[str, str]) -> dict[str, str]:

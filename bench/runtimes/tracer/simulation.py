@@ -230,6 +230,10 @@ class Simulation:
         """Return the paths that the servers have executed or tried to read, after `close`."""
         return self._log.server_files()
 
+    def client_files(self) -> list[str]:
+        """Return the same for the adapter and the programs that it starts."""
+        return self._log.client_files()
+
     def _raise_overload(self, machine: str) -> None:
         """Raise OverloadError, but only once, so that the runtime can still shut down."""
         if not self._is_overloaded:

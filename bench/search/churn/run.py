@@ -93,7 +93,7 @@ class ChurnRun(SearchRun):
         failure = truncate_text(sentence, MAX_QUOTED_CHARS)
         self._ignore(
             f"{failure}. This happens without faults when the search chooses {chosen[name]} "
-            f"{name}, so the search continues with {getattr(default_test, name)}. Reproduce: {replay_command}"
+            f"{name}, so the search continues with {getattr(default_test, name)}. Run again: {replay_command}"
         )
         return default_test
 
@@ -105,7 +105,7 @@ class ChurnRun(SearchRun):
         reason = truncate_text(result.record.sentence, MAX_QUOTED_CHARS)
         self._notes.append(
             f"a run with quorum churn was inconclusive ({reason}), so the search continues without {dropped}. "
-            f"Reproduce: {self._save_control(result)}"
+            f"Run again: {self._save_control(result)}"
         )
         self.effort = SearchCost("drawn")
         self._set_result(self._record_coverage(self._run(random_test)))

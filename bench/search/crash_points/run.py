@@ -84,7 +84,7 @@ class CrashPointRun(SearchRun):
         self._avoid(risk.name)
         self._ignore(
             f"{truncate_text(sentence, MAX_QUOTED_CHARS)}. This also happens with {risk.label} alone, so {risk.limit}. "
-            f"The search continues without {risk.label}. Reproduce: {replay_command}"
+            f"The search continues without {risk.label}. Run again: {replay_command}"
         )
 
     def _as_unknown(self, risk: Risk, result: RunResult, witness: RunResult) -> RunResult:

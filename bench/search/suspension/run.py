@@ -46,5 +46,5 @@ class SuspensionRun(SearchRun):
             self._notes.append(
                 "a run with thread suspension was inconclusive "
                 f"({truncate_text(result.record.sentence, MAX_QUOTED_CHARS)}), so the "
-                f"search continues without thread suspension. Reproduce: {self._save_control(result)}"
+                f"search continues without thread suspension. Run again: {self._save_control(result)}"
             )

@@ -2,7 +2,6 @@
 
 import sys
 from collections.abc import Callable
-from dataclasses import replace
 from itertools import product
 from pathlib import Path
 from types import ModuleType
@@ -66,13 +65,12 @@ def test_a_question_is_stored_and_fails_a_test_suite(named: Name, tmp_path: Path
 
 def test_a_discarded_acknowledgement_is_a_caveat_unless_the_verdict_depends_on_it(named: Name) -> None:
     def record_of(behavior: str, **options: Any) -> RunRecord:
-        system = declared("upsert", behavior, 1)
-        system = replace(system, fault_model=replace(system.fault_model, liveness=None))
-        return run(named(system), seed=1, clients=1, **FAULT_FREE, **options).record
+        system = declared("envelope", behavior, 1, ok=None, unknown="page not found")
+        return run(named(system), seed=1, clients=1, **FAULT_FREE | {"operations": 300}, **options).record
 
-    assert [caveat.code for caveat in record_of("correct").caveats] == ["discarded-acknowledgement"]
-    assert record_of("ignores-overwrites").reason_code == "ambiguous-response"
-    assert record_of("ignores-overwrites", planner=7).grade == "valid"
+    assert [caveat.code for caveat in record_of("applies-declined").caveats] == ["discarded-acknowledgement"]
+    assert record_of("correct").reason_code == "ambiguous-response"
+    assert record_of("correct", planner=7).grade == "valid"
 
 
 def test_a_campaign_does_not_allow_for_an_unrecognized_read(named: Name) -> None:
