@@ -82,7 +82,7 @@ private:
     // The sort key for one client's tied events: returns of earlier calls, then instantaneous operations, then calls.
     std::tuple<int, int32_t, bool> step(const Moment& moment) const {
         const auto& row = given_[static_cast<size_t>(moment.row)];
-        if (row.call == row.ret) return {1, moment.row, moment.is_return};
+        if (row.ret == row.call || row.ret == no_time) return {1, moment.row, moment.is_return};
         return {moment.is_return ? 0 : 2, moment.row, moment.is_return};
     }
 

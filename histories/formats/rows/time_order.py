@@ -22,7 +22,7 @@ def in_time_order(clients: Sequence[Any], calls: Sequence[int], ends: Sequence[i
         """Sort one client's tied events: returns of earlier calls, then instantaneous operations, then calls."""
         number = max(event, ~event)
         is_return = event < 0
-        if calls[number] == ends[number]:
+        if ends[number] in (calls[number], None):  # The client may have given up at once, and called again.
             return 1, number, is_return
         return 0 if is_return else 2, number, is_return
 

@@ -71,7 +71,9 @@ def test_each_client_is_in_sequence_where_several_return_and_call_again_at_one_t
 def sequential(a: dict[str, object], b: dict[str, object], position: dict[int, int]) -> bool:
     """Whether one client did `a` and then, at the time of its return, `b`."""
     same = a["client"] == b["client"] and a["return"] == b["call"]
-    return same and (a["call"] != b["call"] or b["return"] != b["call"] or position[id(a)] < position[id(b)])
+    return same and (
+        a["call"] != b["call"] or b["return"] not in (b["call"], None) or position[id(a)] < position[id(b)]
+    )
 
 
 TIMES = st.integers(0, 6)
