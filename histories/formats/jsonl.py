@@ -18,7 +18,7 @@ from .detect import first_line
 from .parsers.lines import UNDECODABLE, RawValue, Source, describe_json_error
 from .rows.plain import read_ours
 
-VERSIONS: Final = (1, 2)
+VERSIONS: Final = (1, 2, 3)
 
 Int64: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)]
 
@@ -32,6 +32,7 @@ class _Header(_Line):
     version: int
     warnings: tuple[str, ...] = ()
     initial: RawValue = None
+    coarse: bool = False
 
 
 class _Invoke(_Line, tag="invoke"):
@@ -92,14 +93,18 @@ def read(path: str, data: bytes) -> History:
         columns, nemesis_lines = plain
         with suppress(*UNDECODABLE):
             nemesis = [NemesisEvent(**asdict(msgspec.json.decode(text, type=_Nemesis))) for text in nemesis_lines]
-            return History.from_columns(columns, nemesis, header.warnings, initial=to_value(header.initial))
+            return History.from_columns(
+                columns, nemesis, header.warnings, coarse=header.coarse, initial=to_value(header.initial)
+            )
 
     source.warnings += header.warnings
     try:
         history = History.from_events(map(_to_event, source.lines(_decode, number + 1)), source.warnings)
     except HistoryError as error:  # the event at fault is the one that was read last
         raise source.error_here(error.reason) from None
-    return history if header.initial is None else replace(history, initial=to_value(header.initial))
+    if header.initial is None and not header.coarse:
+        return history
+    return replace(history, initial=to_value(header.initial), coarse=header.coarse)
 
 
 def line_of(path: str, data: bytes, index: int, completion: bool) -> int | None:
@@ -131,14 +136,20 @@ def _to_event(line: _Line) -> Event:
 
 def write(history: History) -> bytes:
     """Serialize the history, so that `read` returns an equal one. Raises `HistoryError` for invalid values."""
-    return b"".join((to_header(history.warnings, history.initial), *map(to_line, history.events())))
+    header = to_header(history.warnings, history.initial, coarse=history.coarse)
+    return b"".join((header, *map(to_line, history.events())))
 
 
-def to_header(warnings: Sequence[str] = (), initial: Value = None) -> bytes:
+def to_header(warnings: Sequence[str] = (), initial: Value = None, *, coarse: bool = False) -> bytes:
     """The first line of a file, with its newline."""
-    # Only per-key initial values need version 2. Other files stay readable by releases that know only version 1.
-    version = 2 if isinstance(initial, tuple) and initial[:1] == (BY_KEY,) else 1
-    return _encode(_Header("splitbrain", version, tuple(warnings), initial)) + b"\n"
+    # Use the oldest version that suffices, so that earlier releases can read the file.
+    if coarse:
+        version = 3
+    elif isinstance(initial, tuple) and initial[:1] == (BY_KEY,):
+        version = 2
+    else:
+        version = 1
+    return _encode(_Header("splitbrain", version, tuple(warnings), initial, coarse)) + b"\n"
 
 
 def to_line(event: Event) -> bytes:

@@ -104,8 +104,8 @@ def test_a_last_line_that_is_no_json_is_torn_too(tmp_path: Path, tail: bytes, wh
         ),
         (HEADER + INVOKE.replace(":3", ":" + "[" * 100_000) + OK, ":2: nested too deeply"),
         (
-            HEADER.replace("1", "3"),
-            ":1: format version 3 is not supported (newest: 2): upgrade Splitbrain",
+            HEADER.replace("1", "4"),
+            ":1: format version 4 is not supported (newest: 3): upgrade Splitbrain",
         ),
         (HEADER.replace("splitbrain", "other"), ":1: the format is 'other', not 'splitbrain'"),
         ("", ": the file is empty"),
