@@ -17,7 +17,9 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
 from .checker import Budget, Checker, model_in, stages
+from .linearizability.remaining_budget import Deadline
 from .models.values import format_model_value
+from .responses import check_both_meanings, counter_updates
 from .signatures import Signature, Signatures, signatures_of
 from .verdict import Validity, Verdict
 
@@ -47,7 +49,7 @@ def validate_and_check(
     unsupported_note = "".join(
         f"; no checker covers the operation {f} ({count:,} in the history)" for f, count in unsupported.items()
     )
-    run_checker = _stages_in_run if from_workload else stages
+    run_checker = _stages_in_run if from_workload else _stages_of_recording
     return [
         _with_checked_count(run_checker(checker, history, budget), signatures, history, unsupported_note)
         for checker, signatures in zip(checkers, declared, strict=True)
@@ -138,6 +140,19 @@ def _shape_error(checker: Checker, signature: Signature, operation: Operation) -
 def _title(checker: Checker) -> str:
     model = model_in(checker)
     return f"the model {model.name}" if model else f"the checker {checker.name}"
+
+
+def _stages_of_recording(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:
+    """Yield a checker's verdicts on a third-party history, whose recorder may have stored status codes as results."""
+    model = model_in(checker)
+    if model is None or model.is_own:
+        return stages(checker, history, budget)
+    deadline = Deadline(budget)
+
+    def check(variant: History) -> Iterator[Verdict]:
+        return stages(checker, variant, budget if variant is history else deadline.left())
+
+    return check_both_meanings(check, history, counter_updates(model.functions), "sums")
 
 
 def _stages_in_run(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from splitbrain.checkers import transactions
 from splitbrain.checkers.models import Model, by_name
 from splitbrain.checkers.models.initial_values import SINGLE_VALUE_MODELS
+from splitbrain.checkers.models.model_inference import may_have_versions
 from splitbrain.checkers.models.operation_names import functions
 from splitbrain.checkers.models.values import canonical, format_model_value, is_default
 from splitbrain.checkers.verdict import Verdict
@@ -94,6 +95,17 @@ def assumption_about_deletes(choice: CheckerChoice, history: History, store: Sto
     taken = ("nothing", f"--model {kind}")
     other = (initial, f"--model {quote(name)}")
     return Assumption("the value of a deleted key", taken, other, store, initial, model=by_name(name))
+
+
+def assumption_about_versions(choice: CheckerChoice, history: History, store: Store) -> Assumption | None:
+    """Question whether pairs are plain values, if they could also be values with their versions."""
+    if not choice.is_inferred or not choice.model or choice.model.name != "kv":
+        return None
+    if functions(history) != {"get", "put"} or not may_have_versions(history):
+        return None
+    taken = ("plain values", "--model kv")
+    other = ("[value, version]", "--model versioned")
+    return Assumption("what the pairs are", taken, other, store, model=by_name("versioned"))
 
 
 def _assumption_about_initial_values(history: History, store: Store) -> Assumption | None:

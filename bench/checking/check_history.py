@@ -11,20 +11,22 @@ ambiguities, and its `answers` the meanings of responses. `history.reread` reads
 """
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
-from splitbrain.checkers.checker import Budget, model_in
+from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.consistency.levels import WITHOUT_TIMES
 from splitbrain.checkers.input_validation import IGNORED_OPERATION
 from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.models import Model, NoModelError
 from splitbrain.checkers.models.catalogue import ADVICE
 from splitbrain.checkers.models.operation_names import renamed, with_standard_names
+from splitbrain.checkers.responses import COUNTER_UPDATES, STATUS_CODES
+from splitbrain.checkers.signatures import signatures_of
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import ContractError, HistoryError, InvalidResponseError, NoTimesError, OperationError
 from splitbrain.histories import initial
@@ -32,6 +34,7 @@ from splitbrain.histories.field_mapping import (
     COUNT,
     OWN_MODEL,
     FieldMapping,
+    command_line,
     field_option,
     option_token,
     require_effect,
@@ -55,6 +58,7 @@ from .checker_choice import (
     run_of,
     with_counts,
     with_initial_values,
+    with_recorded_initial_values,
 )
 from .options import CheckOptions as CheckOptions
 from .stages import Verdicts, check_in_stages
@@ -98,7 +102,7 @@ def check_history(
     budget = clock.left() if len(history) >= RECORDS_PER_CHECK else budget
     if history.reading is not None and not options.is_shared:  # Shared options may be meant for another file.
         require_effect(history.reading.unused, options.read_options)  # Reject options that matched nothing.
-    if history.reading and not (history.reading.questions or history.reading.answers or options.own_model):
+    if history.reading and not (_may_be_ambiguous(history.reading) or options.own_model):
         history = history.with_source(file=None)  # Nothing is ambiguous, so the file's bytes need not be kept.
     check = _Check(replace(options, store=store_of(file, history.reading)), budget, name or source, run_of(file))
     try:
@@ -110,6 +114,11 @@ def check_history(
 def unknown_result(history: History, options: CheckOptions, budget: Budget, name: str, reason: str) -> CheckResult:
     """The result `unknown`, for a history that was not checked."""
     return _Check(options, budget, name).unknown_result(history, None, reason)
+
+
+def _may_be_ambiguous(mapping: FieldMapping) -> bool:
+    may_have_status_codes = not {*COUNTER_UPDATES, "acquire"}.isdisjoint(mapping.names.values())
+    return bool(mapping.questions or mapping.answers) or may_have_status_codes
 
 
 def _load(file: str, options: CheckOptions) -> History:
@@ -147,6 +156,9 @@ class _Check(Struct, frozen=True):
 
         stages = self._stages(history)
         first_result = next(stages)
+        if question := self._ask_about_status_codes(history, first_result):
+            yield question
+            return
 
         ambiguous_result, notes = self._check_assumption(history, first_result)
         if ambiguous_result is not None:
@@ -173,6 +185,24 @@ class _Check(Struct, frozen=True):
 
         return compare_interpretations(history, decide, self.budget)
 
+    def _ask_about_status_codes(self, history: History, result: CheckResult) -> CheckResult | None:
+        """If a file's verdict depends on responses that may be status codes, show the verdict for each meaning."""
+        codes: Any = result.verdicts[0].details.get(STATUS_CODES)
+        mapping, reread = history.reading, history.reread
+        if not codes or mapping is None or reread is None:
+            return None
+        from .ambiguous_input import Alternative
+
+        names = [f for f, kind in mapping.names.items() if kind in codes]
+        tokens = [f"{option_token(f)}:{token}" for f in names for token in codes[mapping.names[f]]]
+        alternatives = []
+        for label, meaning in (("results", "value"), ("status codes", "ok")):
+            choice = {("answers", token): meaning for token in tokens}
+            grade = next(self._stages(reread(choice))).grade
+            alternatives.append(Alternative(label, grade, command_line(choice)))
+        reason = f"It depends on what the responses to {' and '.join(names)} are:"
+        return replace(self.unknown_result(history, mapping, reason), alternatives=tuple(alternatives))
+
     def _is_misread(self, interpretation: History, default: History) -> bool:
         """Return whether an interpretation uses other fields than the default, and does not fit the user's model."""
         model = self.options.own_model
@@ -195,12 +225,13 @@ class _Check(Struct, frozen=True):
         verdict = result.verdicts[0]
         if verdict.validity is not Validity.INVALID or self.run_dir is not None:
             return None, ()
-        from .assumptions import assumption_about_deletes, doubtful_assumption
+        from .assumptions import assumption_about_deletes, assumption_about_versions, doubtful_assumption
 
         options = self.options
         assumption = assumption_about_deletes(result.choice, result.history, options.store)
         if assumption is None and options.initial is None:
-            assumption = doubtful_assumption(result.choice, verdict, options.store)
+            assumption = assumption_about_versions(result.choice, result.history, options.store)
+            assumption = assumption or doubtful_assumption(result.choice, verdict, options.store)
         if assumption is None:
             return None, ()
         chosen = assumption.model or options.chosen
@@ -245,8 +276,9 @@ class _Check(Struct, frozen=True):
             return
 
         # Adapt the chosen checkers to initial values, counts and the consistency level.
-        if options.initial is not None and history.initial is not None:
-            choice = with_initial_values(choice, history, options.engine)
+        if history.initial is not None:
+            initialize = with_recorded_initial_values if options.initial is None else with_initial_values
+            choice = initialize(choice, history, options.engine)
         # `COUNT` marks the operations whose responses are counts, such as the number of deleted keys.
         if mapping is not None and choice.model is not None and options.own_model is None:
             choice = with_counts(choice, history, mapping.with_meaning(COUNT), options.level, options.engine)
@@ -335,11 +367,23 @@ def _reread_for(options: CheckOptions, history: History) -> History:
     """Reread the file, using the user's model and initial values to resolve its ambiguities."""
     if options.own_model is not None:
         return _for_own_model(history)
+    if options.workload is not None and options.chosen is None:
+        history = _with_workload_names(history, options.workload.checkers, options.names)
     model = options.chosen if isinstance(options.chosen, Model) else None
     if (model is None and options.initial is None) or history.reading is None or history.reread is None:
         return history
     model_functions = set() if model is None else {*model.functions, *model.others}
     choices = _implied_choices(history.reading, _initial_tokens(model, options.initial), model_functions)
+    return history.reread(choices) if choices else history
+
+
+def _with_workload_names(history: History, checkers: Sequence[Checker], user_names: Mapping[str, str]) -> History:
+    """Reread the file if it mistook a workload's operation for an alias, such as a shard `move` for a transfer."""
+    if history.reading is None or history.reread is None:
+        return history
+    supported = {f for checker in checkers for f in signatures_of(checker, history) or ()}
+    mistaken = [f for f, kind in history.reading.names.items() if f in supported and kind not in supported]
+    choices = {("f", f): f for f in mistaken if f not in user_names}
     return history.reread(choices) if choices else history
 
 

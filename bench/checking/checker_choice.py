@@ -19,6 +19,7 @@ from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import Model
 from splitbrain.checkers.models.catalogue import ALIASES, NAMES, by_name, named
 from splitbrain.checkers.models.operation_names import functions
+from splitbrain.checkers.responses import normalize_responses
 from splitbrain.errors import RunDirectoryError, UsageError
 from splitbrain.histories.field_mapping import FieldMapping
 from splitbrain.histories.history import History
@@ -75,8 +76,12 @@ def checkers_for(
         chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history, mapping)
     if not isinstance(chosen, Model):
         return CheckerChoice(history, (chosen,), is_inferred=is_inferred)
-    adapted = chosen.adapt(chosen, history)
+    adapted = chosen.adapt(chosen, _with_normal_responses(history, chosen))
     return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, is_inferred)
+
+
+def _with_normal_responses(history: History, model: Model | None) -> History:
+    return history if model is None or model.is_own else normalize_responses(history, model.functions)
 
 
 def model_named(name: str) -> Model | Checker:
@@ -210,6 +215,16 @@ def with_initial_values(choice: CheckerChoice, history: History, engine: str | N
     return replace(choice, checkers=tuple(checkers))
 
 
+def with_recorded_initial_values(choice: CheckerChoice, history: History, engine: str | None) -> CheckerChoice:
+    """Apply a file's own initial values, unless the checkers have theirs, as an inferred model and `register:5` do."""
+    if choice.is_inferred or history.initial in ("", ()) or (choice.model is not None and choice.model.is_own):
+        return choice
+    try:
+        return with_initial_values(choice, history, engine)
+    except UsageError as error:
+        return replace(choice, notes=(*choice.notes, f"the file's initial values were not used: {error}"))
+
+
 def with_counts(
     choice: CheckerChoice, history: History, counting: Set[str], level: str | None, engine: str | None
 ) -> CheckerChoice:
@@ -231,9 +246,11 @@ def checkers_of_workload(
 ) -> CheckerChoice:
     """The checkers of a workload, for the history of a file or of a `run`."""
     checkers = tuple(_with_engine(checker, engine) for checker in workload.checkers)
-    return CheckerChoice(
-        history, checkers, is_from_workload=True, requested=run is not None and _used_workload(run, workload)
-    )
+    requested = run is not None and _used_workload(run, workload)
+    if not requested:
+        for checker in checkers:
+            history = _with_normal_responses(history, model_in(checker))
+    return CheckerChoice(history, checkers, is_from_workload=True, requested=requested)
 
 
 def _used_workload(run: "Path", chosen: "Workload") -> bool:

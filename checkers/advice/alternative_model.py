@@ -16,7 +16,6 @@ from splitbrain.histories.selection import on_keys
 from splitbrain.histories.value import to_value
 
 from ..checker import Budget, stages
-from ..data_types.counters import UPDATE_FUNCTIONS
 from ..linearizability import linearizable
 from ..linearizability.engines.choose import decide
 from ..models import MODELS, Model, by_name
@@ -24,6 +23,7 @@ from ..models.initial_values import SINGLE_VALUE_MODELS, with_missing_keys
 from ..models.model import ANY
 from ..models.operation_names import functions
 from ..models.values import canonical, is_default
+from ..responses import COUNTER_UPDATES
 from ..verdict import Evidence, Validity, Verdict
 
 CHECK_TIMEOUT_SECONDS: Final = 10.0
@@ -130,7 +130,7 @@ def _initial_value_candidates(kind: str, model: Model, evidence: Evidence) -> It
 
 def _initial_sums(operations: Sequence[Operation]) -> Iterator[int]:
     """Yield the sums read before any update. Later reads are ignored, because some initial sum explains any of them."""
-    changes = [operation for operation in operations if operation.f in UPDATE_FUNCTIONS and operation.outcome != "fail"]
+    changes = [operation for operation in operations if operation.f in COUNTER_UPDATES and operation.outcome != "fail"]
     for each in operations:
         if each.f == "read" and type(each.output) is int and all(each.precedes(change) for change in changes):
             yield each.output

@@ -52,6 +52,7 @@ from ..orders.version_graph import (
 )
 from ..orders.versions import Versions, versions
 from ..signatures import Signature, Signatures
+from ..ties import allows_for_ties
 from ..verdict import Validity, Verdict
 from .ambiguous_reads import Finding, decide, violation
 
@@ -269,6 +270,7 @@ class _SessionChecker(Struct, frozen=True):
     def signatures(self, history: History) -> Signatures:
         return dict.fromkeys(self.model.functions, Signature())
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         registers = versions(self.model, history)
         violations = [each for register in registers for each in find_violations(register, version_graph(register))]

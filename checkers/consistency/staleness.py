@@ -33,6 +33,7 @@ from ..models.values import on_key
 from ..orders.versions import Versions, versions
 from ..orders.write_orders import Write, age, by_end, by_need, by_zone, no_older_than_one
 from ..signatures import Signature, Signatures
+from ..ties import allows_for_ties
 from ..verdict import Validity, Verdict
 
 
@@ -201,6 +202,7 @@ class _StalenessChecker(Struct, frozen=True):
     def signatures(self, history: History) -> Signatures:
         return dict.fromkeys(self.model.functions, Signature())
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         registers = versions(self.model, history)
         measured = [*map(measure_register, registers)]

@@ -14,6 +14,7 @@ from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
 from ..models.values import all_canonical, canonical, format_model_value
 from ..signatures import Signature, Signatures
+from ..ties import allows_for_ties
 from ..verdict import Verdict
 from . import counters, sets
 from .final_reads import ReplicatedObject, convergence_doubts, split_by_key
@@ -28,6 +29,7 @@ class _ConvergedRegister:
     def signatures(self, history: History) -> Signatures:
         return dict.fromkeys(("read", "write", "delete"), Signature())
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         functions = self.signatures(history)
         operations = (each for each in history if each.f in functions)
@@ -49,7 +51,13 @@ class _ConvergedCollection:
     def signatures(self, history: History) -> Signatures:
         return self.operations
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
+        if self.operations is counters.SIGNATURES:
+            return counters.check_counters(self._check_objects, history)
+        return self._check_objects(history)
+
+    def _check_objects(self, history: History) -> Verdict:
         operations = [each for each in history if each.f in self.operations]
         # If no read has a key, the reads cover all updates, whatever their keys.
         has_keys = any(each.f == "read" and each.key is not None for each in operations)
@@ -98,10 +106,6 @@ def _set_anomalies(replicated: ReplicatedObject) -> list[ValueAnomaly]:
     return anomalies
 
 
-def _sum(output: Value) -> Value:
-    return output or 0
-
-
 def _counter_anomalies(replicated: ReplicatedObject) -> list[ValueAnomaly]:
     """Check the final reads' bounds, their exact sums, and then all reads' bounds. Stop at the first that fails."""
     operations, finals = replicated.operations, replicated.final_reads
@@ -118,9 +122,8 @@ def _counter_anomalies(replicated: ReplicatedObject) -> list[ValueAnomaly]:
     ]
     return anomalies or [
         ValueAnomaly(f"{missed} of any additions so far", read.output, (read,))
-        # A lagging server may have received no update yet, and may then return null.
         for read, bounds in counters.reads_with_bounds(operations, lagging=True)
-        if (missed := bounds.describe_miss(0 if read.output is None else read.output))
+        if (missed := bounds.describe_miss(read.output))
     ]
 
 
@@ -133,5 +136,7 @@ converged_causal_register: Checker = _ConvergedRegister(across_keys=True)
 converged_set: Checker = _ConvergedCollection("converged-set", sets.SIGNATURES, _set_anomalies, _elements)
 """Checks the convergence of a replicated grow-only set, with the operations of sets.py."""
 
-converged_counter: Checker = _ConvergedCollection("converged-counter", counters.SIGNATURES, _counter_anomalies, _sum)
+converged_counter: Checker = _ConvergedCollection(
+    "converged-counter", counters.SIGNATURES, _counter_anomalies, canonical
+)
 """Checks the convergence of a replicated counter, with the operations of counters.py."""

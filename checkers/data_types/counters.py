@@ -9,8 +9,9 @@ For example, after an acknowledged `add 5` and a timed-out `add 2`, the bounds a
 """
 
 from bisect import bisect_left
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import accumulate
+from operator import attrgetter
 from typing import Final
 
 from msgspec import Struct
@@ -20,10 +21,12 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
+from ..responses import COUNTER_UPDATES, check_both_meanings, normalize_responses, with_null_as_zero
 from ..signatures import INTEGER, INTEGER_OR_NIL, Signature, Signatures
+from ..ties import allows_for_ties
+from ..unread_writes import unread_writes
 from ..verdict import Verdict
 
-UPDATE_FUNCTIONS: Final = frozenset({"add", "inc", "decr"})
 MAX_EXACT_RANGE: Final = 1 << 20
 """If the bounds are further apart than this, `is_possible` accepts every sum."""
 SIGNATURES: Final = {
@@ -40,15 +43,21 @@ class _Counter(Struct, frozen=True):
     def signatures(self, history: History) -> Signatures:
         return SIGNATURES
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
+        return check_counters(self._check_bounds, history)
+
+    def _check_bounds(self, history: History) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
         for operation in history.operations:
-            if operation.f == "read" or operation.f in UPDATE_FUNCTIONS:
+            if operation.f == "read" or operation.f in COUNTER_UPDATES:
                 by_key.setdefault(operation.key, []).append(operation)
         anomalies = [finding for operations in by_key.values() for finding in out_of_bounds(operations)]
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
         unknown = "" if reads else "no read succeeded, so the counter was not checked"
-        return verdict(self.name, anomalies, f"all {reads} reads are within their bounds", unknown_reason=unknown)
+        summary = f"all {reads} reads are within their bounds"
+        doubts = unread_writes(history, map(_unread_updates, by_key.values()))
+        return verdict(self.name, anomalies, summary, unknown_reason=unknown, doubts=doubts)
 
 
 counter: Checker = _Counter()
@@ -71,6 +80,12 @@ class Bounds(Struct, frozen=True):
         return f"{where} the range {self.lower} to {self.upper}"
 
 
+def check_counters(check: Callable[[History], Verdict], history: History) -> Verdict:
+    """Run a check that takes every response for a sum, on a history that may also have acknowledgements and nulls."""
+    history = with_null_as_zero(normalize_responses(history, COUNTER_UPDATES))
+    return next(check_both_meanings(lambda variant: iter([check(variant)]), history, COUNTER_UPDATES, "sums"))
+
+
 def out_of_bounds(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find the responses that are outside their bounds."""
     anomalies = []
@@ -85,17 +100,16 @@ def reads_with_bounds(operations: Sequence[Operation], *, lagging: bool = False)
 
     With `lagging`, a server need not have received any update yet.
     """
-    updates = [update for update in operations if update.f in UPDATE_FUNCTIONS and update.outcome != "fail"]
+    updates = [update for update in operations if update.f in COUNTER_UPDATES and update.outcome != "fail"]
     acknowledged = [] if lagging else [update for update in updates if update.outcome == "ok"]
     possible_increase = _PrefixSums((update.call, max(0, _amount(update))) for update in updates)
     possible_decrease = _PrefixSums((update.call, min(0, _amount(update))) for update in updates)
     certain_increase = _PrefixSums((update.return_, max(0, _amount(update))) for update in acknowledged)
     certain_decrease = _PrefixSums((update.return_, min(0, _amount(update))) for update in acknowledged)
-    updates_with_sums = _updates_returning_sums(updates)
 
     results = []
     for read in operations:
-        returns_sum = read.f == "read" or (read.f in updates_with_sums and read.output is not None)
+        returns_sum = read.f == "read" or (read.f in COUNTER_UPDATES and read.output is not None)
         if returns_sum and read.outcome == "ok" and read.return_ is not None:
             # An update is certain if it returned before the read began, and possible if it began before the read ended.
             lower = certain_increase.before(read.call) + possible_decrease.before(read.return_)
@@ -107,7 +121,7 @@ def reads_with_bounds(operations: Sequence[Operation], *, lagging: bool = False)
 def is_possible(read: Operation, operations: Sequence[Operation]) -> bool:
     """Return whether the read equals the sum of all certain updates and some subset of the uncertain ones."""
     changes = [
-        each for each in operations if each.f in UPDATE_FUNCTIONS and each.outcome != "fail" and not read.precedes(each)
+        each for each in operations if each.f in COUNTER_UPDATES and each.outcome != "fail" and not read.precedes(each)
     ]
     uncertain = [_amount(each) for each in changes if not each.precedes(read)]
     certain_sum = sum(_amount(change) for change in changes if change.precedes(read))
@@ -120,25 +134,12 @@ def is_possible(read: Operation, operations: Sequence[Operation]) -> bool:
     return read.output >= min_sum and bool(sums >> (read.output - min_sum) & 1)
 
 
-def _updates_returning_sums(updates: Sequence[Operation]) -> set[str]:
-    """Return the names of the updates that return sums. A constant result or an echoed input is not a sum.
-
-    Names may differ: `inc` may return the sum while `add` echoes its input. A name's only result does not show that it
-    is constant, so it is checked if the results of all updates together vary.
-    """
-    with_output = [update for update in updates if update.outcome == "ok" and update.output is not None]
-    outputs = {update.output for update in with_output}
-    if len(outputs) < 2 or int not in map(type, outputs):
-        return set()
-
-    names = set()
-    for name in {update.f for update in with_output}:
-        named = [update for update in with_output if update.f == name]
-        echoes_input = all(update.output == update.input for update in named)
-        is_constant = len(named) > 1 and len({update.output for update in named}) == 1
-        if not echoes_input and not is_constant:
-            names.add(name)
-    return names
+def _unread_updates(operations: Sequence[Operation]) -> tuple[list[Operation], list[Operation]]:
+    """Return the acknowledged updates of one counter that no returned sum had to include, and its reads."""
+    reads = [each for each in operations if each.f == "read" or each.output is not None]
+    last_read = max((read for read in reads if read.outcome == "ok"), key=attrgetter("call"), default=None)
+    updates = [each for each in operations if each.f != "read" and each.outcome == "ok" and each.output is None]
+    return [update for update in updates if last_read is None or not update.precedes(last_read)], reads
 
 
 def _amount(operation: Operation) -> int:

@@ -9,7 +9,7 @@ The operations are `acquire`, which may return an integer fencing token, and `re
 """
 
 from bisect import bisect_left
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import accumulate
 from math import inf
@@ -19,9 +19,12 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
+from ..models.lock_names import with_names_as_keys
 from ..models.locks import require_tokens, token
-from ..models.try_lock import with_rejections_failed
+from ..models.operation_names import outputs_of
+from ..responses import check_both_meanings, without_responses
 from ..signatures import Signature, Signatures
+from ..ties import allows_for_ties
 from ..verdict import Verdict
 
 
@@ -38,9 +41,19 @@ class _Lock:
     def signatures(self, history: History) -> Signatures:
         return {"acquire": Signature(), "release": Signature()}
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
-        history, _ = with_rejections_failed(history)  # For example, an acquire that returned False.
+        history, notes = with_names_as_keys(history, "mutex")
+        if _has_one_acknowledgement(history):
+            history = without_responses(history, {"acquire"})
         require_tokens(history)  # Raises an error if integer tokens are mixed with other results.
+
+        def check_variant(variant: History) -> Iterator[Verdict]:
+            yield self._check_locks(variant, notes)
+
+        return next(check_both_meanings(check_variant, history, {"acquire"}, "fencing tokens"))
+
+    def _check_locks(self, history: History, notes: Sequence[str]) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
         for operation in history.operations:
             if operation.f in ("acquire", "release"):
@@ -51,11 +64,18 @@ class _Lock:
             if not self.leases:
                 anomalies += overlapping_holds(key, operations)
         acquired = sum(each.f == "acquire" and each.outcome == "ok" for each in history.operations)
-        unknown = "" if acquired else "the lock was never acquired"
+        unknown = history.source.unjudged if acquired else "the lock was never acquired"
         if acquired and self.leases and not any(token(each) is not None for each in history):
             unknown = "no acquire returned a fencing token, and leases cannot be checked without one"
         how = "with increasing tokens" if self.leases else "by one process at a time"
-        return verdict(self.name, anomalies, f"the lock was acquired {acquired} times, {how}", unknown_reason=unknown)
+        summary = "; ".join((f"the lock was acquired {acquired} times, {how}", *notes))
+        return verdict(self.name, anomalies, summary, unknown_reason=unknown)
+
+
+def _has_one_acknowledgement(history: History) -> bool:
+    """Return whether all acquires and releases have the same response, such as 1, which is then not a token."""
+    responses = outputs_of(history, "acquire")
+    return len(responses) == 1 and responses == outputs_of(history, "release")
 
 
 def overlapping_holds(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
@@ -85,19 +105,20 @@ class _Releases:
     """The releases of one process."""
 
     def __init__(self, operations: Sequence[Operation]) -> None:
+        # A completed release precedes all later calls of its process, even if their timestamps are equal.
         ends = [
-            (inf if each.return_ is None else each.return_, each.call)
+            (inf if each.return_ is None else each.call, each.call)
             for each in operations
             if each.f == "release" and each.outcome != "fail"
         ]
         ends.sort()
-        self._returns = [end for end, _ in ends]
+        self._ends = [end for end, _ in ends]
         self._earliest_calls_from = [*accumulate((call for _, call in reversed(ends)), min)][::-1]
 
     def earliest_call_after(self, acquired: Operation) -> float:
         """Return the earliest call position of a release that may have followed the acquire, or infinity."""
         # A release that timed out earlier counts too, because it may take effect at any later time.
-        index = bisect_left(self._returns, acquired.call)
+        index = bisect_left(self._ends, acquired.call)
         return self._earliest_calls_from[index] if index < len(self._earliest_calls_from) else inf
 
 

@@ -15,6 +15,7 @@ from ..checker import Budget, Checker
 from ..findings import Doubt, ValueAnomaly, non_list_outputs, verdict
 from ..models.values import canonical
 from ..signatures import LIST_OR_NIL, Signature, Signatures
+from ..ties import allows_for_ties
 from ..unread_writes import unread_writes
 from ..verdict import Verdict
 
@@ -32,6 +33,7 @@ class _TotalQueue:
     def signatures(self, history: History) -> Signatures:
         return {"enqueue": Signature(), "dequeue": Signature(), "drain": Signature(output=LIST_OR_NIL)}
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
         for operation in history.operations:

@@ -19,6 +19,7 @@ from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, non_list_outputs, verdict
 from ..models.values import canonical
 from ..signatures import LIST_OR_NIL, Signature, Signatures
+from ..ties import allows_for_ties
 from ..unread_writes import unread_writes
 from ..verdict import Verdict
 
@@ -64,6 +65,7 @@ class _SetFull:
     def signatures(self, history: History) -> Signatures:
         return SIGNATURES
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
         for operation in history.operations:

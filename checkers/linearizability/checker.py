@@ -454,7 +454,7 @@ class _Linearizable(Struct, frozen=True):
         remaining = budget
         # In a coarse history, events with equal timestamps (*ties*) have no known order. `unsettled` are the keys on
         # which the search for a linearizable order of the ties gave up.
-        if has_ties := history.coarse and self.engine is None:
+        if history.coarse:
             from .ties import resolve_ties
 
             deadline = Deadline(budget)
@@ -489,7 +489,7 @@ class _Linearizable(Struct, frozen=True):
             )
             # Rename the anomaly if a value that was never written to its key belongs to another key.
             evidence = [with_other_keys(each, history) for each in evidence[:MAX_COUNTEREXAMPLES]]
-            if has_ties:
+            if history.coarse:
                 clock = Deadline(budget).share(MIN_EXPLAIN_SECONDS)
                 evidence = [with_responses_at_ties(self.model, recorded.operations, each, clock) for each in evidence]
             yield replace(verdict, reason=_summary(verdicts, evidence)[1], evidence=tuple(evidence))

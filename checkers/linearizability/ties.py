@@ -1,37 +1,25 @@
-"""Handles timestamps so coarse that a client can return and call again at the same time.
+"""Searches for an order of the events with equal timestamps in which the history is linearizable.
 
-A *tie* is a group of events with equal timestamps. Within a tie, different clients may have acted in any order, but
-each client's own operations are ordered. No single event order expresses this, so this module searches for one in which
-the history is linearizable. It wraps the model, so that a client's next operation is legal only after its previous one.
-
-For example, A's `write 1` returns at time 5, and B calls `read → null` at time 5. The read looks stale if the return is
-listed first, but is legal if the call is. A *position* is an event's index in that list.
+../ties.py defines the terms. This module lets the operations of each tie overlap, and wraps the model, so that a
+client's next operation is legal only after its previous one.
 """
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import replace
-from itertools import groupby
 from math import inf
-from typing import Final, TypeAlias, cast
-
-from msgspec.structs import replace as with_fields
+from typing import cast
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget
 from ..models.model import Model, State, Step
+from ..ties import Event, Tie, consecutive_rows, find_ties, overlapped, with_reordered_ties
 from ..verdict import Validity
 from .engines.choose import decide
 from .engines.engine import EngineResult
 from .prepare import relevant
 from .remaining_budget import Deadline
-
-Event: TypeAlias = tuple[int, int, bool, int]
-"""(position, timestamp, is a return, index of the operation within its object)."""
-_TIMESTAMP: Final = 1
-_IS_RETURN: Final = 2
-_OPERATION: Final = 3
 
 
 def resolve_ties(model: Model, history: History, budget: Budget) -> tuple[History, Sequence[Value]]:
@@ -43,7 +31,7 @@ def resolve_ties(model: Model, history: History, budget: Budget) -> tuple[Histor
     moved: dict[int, Operation] = {}
     undecided: list[Value] = []
     for key, operations in objects.items():
-        ties = [tie for tie in _ties(operations) if _orders_clients(operations, tie)]
+        ties = find_ties(operations)
         if ties:
             reordered = _linearizable_reordering(model, operations, ties, clock)
             if reordered is None:
@@ -59,16 +47,14 @@ def overlap_ties(model: Model, operations: Sequence[Operation]) -> tuple[Sequenc
 
     Also return a mapping from an operation's index to that of its client's previous operation in the same tie.
     """
-    ties = [tie for tie in _ties(operations) if _orders_clients(operations, tie)]
-    calls_first = [(tie, sorted(tie, key=lambda event: event[_IS_RETURN])) for tie in ties]
-
+    ties = find_ties(operations)
     indexes = {operation.index for operation in relevant(model, operations)}
     previous: dict[int, int] = {}
     for tie in ties:
-        relevant_events = [event for event in tie if operations[event[_OPERATION]].index in indexes]
-        for earlier, later in _consecutive_pairs(operations, relevant_events):
+        relevant_events = [event for event in tie if operations[event.row].index in indexes]
+        for earlier, later in consecutive_rows(relevant_events):
             previous[operations[later].index] = operations[earlier].index
-    return _with_new_positions(operations, calls_first), previous
+    return with_reordered_ties(operations, map(overlapped, ties)), previous
 
 
 def with_client_order(model: Model, before: Mapping[int, int]) -> Model:
@@ -100,7 +86,7 @@ def with_client_order(model: Model, before: Mapping[int, int]) -> Model:
 
 
 def _linearizable_reordering(
-    model: Model, operations: Sequence[Operation], ties: Sequence[Sequence[Event]], clock: Deadline
+    model: Model, operations: Sequence[Operation], ties: Sequence[Tie], clock: Deadline
 ) -> Sequence[Operation] | None:
     """Return the operations with their ties in a linearizable order if one exists. Return None if undecided."""
 
@@ -119,56 +105,22 @@ def _linearizable_reordering(
     if result.validity is not Validity.VALID:
         return None if result.validity is Validity.UNKNOWN else operations
     ranks = {index: rank for rank, index in enumerate(result.order)}
-    return _with_new_positions(operations, [(tie, _order_tie(operations, tie, ranks)) for tie in ties])
+    return with_reordered_ties(operations, [_order_tie(operations, tie, ranks) for tie in ties])
 
 
-def _ties(operations: Sequence[Operation]) -> Iterator[list[Event]]:
-    """Yield the events in order, grouped by timestamp."""
-    events = [(each.call, each.invoked, False, i) for i, each in enumerate(operations)]
-    events += [
-        (each.return_, each.completed or 0, True, i) for i, each in enumerate(operations) if each.return_ is not None
-    ]
-    for _, tied in groupby(sorted(events), key=lambda event: event[_TIMESTAMP]):
-        yield list(tied)
-
-
-def _orders_clients(operations: Sequence[Operation], tie: Iterable[Event]) -> bool:
-    """Return whether the tie puts one client's return before another's call. Their other calls may use other keys."""
-    returned: set[int] = set()
-    for _, _, is_return, i in tie:
-        if is_return:
-            returned.add(operations[i].process)
-        elif returned - {operations[i].process}:
-            return True
-    return False
-
-
-def _consecutive_pairs(operations: Sequence[Operation], tie: Iterable[Event]) -> list[tuple[int, int]]:
-    """Return the pairs (i, j) of list indices where a client returned from i and called j within the tie."""
-    returned: dict[int, int] = {}
-    pairs: list[tuple[int, int]] = []
-    for _, _, is_return, i in tie:
-        process = operations[i].process
-        if is_return:
-            returned[process] = i
-        elif process in returned:
-            pairs.append((returned.pop(process), i))
-    return pairs
-
-
-def _order_tie(operations: Sequence[Operation], tie: Sequence[Event], ranks: Mapping[int, int]) -> list[Event]:
+def _order_tie(operations: Sequence[Operation], tie: Tie, ranks: Mapping[int, int]) -> Tie:
     """Order a tie's events to fit a linearization. `ranks` maps each operation's index to its rank in it.
 
     A client that calls again does so as soon as its previous operations are linearized. All other calls come first, and
     all other returns last.
     """
-    last_call = {operations[event[_OPERATION]].process: event for event in tie if not event[_IS_RETURN]}
+    last_call = {event.process: event for event in tie if not event.is_return}
     reached: dict[int, float] = {}  # Each client's highest rank so far. `sorted` calls `rank_of` in list order.
 
     def rank_of(event: Event) -> float:
-        operation = operations[event[_OPERATION]]
+        operation = operations[event.row]
         process = operation.process
-        if event[_IS_RETURN]:
+        if event.is_return:
             has_later_call = process in last_call and event < last_call[process]
             if not has_later_call:
                 return inf
@@ -176,15 +128,3 @@ def _order_tie(operations: Sequence[Operation], tie: Sequence[Event], ranks: Map
         return reached.get(process, -1)
 
     return sorted(tie, key=rank_of)
-
-
-def _with_new_positions(
-    operations: Sequence[Operation], ties: Iterable[tuple[Sequence[Event], Sequence[Event]]]
-) -> Sequence[Operation]:
-    """Return the operations with each tie's positions reassigned. `ties` has (original order, new order) pairs."""
-    reordered = list(operations)
-    for tie, order in ties:
-        for (position, *_), (_, _, is_return, i) in zip(tie, order, strict=True):
-            change = {"return_": position} if is_return else {"call": position}
-            reordered[i] = with_fields(reordered[i], **change)
-    return reordered

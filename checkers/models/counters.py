@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from splitbrain.errors import OperationError
 from splitbrain.histories.operation import Operation
 
+from ..responses import with_null_as_zero
 from .bytecode import CompiledStep, Instruction, Opcode
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import renamed
@@ -29,7 +30,7 @@ def counter(initial: int = 0) -> Model:
         observes=observes,
         blind=blind,
         anomaly=anomaly,
-        adapt=lambda model, history: Adapted(model, renamed(history, {"get": "read"})),
+        adapt=lambda model, history: Adapted(model, with_null_as_zero(renamed(history, {"get": "read"}))),
         others=frozenset({"get"}),
         summary="initially 0; add an integer; inc and decr by an integer or by 1; read → the sum",
     )

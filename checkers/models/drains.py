@@ -51,7 +51,7 @@ def as_dequeues(model: Model, history: History) -> Adapted:
     turns: dict[int, Turn] = {}
     for operation in history.operations:
         parts = [operation] if operation.f != "drain" else list(_dequeues_of(operation, numbers, leftover_count))
-        is_uninterrupted = operation.return_ == operation.call + 1
+        is_uninterrupted = operation.return_ == operation.call + 1 and not history.coarse  # Ties may be reordered.
         if len(parts) > 1 and operation.outcome == "ok" and not is_uninterrupted:
             turns |= {part.index: Turn(operation.index, offset) for offset, part in enumerate(parts, 1)}
         for offset, part in enumerate(parts):

@@ -24,21 +24,26 @@ AMBIGUOUS_NAMES_REASON = (
 
 
 def by_name(model: Model, history: History) -> Adapted:
-    """Use the operation values as keys, if the history has no keys and the values look like lock names."""
+    """Adapt the history, interpreting values as lock names where they look like names."""
+    return Adapted(model, *with_names_as_keys(history, model.name))
+
+
+def with_names_as_keys(history: History, model_name: str) -> tuple[History, tuple[str, ...]]:
+    """Use the operation values as keys, if the history has none and they look like lock names. Also return notes."""
     history, notes = with_rejections_failed(history)
     if any(operation.key is not None for operation in history.operations):
-        return Adapted(model, history, notes)
+        return history, notes
     named = list(_keyed_by_value(history.operations))
     if not are_names(named):
-        return Adapted(model, history, notes)
+        return history, notes
     count = len({canonical(each.key) for each in named})
     if count > 1:
-        notes = (*notes, NOTE.format(count, model.name))
+        notes = (*notes, NOTE.format(count, model_name))
     history = history.with_operations(named)
     if _may_name_holders(history):
         # With `unjudged` set, the history can still fail, but cannot be reported as valid.
-        history = history.with_source(unjudged=AMBIGUOUS_NAMES_REASON.format(model.name))
-    return Adapted(model, history, notes)
+        history = history.with_source(unjudged=AMBIGUOUS_NAMES_REASON.format(model_name))
+    return history, notes
 
 
 def single(model: Model, history: History) -> Adapted:

@@ -92,8 +92,7 @@ def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
         if reading and model.name == "kv" and reading.fields.get("found"):  # "" does not mean missing here.
             return by_name("kv:null")
         is_counter = model.name == "rmw-register" and functions(history) <= COUNTER_OPS | READS | {"add"}
-        starts_at_zero = is_counter and not any(None in outputs_of(history, f) for f in READS)
-        return by_name("rmw-register:0") if starts_at_zero else model
+        return by_name("rmw-register:0") if is_counter else model
     from .initial_values import model_with_initial_values  # Few histories have initial values.
 
     try:
@@ -136,14 +135,27 @@ def kv(history: History) -> bool:
 
 
 def versioned(history: History) -> bool:
-    """Return whether all put inputs and get results are [value, version] pairs, and no result equals an input."""
+    """Return whether the history has versions, and is not a plain store whose values happen to be pairs.
+
+    A plain store returns the pairs that were put. A versioned one returns the next version, which equals another input
+    only if a value repeats: `put [7, 0]`, `get → [7, 1]`, `put [7, 1]`.
+    """
+    if not may_have_versions(history):
+        return False
+    outputs: Set[Any] = outputs_of(history, "get")
+    puts: Set[Any] = inputs(history, {"put"})
+    has_next_versions = all(version == 0 or (value, version - 1) in puts for value, version in outputs)
+    return outputs.isdisjoint(puts) or (has_next_versions and not outputs <= puts)
+
+
+def may_have_versions(history: History) -> bool:
+    """Return whether all put inputs and get results have the form [value, version]."""
     columns = history.columns
     puts = _name_ids(columns.values, columns.f, {"put"})
     rows = zip(columns.f, columns.input, strict=True)
     if not puts or not all(_has_version(columns.values[input_id]) for f, input_id in rows if f in puts):
         return False
-    outputs = outputs_of(history, "get")
-    return all(map(_has_version, outputs)) and not outputs & inputs(history, {"put"})
+    return all(map(_has_version, outputs_of(history, "get")))
 
 
 def tagged(history: History) -> bool:

@@ -4,11 +4,14 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
+from ..responses import with_null_as_zero
 from . import registers
 from .counters import change
-from .model import Model, Step
+from .model import Adapted, Model, Step
+from .operation_names import functions
 from .values import same
 
 _SUMS: Final = frozenset({"add", "inc", "decr", "fetch-add"})
@@ -23,10 +26,17 @@ def rmw_register(initial: Value = None) -> Model:
         step=step,
         is_read=registers.is_read,
         is_reset=lambda operation: operation.f == "write",
-        adapt=registers.adapt,  # Translates `get`, `put` and `delete` to reads and writes before the check.
+        adapt=adapt,
         summary="a cas-register and a counter in one; exchange, compare-exchange and fetch-add → the previous value",
         others=frozenset({*registers.NAMES, "delete"}),  # The additional operation names that `adapt` accepts.
     )
+
+
+def adapt(model: Model, history: History) -> Adapted:
+    """Translate operation names as for a register. If it is used only as a counter from 0, null means 0."""
+    history = registers.adapt(model, history).history
+    is_counter = same(model.initial, 0) and functions(history) <= _SUMS | {"read"}
+    return Adapted(model, with_null_as_zero(history) if is_counter else history)
 
 
 def step(state: Value, operation: Operation) -> tuple[Step, ...]:

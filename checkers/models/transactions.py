@@ -22,7 +22,7 @@ def transactions(initial: Value = "") -> Model:
 
     - `multi_get` takes keys and returns their values.
     - `multi_put` takes (key, value) pairs.
-    - `swap` takes two keys and returns their new values.
+    - `swap` takes two keys and returns their new values, or nothing.
     """
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
@@ -34,7 +34,8 @@ def transactions(initial: Value = "") -> Model:
         if operation.f == "multi_get":
             return ((values, state),)
         exchanged = values[::-1]
-        return ((exchanged, _state({**contents, **dict(zip(keys(operation), exchanged, strict=True))})),)
+        following = _state({**contents, **dict(zip(keys(operation), exchanged, strict=True))})
+        return (exchanged, following), (None, following)
 
     def _state(contents: dict[Value, Value]) -> State:
         # Sort the keys and omit initial values, so that equivalent states compare equal.
@@ -69,7 +70,7 @@ def program(operation: Operation) -> Sequence[Instruction]:
         return [Instruction(Opcode.PUT, *pair) for pair in pairs(operation)]
     named = keys(operation)
     swapped = [Instruction(Opcode.SWAP, named[0], None, named[1])] if operation.f == "swap" else []
-    if operation.outcome != "ok":
+    if operation.outcome != "ok" or (swapped and operation.output is None):
         return swapped
     output = operation.output
     if not isinstance(output, tuple) or len(output) != len(named):

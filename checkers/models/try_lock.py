@@ -5,6 +5,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.histories.fencing_tokens import tokens_start_at_zero
 from splitbrain.histories.formats.vocabulary import LOCK_HELD_TOKENS, known_meaning, normalize_name
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -18,7 +19,10 @@ _TAKEN: Final = LOCK_HELD_TOKENS | {"unavailable", "no", "n", "false"}
 def with_rejections_failed(history: History) -> tuple[History, tuple[str, ...]]:
     """Mark rejected acquires and releases as failed. Return the history, and notes on any guesses."""
     operations = history.operations
-    rejections, notes = _rejections({_typed(each.output) for each in operations if _is_ok(each, "acquire")})
+    results = {_typed(each.output) for each in operations if _is_ok(each, "acquire")}
+    if _typed(0) in results and tokens_start_at_zero(operations, {}):
+        results.remove(_typed(0))
+    rejections, notes = _rejections(results)
 
     def is_rejected(operation: Operation) -> bool:
         if _is_ok(operation, "acquire"):

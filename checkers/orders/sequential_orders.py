@@ -36,12 +36,13 @@ def is_sequential(model: Model, operations: Iterable[Operation], order: Sequence
     required = {index for index, operation in by_index.items() if operation.outcome == "ok"}
     if len(set(order)) != len(order) or not required <= set(order) <= by_index.keys():
         return False
-    last_index: dict[int, int] = {}
+    ranks = {index: rank for rank, index in enumerate(by_index)}  # The parts of a drain have indexes out of call order.
+    last_rank: dict[int, int] = {}
     states: dict[Value, tuple[State, ...]] = {}
     for index in order:
         operation = by_index[index]
-        if index > last_index.get(operation.process, -1):
-            last_index[operation.process] = index
+        if ranks[index] > last_rank.get(operation.process, -1):
+            last_rank[operation.process] = ranks[index]
         elif operation.outcome == "ok":  # Only an operation with an unknown outcome may take effect late.
             return False
         key = model.partition(operation)

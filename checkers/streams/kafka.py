@@ -20,6 +20,7 @@ from ..checker import Budget, Checker
 from ..findings import Doubt, ValueAnomaly, verdict
 from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
+from ..ties import allows_for_ties
 from ..unread_writes import unread_writes
 from ..verdict import Verdict
 from .log_rules import (
@@ -70,6 +71,7 @@ class _Kafka:
     def signatures(self, history: History) -> Signatures:
         return SIGNATURES
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         malformed = filter(_is_malformed, history)
         anomalies = [ValueAnomaly("malformed answer", operation.output, (operation,)) for operation in malformed]

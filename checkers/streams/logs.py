@@ -17,6 +17,7 @@ from splitbrain.histories.operation import Operation, Value
 from ..checker import Budget, Checker
 from ..findings import verdict
 from ..signatures import INTEGER, INTEGER_OR_NIL, Shape, Signature, Signatures
+from ..ties import allows_for_ties
 from ..unread_writes import unread_writes
 from ..verdict import Verdict
 from .log_rules import COMPLETE_POLL_RULES, Rule, inconclusive_reason, is_successful_poll, unpolled_sends
@@ -38,6 +39,7 @@ class _Log:
     def signatures(self, history: History) -> Signatures:
         return SIGNATURES
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         return check_logs(self.name, history, history.operations, COMPLETE_POLL_RULES)
 

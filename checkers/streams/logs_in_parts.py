@@ -17,6 +17,7 @@ from splitbrain.histories.operation import Operation, Value
 from ..checker import Budget, Checker
 from ..models.values import format_model_value
 from ..signatures import Shape, Signature, Signatures
+from ..ties import allows_for_ties
 from ..verdict import Verdict
 from .log_rules import PARTIAL_POLL_RULES
 from .logs import SIGNATURES, Entries, check_logs
@@ -38,6 +39,7 @@ class _LogInParts:
         }
         return SIGNATURES | {f: multi_log_signatures[f] for f in multi_log_functions & multi_log_signatures.keys()}
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         operations = (part for operation in history for part in split_by_log(operation))
         return check_logs(self.name, history, operations, PARTIAL_POLL_RULES)

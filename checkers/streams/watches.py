@@ -26,6 +26,7 @@ from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
 from ..models.values import format_model_value
 from ..signatures import INTEGER, INTEGER_OR_NIL, Shape, Signature, Signatures
+from ..ties import allows_for_ties
 from ..unread_writes import unread_writes
 from ..verdict import Verdict
 from . import jepsen_watches
@@ -62,6 +63,7 @@ class _Watches:
     def signatures(self, history: History) -> Signatures:
         return jepsen_watches.SIGNATURES if jepsen_watches.is_jepsen_format(history.operations) else SIGNATURES
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         is_jepsen = jepsen_watches.is_jepsen_format(history.operations)
         check_streams = jepsen_watches.check if is_jepsen else _check_streams

@@ -26,6 +26,7 @@ from ..findings import Doubt, ValueAnomaly, verdict
 from ..models.transaction_responses import unrequested_step
 from ..models.values import canonical
 from ..signatures import Shape, Signature, Signatures
+from ..ties import allows_for_ties
 from ..verdict import Validity, Verdict
 from .analysis import IsolationAnalysis
 from .checker import isolation
@@ -50,6 +51,7 @@ class _ReadCommitted:
     def signatures(self, history: History) -> Signatures:
         return {"txn": Signature(REQUEST, RESPONSE, mismatch=unrequested_step)}
 
+    @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         transactions = [operation for operation in history.operations if operation.f == "txn"]
         plain = history.with_operations(map(_without_abort, transactions))

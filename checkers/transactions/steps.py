@@ -38,6 +38,7 @@ from splitbrain.histories.transactions.step_lists import QUERIES, STEPS, are_ste
 
 from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
+from ..ties import overlapping_positions
 from .limits import until_spent
 
 if TYPE_CHECKING:
@@ -110,7 +111,7 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
 
     # Register all transactions, and then add their steps. With `coarse` times, equal timestamps are concurrent.
     assembly = Assembly(reader.registers)
-    calls, returns = _positions_by_time(columns) if history.coarse else (columns.call, columns.return_)
+    calls, returns = overlapping_positions(columns) if history.coarse else (columns.call, columns.return_)
     for row in rows:
         t = assembly.begin(columns.process[row], calls[row])
         assembly.end(t, columns.outcome[row], returns[row])
@@ -177,16 +178,6 @@ def history_with(transactions: Transactions, steps_of: Callable[[int], Any]) -> 
         )
 
     return History().with_operations(map(operation, range(len(transactions))))
-
-
-def _positions_by_time(columns: Columns) -> tuple[list[int], list[int]]:
-    """Renumber calls and returns by timestamp. On a tie, calls come first, so the operations are concurrent."""
-    events = [(time, 0, row) for row, time in enumerate(columns.invoked)]
-    events += [(time, 1, row) for row, time in enumerate(columns.completed) if columns.return_[row] != NEVER]
-    positions = [NEVER] * len(columns), [NEVER] * len(columns)
-    for position, (_, kind, row) in enumerate(sorted(events)):
-        positions[kind][row] = position
-    return positions
 
 
 def _in_response_order(assembly: "Assembly") -> list[int]:

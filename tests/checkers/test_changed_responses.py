@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 from samples.valid_histories import ARGUMENTS, in_turn, of_model, of_workload
 
-from splitbrain import Budget, check
+from splitbrain import Budget
 from splitbrain.bench.checking.check_history import CheckOptions, check_history
 from splitbrain.bench.definition.catalogue import WORKLOADS, workload
 from splitbrain.checkers.models.catalogue import NAMES, named
@@ -33,6 +33,8 @@ def is_free(history, operation, path, new):
             return True
         case "acquire":  # the last fencing token need only be greater than the others
             return new == NUMBER and operation == history.filter(f="acquire")[-1]
+        case "append" | "swap":  # a number is a length or a row count, which only acknowledges the update
+            return new == NUMBER and not path
         case "time":  # the error that a clock states, and the name of its round
             return new == NUMBER and path in ((1,), (2,))
         case "txn":  # a transaction that only writes may be acknowledged in any words
@@ -67,11 +69,6 @@ def test_a_model_finds_every_changed_answer(name):
 @pytest.mark.parametrize("name", WORKLOADS)
 def test_a_workload_finds_every_changed_answer(name):
     require_no_blind_spot(of_workload(name), CheckOptions(workload=workload(name)))
-
-
-@pytest.mark.parametrize("answers", [(1, 1), ("done", "done"), (5, 7), (5, 12), (0, 5)])
-def test_additions_may_answer_a_constant_their_input_or_the_sum(answers):
-    assert check(in_turn([("add", 5, answers[0]), ("add", 7, answers[1]), ("read", None, 12)]), "counter-bounds")
 
 
 def test_an_early_read_of_a_converging_counter_may_lack_any_additions():

@@ -3,7 +3,7 @@
 The first rule that applies returns the possible meanings (see `field_mapping.MEANINGS`), most likely first. If there
 are several, they are reported as an ambiguity.
 
-`value` keeps the response, so the checker reports it. `null`, `0` and `[]` replace it with an empty object's value, and
+`value` keeps the response, so the checker reports it. `null` and `[]` replace it with an empty object's value, and
 `info` makes the read indeterminate. `response.known` is the token's usual meaning, or None.
 """
 
@@ -15,7 +15,7 @@ from operator import countOf
 from typing import Any, Final
 
 from ...field_mapping import ALL
-from ..vocabulary import COUNTER_OPS, FAILURE, MUTATING_OPS, READ_OPS, UNSPECIFIC, is_blank, parts_of, stems
+from ..vocabulary import FAILURE, MUTATING_OPS, READ_OPS, UNSPECIFIC, is_blank, parts_of, stems
 from .errors import definite_meanings
 from .hints import is_negative, types
 from .response_index import DistinctResponse, ResponseIndex
@@ -50,12 +50,8 @@ class _ReadResponse(DistinctResponse):
 
     @cached_property
     def empty_value(self) -> str:
-        """An object's value before its first update: `[]` for a set, 0 for a counter, and otherwise null."""
-        index = self.index
-        if "add" in index.kinds and index.has_lists:
-            return "[]"
-        only_counts = index.has_counter and index.kinds <= COUNTER_OPS | READ_OPS | {"add"}
-        return "0" if only_counts and (index.kinds & COUNTER_OPS or int in types(index.read_responses)) else "null"
+        """An object's value before its first update: `[]` for a set, and otherwise null."""
+        return "[]" if "add" in self.index.kinds and self.index.has_lists else "null"
 
     @property
     def absent_meaning(self) -> str:
@@ -89,7 +85,7 @@ OPAQUE_RULES: Final = (_error_instead_of_any_value,)
 
 
 def _null_is_empty(response: _ReadResponse) -> Meanings:
-    """`read → null` is 0 for a counter, and `[]` for a set."""
+    """`read → null` is `[]` for a set."""
     if response.value is not None:
         return None
     return ["value" if response.empty_value == "null" else response.empty_value]

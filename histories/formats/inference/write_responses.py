@@ -14,6 +14,7 @@ from functools import cached_property
 from itertools import islice
 from typing import Any, Final
 
+from ...fencing_tokens import tokens_start_at_zero
 from ...field_mapping import ECHO
 from ..vocabulary import CONDITIONAL, MUTATING_OPS, REFUSABLE, UNMET, is_blank
 from .hints import is_negative, means_lock_held, types
@@ -147,6 +148,13 @@ def _error_number(response: _UpdateResponse) -> Meanings:
     return ["fail", "value"] if response.value and response.index.has_codes(response.f) else None
 
 
+def _first_fencing_token(response: _UpdateResponse) -> Meanings:
+    """`acquire → 0` beside `acquire → 1` is no rejection if its client then releases the lock."""
+    if response.kind != "acquire" or response.numbers != {0, 1}:
+        return None
+    return ["value"] if tokens_start_at_zero(response.index.columns.operations(), response.index.names) else None
+
+
 def _first_version(response: _UpdateResponse) -> Meanings:
     """`create → 1` is the first version if other writes return 2 or false. With `put-if [1, …]`, it may be."""
     index = response.index
@@ -204,6 +212,7 @@ def _zero_for_success_or_refusal(response: _UpdateResponse) -> Meanings:
 NUMBER_RULES: Final = (
     _sum_of_a_counter,
     _error_number,
+    _first_fencing_token,
     _first_version,
     _version_zero,
     _zero_alone,

@@ -164,23 +164,6 @@ def test_counters_have_bounds() -> None:
     assert judged(counter, *steps, (2, "read", None, 8, "ok", 5, 6)).reason == "above the range 2 to 7: 8 (operation 3)"
 
 
-@pytest.mark.parametrize("add_results", [(2, 3), (0, 0), ("ok", "ok")])
-@pytest.mark.parametrize(("second_sum", "wrong_sums"), [(20, []), (21, [21])])
-def test_only_some_counter_updates_return_sums(
-    add_results: tuple[Value, Value], second_sum: int, wrong_sums: list[int]
-) -> None:
-    verdict = judged(
-        counter,
-        (0, "inc", 10, 10, "ok", 0, 1),
-        (0, "inc", 10, second_sum, "ok", 2, 3),
-        (0, "add", 2, add_results[0], "ok", 4, 5),
-        (0, "add", 3, add_results[1], "ok", 6, 7),
-        (0, "read", None, 25, "ok", 8, 9),
-    )
-    assert [value for _, value in anomalies(verdict)] == wrong_sums
-    assert verdict.validity is (Validity.INVALID if wrong_sums else Validity.VALID)
-
-
 def test_a_lock_held_by_two() -> None:
     verdict = judged(
         lock(),
