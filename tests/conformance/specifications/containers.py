@@ -64,6 +64,7 @@ QUEUE = Specification("queue", (), container, one_of(_QUEUE_INPUTS), (("drain", 
 PEEKED_QUEUE = QUEUE.variant(
     "peeked-queue", draw=one_of(_QUEUE_INPUTS | {"peek": no_input}), final=(("dequeue", None),)
 )
+DRAINED_QUEUE = QUEUE.variant("drained-queue", draw=one_of(_QUEUE_INPUTS | {"drain": no_input}))
 UNORDERED_QUEUE = QUEUE.variant("unordered-queue", apply=_sorted_container(lambda element: repr(element)[::-1]))
 
 _STACK_INPUTS = {"push": new_value, "pop": no_input, "peek": no_input}

@@ -1,0 +1,93 @@
+"""No target breaks a law. A failure names its target, profile and seed, with which sweep.py reproduces it.
+
+The samples take every nth pair of a target and a profile. Each n is coprime to the number of profiles.
+"""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from . import laws
+from .recorder import LONG_PROFILES, PROFILES, SAMPLED_PROFILE
+from .sweep import checks
+from .targets import TARGETS
+
+pytestmark = pytest.mark.slow
+
+MIN_VALID_SHARE = 0.95
+
+
+def full(*arguments):
+    return pytest.param(*arguments, marks=pytest.mark.long)
+
+
+def assert_laws_hold(results):
+    results = list(results)
+    broken = [str(check) for check in results if check.is_broken]
+    assert results
+    assert not broken, "\n".join(broken[:5])
+
+
+def assert_mostly_valid(results):
+    verdicts = [check.verdict for check in results if check.should_be_valid]
+    assert verdicts.count("valid") >= MIN_VALID_SHARE * len(verdicts) > 0
+
+
+def test_correct_histories_are_valid():
+    results = list(checks([0], laws=[laws.correct_history]))
+    assert_laws_hold(results)
+    assert_mostly_valid(results)
+    accepted = {check.example.target.name for check in results if check.verdict == "valid"}
+    assert accepted == {target.name for target in TARGETS}
+
+
+def test_a_timeout_never_hides_a_lost_write_of_a_session():
+    profiles = [profile for profile in PROFILES if profile.reuses_processes]
+    assert_laws_hold(checks([0, 1], profiles, [laws.own_write_lost_after_timeout]))
+
+
+def test_a_sample_obeys_all_laws():
+    assert_laws_hold(checks([1], every=5))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(2, 14))
+def test_all_targets_and_profiles_obey_all_laws(seed):
+    results = list(checks([seed]))
+    assert_laws_hold(results)
+    assert_mostly_valid(results)
+
+
+@pytest.mark.parametrize(("seed", "every"), [(0, 13), *(full(seed, 1) for seed in range(1, 5))])
+def test_long_histories_obey_the_laws(seed, every):
+    results = list(checks([seed], LONG_PROFILES, every=every))
+    assert_laws_hold(results)
+
+
+@pytest.mark.parametrize("pattern", ["^model:register/", full("^model:(cas-register|kv|counter|lock|set-full)")])
+def test_files_that_are_read_by_sampling_obey_the_laws(pattern):
+    results = list(checks([0, 1], [SAMPLED_PROFILE], pattern=pattern))
+    assert_laws_hold(results)
+    assert_mostly_valid(results)
+
+
+@pytest.mark.parametrize("every", [29, full(1)])
+def test_verdicts_do_not_depend_on_native_code(every):
+    native = [check.title for check in checks([14], every=every)]
+    assert sweep_without_native_code("--first=14", f"--every={every}") == native
+
+
+@pytest.mark.long
+def test_long_histories_obey_the_laws_without_native_code():
+    assert sweep_without_native_code("--first=14", "--long")
+
+
+def sweep_without_native_code(*arguments):
+    command = [sys.executable, "-m", "conformance.sweep", "--list", *arguments]
+    environment = os.environ | {"SPLITBRAIN_KERNEL": "python"}
+    done = subprocess.run(command, cwd=Path(__file__).parents[1], env=environment, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout.splitlines()
