@@ -52,6 +52,7 @@ ORDERS = {
             "actions",
             "traceback_lines",
             "file_limit",
+            "file_usage",
             "permission_hints",
             "logged_tracebacks",
             "crash",

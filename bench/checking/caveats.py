@@ -16,7 +16,9 @@ from splitbrain.systems.groups import reports_roles
 from splitbrain.systems.stores.adapter import StoreAdapter
 
 from ..definition.catalogue import bundled
+from .bypassed_faults import bypass_caveats
 from .missed_faults import missed_faults
+from .refused_moves import refused_move_caveats
 from .responses.ambiguities import discarded_acknowledgement_caveat
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import unread_keys
@@ -38,6 +40,8 @@ def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ..
         *(Caveat(code, text) for code, text in texts.items() if text),
         *(Caveat("unverified-writes", text) for text in caveats_in(verdicts)[:1]),
         *missed_faults(run),
+        *bypass_caveats(run),
+        *refused_move_caveats(run.finished),
         *run.finished.runtime.caveats,
     )
 

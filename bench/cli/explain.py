@@ -24,6 +24,7 @@ from splitbrain.reports.events.schema import Trace
 from splitbrain.reports.formatting.labels import display_facts, group_name, verdict_name
 from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.model.record import EXACT_REPLAY, NO_PROMISE, RunRecord
+from splitbrain.reports.model.setup_codes import REFUSED_MOVE
 from splitbrain.reports.terminal.event_table import conclusion_lines
 from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.terminal.verbose import (
@@ -308,7 +309,8 @@ def _without_violation(path: Path, record: RunRecord, *, lists_events: bool) -> 
         hint = " Pass --all to list the run's events." if record.event_log and not lists_events else ""
         yield Line(f"No violation was found.{hint}")
         return
-    yield Line("No violation was found, but the run does not pass. The verdict line above states the reason.")
+    outcome = "confirmed" if record.reason_code == REFUSED_MOVE else "found"
+    yield Line(f"No violation was {outcome}, but the run does not pass. The verdict line above states the reason.")
     if record.tested is not None:
         yield Line(f"Tested: {pluralize(record.tested.succeeded, 'successful operation')}, {record.tested.phrase}")
         if record.effects:

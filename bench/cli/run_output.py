@@ -13,6 +13,7 @@ from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.text import sanitize_text
 from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.record import RunRecord
+from splitbrain.reports.model.setup_codes import SETUP_CODES
 from splitbrain.reports.terminal import brief as digest
 from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.terminal.verbose import details, headline
@@ -185,7 +186,10 @@ def failure_notice(seed: int, found_by: Sequence[str]) -> str:
 
 def advice_lines(record: RunRecord, directory: Path | None) -> list[Line]:
     """Return the next step after an inconclusive run, unless its verdict has more specific advice."""
-    if record.grade not in ADVICE or record.unserved_majority or "unclear-response" in record.doubts:
+    has_own_advice = (
+        record.unserved_majority or "unclear-response" in record.doubts or record.reason_code in SETUP_CODES
+    )
+    if record.grade not in ADVICE or has_own_advice:
         return []
     if record.grade != "vacuous" or record.faults_begun:
         return [Line(ADVICE[record.grade])]

@@ -20,14 +20,17 @@ from splitbrain.reports.metrics.suspension import stall_before_crash
 from splitbrain.reports.model.failure import IGNORED_PREFIX
 from splitbrain.reports.model.record import NO_PROMISE, Crash, Doubt, Finding, Grade, RunRecord
 from splitbrain.reports.model.server_record import ServerRecord
+from splitbrain.reports.model.setup_codes import SETUP_CODES
 from splitbrain.systems.system import Deployment, System
 
+from ..checking.bypassed_faults import bypass_reason
 from ..checking.caveats import caveats_of, extent_of
 from ..checking.finished_run import FinishedRun
 from ..checking.grades import RuntimeFindings, format_guarantees, grade_of
 from ..checking.inconclusive import InconclusiveReason, inconclusive_reason_of
 from ..checking.live_check import LiveChecker
 from ..checking.missed_faults import missed_faults
+from ..checking.refused_moves import with_refused_moves
 from ..checking.responses.record import with_responses
 from ..checking.run_metrics import RunMetrics
 from ..checking.stages import Verdicts
@@ -53,7 +56,7 @@ def record_of(
     summary = run.summary
 
     # The verdict
-    inconclusive = inconclusive_reason_of(metrics)
+    inconclusive = bypass_reason(metrics) or inconclusive_reason_of(metrics)
     inconclusive_reason = inconclusive.grade_and_reason if inconclusive else None
     runtime_reason = run.runtime.inconclusive_reason
     findings = _counted_findings(metrics, checked)
@@ -76,7 +79,8 @@ def record_of(
         warnings = (runtime_message, *warnings)
 
     # The message
-    sentence = reason if is_decided_by_runtime else _with_details(reason, grade, metrics, live_checker)
+    is_self_contained = is_decided_by_runtime or reason_code in SETUP_CODES
+    sentence = reason if is_self_contained else _with_details(reason, grade, metrics, live_checker)
     caveats = caveats_of(metrics, checked.verdicts) if grade == "valid" else ()
     if not has_failed and grade != "interrupted":
         limits = (caveat.text for caveat in caveats or run.runtime.caveats)
@@ -116,7 +120,8 @@ def record_of(
         notes=_notes(metrics, live_checker) if grade == "valid" else (),
         invariants=_unbroken_invariants(metrics),
     )
-    return with_responses(record, run, checked.verdicts)
+    record = with_responses(record, run, checked.verdicts)
+    return with_refused_moves(record, metrics, checked.verdicts)
 
 
 def with_location(record: RunRecord, fault_count: int) -> RunRecord:

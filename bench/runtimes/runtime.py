@@ -23,6 +23,7 @@ from splitbrain.reports.traffic.observations import FileCall
 from splitbrain.reports.traffic.transfer import Transfer
 
 from .actions import Action, RuntimeEvent
+from .file_usage import FileUsage
 
 
 class RuntimeLog(Struct, frozen=True, kw_only=True):
@@ -98,6 +99,9 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     """The disk events of traced servers, as triggers that could start a fault (nemesis/injection/points.py)."""
     file_operations: tuple[str, ...] = ()
     """The file system calls of traced servers."""
+    files: FileUsage = FileUsage()
+    network_bypass: str = ""
+    """The warning about servers that communicate outside the simulated network, if they do."""
     needs_control_run: bool = False
     """Whether an application failed to serve after a kill during its first start. It may fail without faults too."""
 

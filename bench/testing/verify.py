@@ -14,6 +14,7 @@ from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.model.failure import IGNORED_PREFIX, anomaly_of, failure_of
 from splitbrain.reports.model.record import short_command_label
+from splitbrain.reports.model.setup_codes import SETUP_CODES
 from splitbrain.reports.model.violation import violation_of
 from splitbrain.reports.terminal.brief import counterexample, failure_facts
 from splitbrain.reports.terminal.event_table import WIDTH
@@ -97,7 +98,8 @@ def verify(
         if record.grade == "unknown":
             _note(f"the explicit requests were inconclusive: {record.sentence}")
         return _discarded(result)
-    if record.grade in UNTESTED_GRADES and record.tested and record.tested.succeeded:
+    is_unlucky = record.grade in UNTESTED_GRADES and record.reason_code not in SETUP_CODES
+    if is_unlucky and record.tested and record.tested.succeeded:
         _discarded(result)
         raise inconclusive("; ".join((record.sentence, *record.ignored)))
 
@@ -113,7 +115,7 @@ def verify(
 
 def _passes(result: RunResult) -> bool:
     """Return whether the run counts as a pass. Explicit requests may be too few to be conclusive, which is accepted."""
-    if "unclear-response" in result.record.doubts:
+    if "unclear-response" in result.record.doubts or result.record.reason_code in SETUP_CODES:
         return False
     if result.grade == "inert" and result.plan.stalls and lost_sites(result):
         return True  # Its variants decide.

@@ -73,6 +73,14 @@ class CompatFlags(Struct, frozen=True):
     """Whether a Dockerfile stage passes on its settings even if it is empty, or is named in another letter case."""
     reports_aborts: bool = True
     """Whether a client reports that it aborted a test program. Otherwise the text of the error decides."""
+    separates_file_systems: bool = True
+    """Whether a simulated server's renames and links between its file systems fail without namespaces too."""
+    tracks_file_copies: bool = True
+    """Whether data from `sendfile`, `splice` and `copy_file_range` needs a sync on the simulated disk."""
+    freezes_python_314_startup: bool = True
+    """Whether the clock stays frozen while Python 3.14 and later load their modules, as with earlier versions."""
+    requires_go_lock_count: bool = True
+    """Whether goroutines are suspended only if the runtime's lock count can be checked."""
 
 
 _PLANNER_7: Final = CompatFlags(
@@ -81,6 +89,10 @@ _PLANNER_7: Final = CompatFlags(
     inherits_every_stage=False,
     reports_aborts=False,
     rates_bodies=False,
+    separates_file_systems=False,
+    tracks_file_copies=False,
+    freezes_python_314_startup=False,
+    requires_go_lock_count=False,
 )
 _PLANNER_6: Final = replace(
     _PLANNER_7,

@@ -22,6 +22,7 @@ from splitbrain.reports.metrics.crash_points import RunCoverage, SiteCoverage
 from splitbrain.reports.metrics.search_cost import SearchTotals
 from splitbrain.reports.model.assertions import AssertionCoverage, Share
 from splitbrain.reports.model.run_counts import RunCounts
+from splitbrain.reports.model.setup_codes import SETUP_CODES
 
 from ...exit_codes import INVALID
 from ..execution.row import INCONCLUSIVE, Arcs, ResultRow
@@ -91,7 +92,8 @@ class SignatureBucket:
     @property
     def is_inconclusive(self) -> bool:
         """Whether these runs merely tested too little. A suspected but unproven failure (`is_doubted`) is worse."""
-        return self.examples[0].grade in INCONCLUSIVE and not self.examples[0].is_doubted
+        example = self.examples[0]
+        return example.grade in INCONCLUSIVE and not example.is_doubted and example.reason_code not in SETUP_CODES
 
     @property
     def outcome(self) -> str:

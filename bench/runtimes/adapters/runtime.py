@@ -340,7 +340,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _explain_warm_up(self, error: UsageError) -> None:
         """Add likely causes to an error of the warm-up, in which clients try the servers before any fault."""
         self._diagnostics.note_logged_errors(error)
-        for warning in filter(None, self._untested_servers()):
+        limits = self._backend.describe_unsupported_features({})
+        for warning in filter(None, (*limits, *self._untested_servers())):
             error.add_note(warning)
 
     def findings(self) -> tuple[Finding, ...]:

@@ -99,6 +99,7 @@ class SimulatedBackend(Backend):
         self.mailbox = SimulatedMailbox(self.clock)
         self._file_calls: list[FileCalls] = []
         self._log_times: dict[str, LogTimes] = {}
+        self._network_bypass = ""
         self._keeps_logs = config.logs is not None
         self._log = (config.logs or workspace.path) / "adapter.log"
 
@@ -219,7 +220,8 @@ class SimulatedBackend(Backend):
         origin = self._simulation.now - self.clock.now
         sockets = {name: self._simulation.tracer.other_sockets(number) for name, number in machines.items()}
         groups = self.config.deployment.groups
-        return bypass_warning(sockets) or silence_warning(self.network.contacts, machines, groups, origin, sockets)
+        self._network_bypass = bypass_warning(sockets)
+        return self._network_bypass or silence_warning(self.network.contacts, machines, groups, origin, sockets)
 
     def extend_record(self, record: RuntimeRecord) -> RuntimeRecord:
         """Add the trace, whose hash covers all packets and their times, and warnings about unsimulated features."""
@@ -248,6 +250,7 @@ class SimulatedBackend(Backend):
         facts = (*record.facts, ("addresses", addresses)) if self._capture else record.facts
         if relay.backoff_end:
             facts = (*facts, ("TCP", "retransmits with backoff after a long partition"))
+        record = replace(record, files=simulation.data_flow.usage(origin), network_bypass=self._network_bypass)
         return replace(record, trace=trace, servers=servers, warnings=warnings, facts=facts)
 
     def close(self) -> None:

@@ -10,6 +10,7 @@ Maelstrom nodes also lose data in other faults, such as "kill" and "disk.torn", 
 `simulation.is_legacy` is set to replay runs that were recorded before write-back was simulated.
 """
 
+from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Final
@@ -113,7 +114,8 @@ class TracedDisk:
                 )
             return unsynced.after_kill(family, self._random_fraction)
 
-        losses = cut_power(self.directory, removed, changes, self.naming, choose, now)
+        on_untracked = partial(self._simulation.data_flow.on_flush, self._name, self._simulation.now)
+        losses = cut_power(self.directory, removed, changes, self.naming, choose, now, on_untracked)
         # `what` has details such as "torn: 3 of 40 sectors". The other faults report only which files lost changes.
         return losses if family == "power" else [replace(loss, what="") for loss in losses]
 

@@ -10,6 +10,7 @@ from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import derive
 
 from ..runtime import StoppedProcess
+from .data_flow import REPORT_KINDS
 from .file_calls import FileCalls
 from .simulation import Simulation
 from .tracer import CLOCK_READ_NS, DISK_EVENTS, Slice
@@ -63,6 +64,7 @@ class Machine:
         Each start has a separate seed, so that a fault elsewhere does not change the program's random numbers.
         """
         simulation = self._simulation
+        simulation.data_flow.on_start(self.name)
         if self.lines is not None:
             self.lines.note_start(simulation.now)
         for command in commands:
@@ -157,6 +159,11 @@ class Machine:
         """
         prefix, _, details = query.partition(b"\0")
         kind = prefix.decode()
+        if kind in REPORT_KINDS:
+            self._simulation.data_flow.on_report(self.name, kind, details, self._loop.now())
+            return b""
+        if kind == FILE:
+            self._simulation.data_flow.on_file_call(self.name, details)
         if self.lines is not None and kind.startswith("lines."):
             return self.lines.on_query(kind, details, self._loop.now() + delay)
         if self.lines is not None and kind == FILE:

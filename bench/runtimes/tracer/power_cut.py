@@ -39,11 +39,12 @@ def cut_power(
     naming: SyncScope,
     choose: Callable[[Unsynced], Survivors],
     now: int = 0,
+    on_untracked: Callable[[], None] = lambda: None,
 ) -> list[Loss]:
     """Discard the changes that `choose` does not keep, and return the losses.
 
     `directory` is named after its server, and must not be in use. `removed` holds a hard link to each unlinked file,
-    named by the number of the change that unlinked it.
+    named by the number of the change that unlinked it. `on_untracked` is called if nothing can be discarded.
     """
     root = directory.stat().st_ino
     changes = [_with_root_id(change, root) for change in changes]
@@ -59,6 +60,7 @@ def cut_power(
     # 1. Undo.
     durable = _before_relinks(current, relinks)
     if durable is None:  # Directory entries changed without being recorded. Keep everything, to avoid a false alarm.
+        on_untracked()
         return []
     overwrites = [change for change in changes if isinstance(change, Overwrite)]
     written = {}

@@ -26,10 +26,11 @@ from splitbrain.systems.random_streams import derive
 from ...definition.dates import SEEDED
 from ..permission_hints import remedy
 from .call_log import TracerFiles
+from .data_flow import DataFlow
 from .isolation import has_random_addresses
 from .quotas import quotas
 from .self_test import best_isolation, tracer_unavailable_reason
-from .tracer import Slice, Tracer
+from .tracer import CURRENT_FLAGS, Slice, Tracer
 
 if TYPE_CHECKING:
     from .machine import Machine
@@ -47,7 +48,6 @@ MAX_LISTED_FILES: Final = 3
 MAX_RECORDED_BYTES: Final = 64 << 20
 """The report's limit for transferred data, and separately for written data. Later items are truncated."""
 TRUNCATED_ITEM_BYTES: Final = 256
-_CURRENT_FLAGS: Final = CompatFlags()
 OVERLOADED: Final = "overloaded"
 """The remark with which the native tracer reports an overload, such as a retry storm."""
 _NONDETERMINISM_REMARK: Final = re.compile(r".*(was interrupted by force|which is outside the run)")
@@ -96,7 +96,7 @@ class Simulation:
     suspension_handlers: "SuspensionHandlers"
     """Set before the tracer starts querying at suspension points."""
 
-    def __init__(self, workspace: Path, seed: int, date: str = SEEDED, rules: CompatFlags = _CURRENT_FLAGS) -> None:
+    def __init__(self, workspace: Path, seed: int, date: str = SEEDED, rules: CompatFlags = CURRENT_FLAGS) -> None:
         self.workspace = workspace
         self.seed = seed
         self.is_legacy = not rules.has_faithful_machine
@@ -124,16 +124,12 @@ class Simulation:
         """Additional warnings: each phrase maps to the machines that it applies to."""
         self._remarks: defaultdict[str, set[str]] = defaultdict(set)
         self._bytes_left = {"transfer": MAX_RECORDED_BYTES, "write": MAX_RECORDED_BYTES}
+        self.data_flow = DataFlow(self.names, WORKSPACE)
+        self._rules = rules
         self._log = TracerFiles()
         self._started_ns = time_ns()
 
-        self.tracer = Tracer(
-            workspace,
-            best_isolation(),
-            is_legacy=self.is_legacy,
-            hides_bytecode=rules.hides_bytecode,
-            holds_first_writes=rules.holds_first_writes,
-        )
+        self.tracer = Tracer(workspace, best_isolation(), rules)
         self.loop = self.tracer.loop
         self.timers = VirtualTimers(self.tracer)
         self.step = self.loop.step  # advances the simulation
@@ -150,7 +146,7 @@ class Simulation:
     @property
     def remarks(self) -> list[str]:
         """Warnings about behavior that was not simulated, each naming the machines involved."""
-        return with_subjects(self._remarks)
+        return [*with_subjects(self._remarks), *self.data_flow.remarks]
 
     @property
     def warnings(self) -> list[str]:

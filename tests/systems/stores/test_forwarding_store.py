@@ -105,6 +105,17 @@ def test_peers_that_bypass_the_network_get_a_warning() -> None:
     assert any("tail.sock), which network faults cannot" in each for each in run_store("bypassing").record.warnings)
 
 
+def test_network_faults_that_peers_bypass_get_a_caveat() -> None:
+    record = run_store(
+        "bypassing",
+        schedule=[
+            Fault(unit=0, family="partition", shape="isolate", on="tail1", at="500ms", lasts="500ms"),
+            Fault(unit=1, family="pause", on="tail1", at="1200ms", lasts="50ms"),
+        ],
+    ).record
+    assert "network-bypassed" in [caveat.code for caveat in record.caveats], record.sentence
+
+
 def test_a_server_at_a_fixed_path_is_told_the_fix() -> None:
     with pytest.raises(ContractError, match=r"Unix socket kv\.sock .*\{endpoint\}"):
         run_store("at_fixed_path")

@@ -6,6 +6,7 @@
 #include <linux/seccomp.h>
 #include <sys/personality.h>
 
+#include "calls/observed_reads.hpp"
 #include "calls/table.hpp"
 
 namespace tracer {
@@ -31,6 +32,15 @@ constexpr sock_filter go_poll_rules[] = {
     BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
 };
 
+// Stops at the mappings of calls/observed_reads.hpp.
+constexpr sock_filter private_mapping_rules[] = {
+    BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_mmap, 0, 4),
+    BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, args[3])),
+    BPF_JUMP(BPF_JMP | BPF_JSET, unobserved_mappings, 1, 0),
+    BPF_STMT(BPF_RET, SECCOMP_RET_TRACE),
+    BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+};
+
 inline std::vector<sock_filter> filter() {
     std::vector<sock_filter> rules = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, arch)),
@@ -39,6 +49,7 @@ inline std::vector<sock_filter> filter() {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
     };
     rules.insert(rules.end(), std::begin(go_poll_rules), std::end(go_poll_rules));
+    rules.insert(rules.end(), std::begin(private_mapping_rules), std::end(private_mapping_rules));
     for (sock_filter rule : isolation->filter_rules()) rules.push_back(rule);
     auto add = [&](uint32_t number, uint32_t action) {
         rules.push_back(BPF_JUMP(BPF_JMP | BPF_JEQ, number, 0, 1));
@@ -55,6 +66,7 @@ inline std::vector<sock_filter> filter() {
     for (const Call& call : calls)
         for (Word number : call.numbers)
             call.condition.values.empty() ? add(number, SECCOMP_RET_TRACE) : add_if(number, call.condition);
+    for (Word number : positional_reads) add(number, SECCOMP_RET_TRACE);
     for (Word number : optional_calls) add(number, SECCOMP_RET_ERRNO | ENOSYS);
     rules.push_back(BPF_STMT(BPF_RET, SECCOMP_RET_ALLOW));
     return rules;

@@ -2,6 +2,7 @@
 #pragma once
 #include "call_log.hpp"
 #include "calls/cpuid.hpp"
+#include "calls/observed_reads.hpp"
 #include "calls/table.hpp"
 #include "lines/lines.hpp"
 #include "spinning/idle_loops.hpp"
@@ -43,6 +44,9 @@ void attempt(Thread& thread, Step step) {
 // take no time until the program waits or makes a call that imports do not make.
 inline void note_loading(Thread& thread, const Call& call) {
     static const std::set<Word> of_imports = {SYS_set_tid_address, SYS_getrandom, SYS_futex, SYS_sysinfo};
+    static const bool affinity_ends_loading = getenv("SPLITBRAIN_AFFINITY_ENDS_LOADING");
+    // From 3.14 on, Python starts by asking for its stack bounds, for which glibc makes this call.
+    if (thread.call() == SYS_sched_getaffinity && !affinity_ends_loading) return;
     if (thread.process.is_loading && call.takes && !of_imports.count(thread.call())) thread.process.is_loading = false;
 }
 
@@ -102,7 +106,7 @@ inline std::optional<int> run_to_stop(Thread& thread) {
             trace(at_return ? PTRACE_SYSCALL : PTRACE_CONT, thread.id, 0, Word(std::exchange(thread.signal, 0)));
             status = watch(thread, vigil);
         }
-        if (isolation->absorbs_stop(thread, *status)) {
+        if (observes_read(thread, *status) || isolation->absorbs_stop(thread, *status)) {
             if (vigil.is_forced) trace(PTRACE_INTERRUPT, thread.id);  // Any stop consumes a pending interrupt.
             may_spin = false;
             continue;

@@ -152,6 +152,7 @@ private:
                 return encoded({}, encode_other_sockets(request.node));
             case Command::mount: {
                 std::vector<std::string> words = words_of(data);
+                data_flow.note_start(request.node, disks[request.node]);
                 mount_disk(disks[request.node], words.at(0), Naming(std::stoi(words.at(1))), request.seed);
                 return encoded({});
             }

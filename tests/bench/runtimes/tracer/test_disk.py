@@ -206,6 +206,14 @@ def aio(f, data=None, waits=True):  # writes the data, or else syncs
     assert libc.syscall(209, context, 1, ctypes.byref(ctypes.c_char_p(request))) == 1
     assert not waits or libc.syscall(208, context, 1, 1, ctypes.create_string_buffer(32), None) == 1
 """
+COPIES = {
+    "sendfile": "os.write(g := opened(path='a'), b'newer'); os.sendfile(opened(os.O_TRUNC), g, 0, 5)",
+    "copy_file_range": "os.write(g := opened(path='a'), b'newer'); os.copy_file_range(g, opened(os.O_TRUNC), 5, 0)",
+    "splice": "r, w = os.pipe(); os.write(w, b'newer'); os.splice(r, opened(os.O_TRUNC), 5)",
+    "copy at offsets": "os.write(g := opened(path='a'), b'..new'); os.copy_file_range(g, opened(), 3, 2, 0)",
+    "sendfile in parts": """
+os.write(g := opened(os.O_TRUNC, 'a'), b'newer'); os.sendfile(f := opened(), g, 0, 2); os.sendfile(f, g, 2, 1 << 30)""",
+}
 KEPT = {
     "fsync": "os.write(opened(), b'newer'); os.fsync(opened())",
     "fsync in a child": "os.write(opened(), b'newer'); os.wait() if os.fork() else os.fsync(opened())",
@@ -226,9 +234,7 @@ os.write(f := opened(), b'newe'); fail_sync(f); os.write(f, b'r'); os.fsync(f)""
     "msync after mprotect": """
 p = ctypes.c_void_p(libc.mmap(None, 5, mmap.PROT_READ, mmap.MAP_SHARED, f := opened(), 0))
 os.write(f, b'wrong'); libc.mprotect(p, 5, 3); libc.memcpy(p, b'newer', 5); assert libc.msync(p, 5, 4) == 0""",
-    "sendfile": "os.write(g := opened(path='a'), b'newer'); os.sendfile(opened(os.O_TRUNC), g, 0, 5)",
-    "copy_file_range": "os.write(g := opened(path='a'), b'newer'); os.copy_file_range(g, opened(os.O_TRUNC), 5, 0)",
-    "splice": "r, w = os.pipe(); os.write(w, b'newer'); os.splice(r, opened(os.O_TRUNC), 5)",
+    **{f"{call} and fsync": f"{copy}; os.fsync(opened())" for call, copy in COPIES.items()},
     "moved in from outside": "os.write(opened(os.O_CREAT, '../x'), b'newer'); os.rename('../x', 'd/b')",
     "made by mknod": "os.unlink('d/b'); os.mknod('d/b'); os.write(f := opened(), b'newer'); os.fsync(f)",
     "written before it had a name": """
@@ -240,6 +246,7 @@ os.write(f := opened(os.O_CREAT, 'x'), b'newer'); os.fsync(f); os.rename('x', 'd
 os.write(opened(), b'newer'); f = opened(path='a'); [os.write(f, b'x') for _ in range(5000)]""",
 }
 LOST = {
+    **COPIES,
     "no sync": "os.write(opened(), b'newer')",
     "sync_file_range": "os.write(f := opened(), b'newer'); libc.sync_file_range(f, 0, 0, 7)",
     "mapping": "mmap.mmap(opened(), 5)[:] = b'newer'",

@@ -63,6 +63,7 @@ inline Descriptor reopened(const Channel& file, int access) {
 }
 
 inline int64_t aio_read(Thread& thread, const Channel& file, const iocb& request) {
+    data_flow.note_read(thread, file.copy);
     Descriptor reader = reopened(file, O_RDONLY);
     int64_t total = 0;
     for (iovec buffer : buffers_of(thread, request)) {
@@ -126,6 +127,7 @@ inline void submit(Thread& thread, AioContext& context, Word address) {
         if (is_write(request)) pending.event.res = aio_write(thread, *file, request, flags);
         if (syncs && owner && owner != disk) owner->keep_all();
         if (syncs && disk) {
+            data_flow.note_sync(thread, file->copy);
             bool is_full = request.aio_lio_opcode == IOCB_CMD_FSYNC || (writes_through && (flags & O_SYNC) == O_SYNC);
             if (is_full) disk->want_name(file->status.st_ino);
             takes = sync_time(*disk);

@@ -162,6 +162,7 @@ inline void write_datagram_socket(Thread& thread, Channel& socket) {
 inline void on_recvmmsg(Thread& thread) {
     auto take = [](Thread& thread) { execute(thread, SYS_recvmmsg, {{3, thread.argument(3) | MSG_DONTWAIT}, {4, 0}}); };
     Channel socket(thread);
+    data_flow.note_input(thread.node());
     bool wants_several = thread.argument(2) > 1 && !(message_flags(thread) & MSG_WAITFORONE);
     if (wants_several && may_block(thread, socket))
         return refuse_as_absent(thread, "recvmmsg to wait for several messages");

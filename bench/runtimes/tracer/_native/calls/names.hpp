@@ -58,6 +58,10 @@ struct Name {
         return fstatat(*directory, name.c_str(), &found, AT_SYMLINK_NOFOLLOW) == 0;
     }
 
+    Descriptor open_entry(int flags = O_NOFOLLOW) const {
+        return Descriptor(openat(*directory, name.c_str(), O_PATH | O_CLOEXEC | flags));
+    }
+
     void note_change_of_directory(const Thread& thread) const {
         if (!disk) remark_if_outside(thread, "changed", directory, name);
         if (struct stat status; fstat(*directory, &status) == 0) note_change(status);
@@ -73,7 +77,7 @@ struct Name {
 inline bool keep_removed(const Name& name, Word change, Names& names) {
     if (!name.before.st_ino) return true;
     if (S_ISDIR(name.before.st_mode)) {
-        names.removed_directory = Descriptor(openat(*name.directory, name.name.c_str(), O_PATH | O_CLOEXEC));
+        names.removed_directory = name.open_entry();
         names.weight = directory_weight;
         return bool(names.removed_directory);
     }
@@ -89,6 +93,7 @@ inline void execute_naming(Thread& thread, const Name& target, const Name* sourc
     if (execute(thread, call) < 0) return;
     if (source) source->note_change_of_directory(thread);
     target.note_change_of_directory(thread);
+    if (source) data_flow.note_update(thread, target.open_entry());
     if (call == SYS_mkdir || call == SYS_mkdirat || call == SYS_symlink || call == SYS_symlinkat)
         note_birth(*target.directory, target.name.c_str());
 }
@@ -109,9 +114,13 @@ inline bool stops_before_naming(Thread& thread, const Name& target, const Name* 
 inline void change_names(Thread& thread, const Name& target, const Name* source = nullptr) {
     if (!target.directory || (source && !source->directory)) return;  // the call fails
     if (source && source->disk != target.disk) {  // a file enters or leaves the disk
+        if (separates_file_systems && !source->exists()) throw Refusal{ENOENT};  // Namespaces would give EXDEV.
+        execute_naming(thread, target, source);
+        if (separates_file_systems && result_of(thread) < 0) return;
         for (Disk* disk : {source->disk, target.disk})
             if (disk) disk->keep_all();
-        return execute_naming(thread, target, source);
+        if (disk_of(thread.node())) ask_bench("flushed");
+        return;
     }
     Disk* disk = target.disk;
     if (!disk) return execute_naming(thread, target, source);
@@ -132,10 +141,30 @@ inline auto naming(PathArguments target) {
     return [=](Thread& thread) { change_names(thread, Name(load_path(thread, target))); };
 }
 
+// Fail a server's rename or link between two file systems, and tell the bench, because the user's machine may have only
+// one. A container's mounts are the same in production, so the kernel decides for it.
+inline void require_same_file_system(const Thread& thread, const Descriptor& source, const Name& target) {
+    if (!separates_file_systems || !disk_of(thread.node()) || thread.process.container || !target.directory) return;
+    if (file_system_of(thread, source) == file_system_of(thread, target.directory)) return;
+    std::string target_path = virtual_path_of(target.directory) + "/" + target.name;
+    ask_bench(std::string("refused") + '\0' + virtual_path_of(source) + '\0' + target_path);
+    throw Refusal{EXDEV};
+}
+
+inline auto linking(PathArguments source, PathArguments target) {
+    return [=](Thread& thread) {
+        Name from(load_path(thread, source)), to(load_path(thread, target));
+        bool follows = thread.call() == SYS_linkat && thread.argument(4) & AT_SYMLINK_FOLLOW;
+        if (Descriptor file = from.open_entry(follows ? 0 : O_NOFOLLOW)) require_same_file_system(thread, file, to);
+        change_names(thread, to);
+    };
+}
+
 inline auto renaming(PathArguments source, PathArguments target) {
     return [=](Thread& thread) {
-        Name from(load_path(thread, source));
-        change_names(thread, Name(load_path(thread, target)), &from);
+        Name from(load_path(thread, source)), to(load_path(thread, target));
+        if (Descriptor file = from.open_entry()) require_same_file_system(thread, file, to);
+        change_names(thread, to, &from);
     };
 }
 

@@ -34,4 +34,11 @@ struct ByKind {
     }
 };
 
+// Whether the descriptor that a call reads carries requests or messages, and not only the node's own wake-ups.
+inline bool carries_input(const Thread& thread, Channel& channel) {
+    if (!thread.node().is_on_network) return int(thread.argument(0)) == STDIN_FILENO;
+    if (endpoint_of(channel) || is_for_datagrams(channel)) return true;
+    return nodes_share_sockets && channel.option<int>(SO_DOMAIN) == AF_UNIX;
+}
+
 }  // namespace tracer

@@ -68,6 +68,7 @@ inline void keep_file(const struct stat& file) {
 inline void on_fsync(Thread& thread) {
     auto channel = std::make_shared<Channel>(thread);
     if (!channel->is_file()) return;
+    data_flow.note_sync(thread, channel->copy);
     Disk *owner = disk_with(channel->copy), *own = disk_of(thread.node());
     if (owner && owner != own) owner->keep_all();
     // A container file outside any disk may happen to share its inode number with a tracked file.
@@ -86,6 +87,7 @@ inline void on_sync(Thread& thread) {
     Disk* disk = disk_of(thread.node());
     if (!disk) return answer(thread, 0);
     if (fails(*disk, disk->errors.syncs)) throw Refusal{EIO};
+    data_flow.note_sync_of_all(thread.node());
     disk->note_mapped_writes();
     sync(thread, *disk, [=](Word began) { disk->keep_all(began); });
 }
@@ -96,9 +98,13 @@ inline void on_sync_file_range(Thread& thread) {
 }
 
 inline void on_shared_mmap(Thread& thread) {
-    Descriptor file = copy_of(thread, thread.argument(4));
+    auto [file, status] = Channel(thread, 4);
     Disk* disk = disk_with(file);
-    if (thread.argument(2) & PROT_WRITE) remark_if_outside(thread, "changed", file);
+    data_flow.note_read(thread, file);
+    if (thread.argument(2) & PROT_WRITE) {
+        remark_if_outside(thread, "changed", file);
+        data_flow.note_writable_mapping(thread, file, status);
+    }
     if (!disk) return;
     disk->mapped.emplace(inode_of(file), false);
     if (thread.argument(2) & PROT_WRITE) disk->watch(file);
@@ -133,7 +139,10 @@ inline void on_msync(Thread& thread) {
     Disk* disk = disk_of(thread.node());
     if (execute(thread, SYS_msync, {{2, MS_ASYNC}}) < 0 || !waits || !disk) return;  // the kernel checks the addresses
     std::vector<MappedRange> parts = mapped_at(thread, {start, start + length});
-    for (const MappedRange& part : parts) disk->note_mapped_writes(part.file, part.range);
+    for (const MappedRange& part : parts) {
+        disk->note_mapped_writes(part.file, part.range);
+        if (Descriptor file(open(part.path.c_str(), O_PATH | O_CLOEXEC)); file) data_flow.note_sync(thread, file);
+    }
     if (fails(*disk, disk->errors.syncs)) {
         for (const MappedRange& part : parts)
             if (Descriptor file(open(part.path.c_str(), O_PATH | O_CLOEXEC)); file) disk->fail_sync(file, part.range);

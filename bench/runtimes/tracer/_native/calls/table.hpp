@@ -90,6 +90,7 @@ inline void on_read(Thread& thread) {
     auto& signal_files = thread.process.signal_files;
     if (auto file = signal_files.find(thread.argument(0)); file != signal_files.end())
         return read_signal_file(thread, *file->second);
+    if (Channel channel(thread); carries_input(thread, channel)) data_flow.note_input(thread.node());
     ByKind{read_endpoint, read_channel, read_channel}(thread);
 }
 
@@ -196,8 +197,9 @@ inline const std::vector<Call> calls = {
 
     {{SYS_unlink, SYS_rmdir, SYS_mkdir}, naming({0}), 0},
     {{SYS_unlinkat, SYS_mkdirat}, naming({1, 0}), 0},
-    {{SYS_link, SYS_symlink}, naming({1}), 0},
-    {{SYS_linkat}, naming({3, 2}), 0},
+    {{SYS_link}, linking({0}, {1}), 0},
+    {{SYS_linkat}, linking({1, 0}, {3, 2}), 0},
+    {{SYS_symlink}, naming({1}), 0},
     {{SYS_symlinkat}, naming({2, 1}), 0},
     {{SYS_rename}, renaming({0}, {1}), 0},
     {{SYS_renameat, SYS_renameat2}, renaming({1, 0}, {3, 2}), 0},

@@ -7,6 +7,7 @@
 #include <climits>
 #include <memory>
 
+#include "../data_flow.hpp"
 #include "../handover.hpp"
 #include "files.hpp"
 #include "signals.hpp"
@@ -227,7 +228,7 @@ inline bool awaits_enough(Thread& thread, Channel& channel, size_t low_water = 1
 }
 
 inline void read_channel(Thread& thread, Channel& channel) {
-    if (channel.is_file()) return;
+    if (channel.is_file()) return data_flow.note_read(thread, channel.copy);
     if (channel.is_random()) return answer_with_entropy(thread, buffers_of(thread));
     // On Linux, a peek at a Unix socket never waits for additional bytes.
     bool peeks_locally = message_flags(thread) & MSG_PEEK && channel.option<int>(SO_DOMAIN) == AF_UNIX;
@@ -263,6 +264,7 @@ inline void write_part(Thread& thread, std::shared_ptr<LongWrite> data, Descript
 inline Disk* note_written(Thread& thread, const Channel& file) {
     thread.polling.looks = 0;
     note_change(file.status);
+    data_flow.note_write(thread, file.copy, file.status);
     Disk* disk = disk_with(file.copy);
     if (!disk) remark_if_outside(thread, "changed", file.copy);
     if (Word bytes = file.status.st_blocks * 512; bytes > largest_written.bytes)

@@ -164,6 +164,7 @@ inline void on_fallocate(Thread& thread) {
     Word mode = thread.argument(1);
     Range range{thread.argument(2), thread.argument(2) + thread.argument(3)};
     bool allocates = !(mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_ZERO_RANGE));
+    data_flow.note_write(thread, channel.copy, channel.status);
     if (Disk* disk = disk_with(channel.copy)) {
         if (stops_at_point(thread, *disk, "extend", path_on(*disk, channel.copy))) return;
         if (allocates) require_space(*disk, channel, range);
@@ -174,17 +175,53 @@ inline void on_fallocate(Thread& thread) {
     if (allocates && execute(thread, SYS_fallocate) == 0) reserve(channel.status, range);
 }
 
-// Copies from another descriptor are not tracked, so the file's content is treated as durable.
-inline void copy_to_file(Thread& thread, const Channel& file) {
+inline const bool tracks_copies = !getenv("SPLITBRAIN_DURABLE_COPIES");
+
+// Record a copy from another descriptor. Without a range, the file's content is treated as durable. Return false
+// if the thread must wait first.
+inline bool copy_to_file(Thread& thread, const Channel& file, std::optional<Range> range) {
     Disk* disk = note_written(thread, file);
-    keep_file(file.status);
-    if (disk) disk->note_allocation(file.status.st_ino);
-    if (disk && fcntl(*file.copy, F_GETFL) & O_DSYNC) disk->finish_sync(file.status.st_ino, false, next_change());
+    ino_t inode = file.status.st_ino;
+    if (!tracks_copies || !range || (disk && disk->watched(inode))) {
+        keep_file(file.status);
+        data_flow.note_untracked(file.copy);
+        if (disk) disk->note_allocation(inode);
+    } else if (disk && range->start < range->end) {
+        Word count = range->end - range->start;
+        if (!disk->let_through.count(thread.id)) require_space(*disk, file, *range);
+        if (is_held(thread, *disk)) return false;
+        if (stops_before_write(thread, *disk, file.copy, file.status, {int64_t(range->start), int64_t(count)}))
+            return false;
+        note_write(thread, *disk, file.copy, range->start, range->end, count);
+    }
+    if (disk && fcntl(*file.copy, F_GETFL) & O_DSYNC) disk->finish_sync(inode, false, next_change());
+    return true;
 }
 
-inline void on_copy_file_range(Thread& thread) { copy_to_file(thread, Channel(thread, 2)); }
+// Return the byte range of `output` that sendfile, splice or copy_file_range will cover.
+inline Range range_of_copy(const Thread& thread, const Channel& input, const Channel& output) {
+    auto position = [&](const Channel& file, Word offset_address) -> Word {
+        return offset_address ? load<Word>(thread, offset_address) : lseek(*file.copy, 0, SEEK_CUR);
+    };
+    bool is_sendfile = thread.call() == SYS_sendfile;
+    Word count = std::min<Word>(thread.argument(is_sendfile ? 3 : 4), INT32_MAX);
+    if (input.is_file()) {
+        Word size = input.status.st_size;
+        count = std::min(count, size - std::min(size, position(input, thread.argument(is_sendfile ? 2 : 1))));
+    } else if (!S_ISCHR(input.status.st_mode)) {
+        count = std::min<Word>(count, unread_bytes(input.copy));
+    }
+    Word start = position(output, is_sendfile ? 0 : thread.argument(3));
+    return {start, start + count};
+}
+
+inline void on_copy_file_range(Thread& thread) {
+    Channel input(thread), output(thread, 2);
+    data_flow.note_read(thread, input.copy);
+    copy_to_file(thread, output, range_of_copy(thread, input, output));
+}
 
 // The FICLONE and FICLONERANGE ioctls.
-inline void on_clone_file(Thread& thread) { copy_to_file(thread, Channel(thread)); }
+inline void on_clone_file(Thread& thread) { copy_to_file(thread, Channel(thread), std::nullopt); }
 
 }  // namespace tracer

@@ -1,0 +1,27 @@
+// The file systems that a server sees. Namespaces mount them, whereas translation may keep them all on a single one.
+#pragma once
+#include "disk.hpp"
+#include "host.hpp"
+#include "tracee.hpp"
+
+namespace tracer {
+
+inline const bool separates_file_systems = !getenv("SPLITBRAIN_JOINED_FILE_SYSTEMS");
+
+inline std::string virtual_path_of(const Descriptor& file) { return isolation->virtual_path(real_path(file)); }
+
+// Returns the mount point of a file, such as "/tmp". It is "/" for all files of the real machine.
+inline std::string file_system_of(const Thread& thread, const Descriptor& file) {
+    std::string real = real_path(file), path = isolation->virtual_path(real) + "/";
+    auto is_below = [&](const std::string& folder) { return path.rfind(folder + "/", 0) == 0; };
+    for (const std::string& root : {std::string(workspace), std::string(own_files), caller_folder + "/home"})
+        if (is_below(root)) return root;
+    struct stat status;
+    if (fstat(*file, &status) < 0) return "/";
+    if (!thread.process.container && !isolation->is_private(thread.process.host, real, status.st_dev)) return "/";
+    for (auto [root, contents] : temporary_folders)
+        if (is_below(root)) return root;
+    return "/";
+}
+
+}  // namespace tracer

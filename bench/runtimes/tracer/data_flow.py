@@ -1,0 +1,101 @@
+"""Collects the tracer's reports on the use of files (_native/data_flow.hpp) into a `FileUsage`."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Final, cast
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis.injection.file_points import step_of
+
+from ..file_usage import Fallback, FileUsage, FileUse, Location, RefusedMove
+from .environment import LINKED_PATHS
+
+REPORT_KINDS: Final = ("flow", "refused", "flushed")
+
+
+class DataFlow:
+    """`names` has the name of each of the tracer's nodes. Programs see their directories in `workspace`."""
+
+    def __init__(self, names: Sequence[str], workspace: Path) -> None:
+        self._names = names
+        self._workspace = workspace
+        self._uses: dict[str, dict[tuple[str, str, str, str], str]] = {"read": {}, "synced": {}, "updated": {}}
+        """For each use, the first path by server, writer, location and series (the path without its digits)."""
+        self._moves: list[RefusedMove] = []
+        self._pending_targets: defaultdict[str, set[str]] = defaultdict(set)
+        """For each server, the targets of its refused moves that it has not changed since."""
+        self._fallbacks: dict[tuple[str, str], Fallback] = {}
+        """By server and target. It holds for all such moves, because a kill can precede the fallback of one."""
+        self._flushed_at: dict[str, int] = {}
+
+    @property
+    def remarks(self) -> list[str]:
+        """The first refused move without a known fallback, which may explain a server's error."""
+        failed = next((move for move in self._moves_since(0) if move.fallback in ("none", "unknown")), None)
+        return [failed.sentence] if failed else []
+
+    def on_report(self, server: str, kind: str, details: bytes, time: int) -> None:
+        fields = details.decode(errors="replace").split("\0")
+        if kind == "flow":
+            use, location, writer, series, path = fields
+            self._uses[use].setdefault((server, self._names[int(writer)], location, series), path)
+        elif kind == "refused":
+            source, target = (self._display_path(server, path) for path in fields)
+            is_on_disk = Path(fields[1]).is_relative_to(self._workspace / server)
+            self._pending_targets[server].add(target)
+            self._moves.append(RefusedMove(server, source, target, time, "none" if is_on_disk else "unknown"))
+        else:
+            self.on_flush(server, time)
+
+    def on_start(self, server: str) -> None:
+        self._pending_targets[server].clear()
+
+    def on_flush(self, server: str, time: int) -> None:
+        """Record that all the server's changes became durable without a sync."""
+        self._flushed_at[server] = time
+
+    def on_file_call(self, server: str, details: bytes) -> None:
+        """Check whether a change on the server's disk makes up for a refused move."""
+        pending = self._pending_targets[server]
+        if not pending:
+            return
+        step, _ = step_of(details)
+        target = step.new_path or step.path
+        if target in pending and step.call in ("create", "truncate", "write", "rename"):
+            pending.remove(target)
+            self._fallbacks[server, target] = "rename" if step.call == "rename" else "copy"
+
+    def usage(self, origin: int = 0) -> FileUsage:
+        """Return the observations. Their times are relative to `origin`, when the cluster was ready."""
+        reads = self._files("read")
+        return FileUsage(
+            reread=tuple(use for use in reads if use.server == use.writer),
+            shared=tuple(use for use in reads if use.server != use.writer),
+            synced=self._files("synced"),
+            refused_moves=tuple(self._moves_since(origin)),
+            flushed=frozenset(server for server, time in self._flushed_at.items() if time >= origin),
+        )
+
+    def _moves_since(self, origin: int) -> Iterator[RefusedMove]:
+        for move in self._moves:
+            if move.time >= origin:
+                fallback = self._fallbacks.get((move.server, move.target), move.fallback)
+                yield replace(move, time=move.time - origin, fallback=fallback)
+
+    def _files(self, use: str) -> tuple[FileUse, ...]:
+        repeated = {(writer, series) for _, writer, _, series in self._uses["updated"]}
+        files = []
+        for (server, writer, location, series), path in self._uses[use].items():
+            shown = self._display_path(server, path)
+            files.append(FileUse(server, writer, shown, cast(Location, location), (writer, series) in repeated))
+        return tuple(files)
+
+    def _display_path(self, server: str, path: str) -> str:
+        """Replace the simulator's own folders. The result is relative to the server's directory, if it is near it."""
+        prefixes = {self._workspace / server: "", self._workspace: "../", Path(LINKED_PATHS["HOME"]): "$HOME/"}
+        for folder, prefix in prefixes.items():
+            if Path(path).is_relative_to(folder):
+                return f"{prefix}{Path(path).relative_to(folder)}"
+        return path
