@@ -105,7 +105,7 @@ inline void on_execve(Thread& thread) {
     Process& process = thread.process;
     std::string program = target_of("/proc/" + std::to_string(process.id) + "/exe");
     call_log.add_path(thread, program);
-    process.is_loading = program.find("/python", program.rfind('/')) != std::string::npos;
+    bool is_python = program.find("/python", program.rfind('/')) != std::string::npos;
     process.node.threads.remove_if([&](Thread& other) { return &other.process == &process && &other != &thread; });
     process.timers.erase(process.timers.upper_bound(alarm_id), process.timers.end());
     process.aio_contexts.clear();
@@ -115,6 +115,7 @@ inline void on_execve(Thread& thread) {
     process.fault_action = {};
     process.stalls = {};
     process.lines = {};
+    process.is_loading = process.lines.awaits_python_hook = is_python;
     process.lacks_counters = true;
     process.is_go = is_written_in_go(process);
     run_to_call_stop(thread);

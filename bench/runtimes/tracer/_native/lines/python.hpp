@@ -12,9 +12,10 @@ constexpr int python_buffer_descriptor = 0x5b5b5b5b;
 
 // Says whether it has handled the thread's call.
 inline bool serves_python_hook(Thread& thread) {
-    if (!thread.process.is_loading) return false;
+    if (!thread.process.lines.awaits_python_hook) return false;
     if (thread.call() == SYS_readv && int(thread.argument(0)) == python_buffer_descriptor) {
         thread.process.lines.python_buffer = Word(load<iovec>(thread, thread.argument(1)).iov_base);
+        thread.process.lines.awaits_python_hook = false;
         throw Refusal{EBADF};
     }
     if (thread.call() != SYS_open && thread.call() != SYS_openat) return false;

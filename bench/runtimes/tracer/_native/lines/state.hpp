@@ -48,6 +48,7 @@ struct ProcessLines {
     std::map<Word, LineTableMapping> mappings;  // by their end addresses
     Word last_task = 0;
     Word python_buffer = 0;
+    bool awaits_python_hook = false;
     bool is_scanned = false;
 };
 
