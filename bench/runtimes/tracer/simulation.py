@@ -179,7 +179,7 @@ class Simulation:
         from .suspension.callbacks import SuspensionHandlers  # Most runs do not need its dependencies.
 
         self.suspension_handlers = SuspensionHandlers(
-            decide, self.locate, lambda server, warning: self.advice[warning].add(server)
+            decide, self.locate, lambda server, warning: self.advice[warning].add(server), self._rules
         )
         self.report_points(STALL)
 

@@ -14,11 +14,11 @@ names.py classifies symbols: `STANDARD` is the C++ or Rust standard library, and
 """
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from iced_x86 import Decoder, Instruction, MemorySizeExt, Mnemonic, OpKind
+from iced_x86 import Decoder, Instruction, MemorySizeExt, Mnemonic, OpKind, Register
 
 from . import names
 from .elf import Elf, Function
@@ -96,12 +96,13 @@ class Code:
         named = [function for function in self._functions.values() if function.name == name]
         return self.elf.offset_of(max(named, key=lambda function: function.end - function.start).start) if named else 0
 
-    def go_locks_offset(self) -> int:
-        """Return the offset of `locks` in Go's thread struct, taken from the code that decrements it; 0 if absent."""
+    def go_locks_offset(self, functions: Collection[str]) -> int:
+        """Return the offset of `locks` in Go's thread struct, or 0. `functions` change it before any other field."""
         for start, end, name in self._functions.values():
-            if name in ("runtime.procUnpin", "sync.runtime_procUnpin", "sync/atomic.runtime_procUnpin"):
+            if name in functions:
                 for instruction in Decoder(64, self.elf.read(start, end - start)):
-                    if instruction.op0_kind == OpKind.MEMORY and MemorySizeExt.size(instruction.memory_size) == 4:
+                    is_field = instruction.op0_kind == OpKind.MEMORY and instruction.memory_base != Register.RSP
+                    if is_field and MemorySizeExt.size(instruction.memory_size) == 4:
                         return instruction.memory_displacement
         return 0
 

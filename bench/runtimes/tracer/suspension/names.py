@@ -56,6 +56,11 @@ NAME_PREFIX_LENGTH: Final = 48
 GO_INTERNAL: Final = re.compile(r"runtime\.(panic|morestack|duff|gcWrite|defer)")
 """These functions have special calling conventions, so no goroutine is suspended before them."""
 
+GO_UNPIN: Final = ("runtime.procUnpin", "sync.runtime_procUnpin", "sync/atomic.runtime_procUnpin")
+"""These only decrement the thread's lock count. The linker drops them from a program that has no `sync.Pool`."""
+GO_PRINT_LOCK: Final = ("runtime.printlock",)
+"""It begins by incrementing that count, and is in every program."""
+
 
 def without_hash(symbol: str) -> str:
     """Remove the parts of a symbol that Rust's compiler changes between builds."""

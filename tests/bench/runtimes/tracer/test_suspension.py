@@ -118,6 +118,31 @@ def test_a_busy_select_gives_way_at_a_counted_turn(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+def test_a_goroutine_is_not_suspended_while_it_holds_a_runtime_lock(tmp_path: Path) -> None:
+    result = stalled(tmp_path, built(tmp_path, "go build", PROGRAMS / "runtime_lock.go"))
+    assert (result.output, result.code) == ("".join(f"round {number}\n" for number in range(20)), 0)
+    assert any("main.main" in site for site in result.stalls)
+
+
+def test_a_go_program_without_a_known_lock_count_gets_no_breakpoints(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(names, "GO_UNPIN", ())
+    monkeypatch.setattr(names, "GO_PRINT_LOCK", ())
+    program = built(tmp_path, "go build", PROGRAMS / "runtime_lock.go")
+    points = []
+
+    def decide(server: str, point: SuspensionPoint, time: int) -> SuspensionDecision:
+        points.append(point)
+        return SuspensionDecision(MILLISECOND, time + 10 * MILLISECOND, len(points))
+
+    with closing(Host(tmp_path)) as host:
+        host.simulation.report_stall_points(decide)
+        host.run(program, seconds=60)
+    assert host.machine.exit_code == 0
+    assert {point.symbol for point in points} == {""}  # only system calls
+
+
 def test_each_point_is_an_instruction_for_objdump(tmp_path: Path) -> None:
     from splitbrain.bench.runtimes.tracer.suspension.code import Code  # Its libraries are for Linux on x86-64.
 
