@@ -18,6 +18,7 @@ MAX_LATENCY_NS = 20_000_000
 """No operation takes longer than this on the simulated network."""
 
 REJECTED = ("fail", None)
+DISCONNECTED = ("info", None)
 NO_RESPONSE = None
 
 
@@ -162,6 +163,14 @@ class LostDataAndOneTimeout(LostData):
 
     def execute(self, call):
         return NO_RESPONSE if call.id == self.first_final else super().execute(call)
+
+
+class RollbackAndNewSessions(Rollback):
+    """Each client loses its connection too, so no final read comes from a session that has seen the newer values."""
+
+    def execute(self, call):
+        is_old_session = call.process < CLIENTS
+        return DISCONNECTED if self.faults_are_over and is_old_session else super().execute(call)
 
 
 class PartialUpdate(Correct):

@@ -9,7 +9,7 @@ from splitbrain.bench.definition.catalogue import WORKLOADS
 from splitbrain.checkers.verdict import Validity
 
 from .cluster import run_against
-from .stores import Correct
+from .stores import Correct, LostLastUpdate
 from .verdicts import DATA_TYPES, EXPECTED, INVALID, LIVENESS, TABLE, UNKNOWN, VALID, Exempt, accepted_verdicts
 
 PAIRS = [pair for pair, verdict in EXPECTED.items() if not isinstance(verdict, Exempt)]
@@ -40,6 +40,15 @@ def test_a_defect_gets_its_verdict(workload, defect, run_count):
     assert len(results) == run_count, "the defect occurs too rarely"
     for result in results:
         assert verdict_of(result) in accepted, f"seed {result.test.seed}: {result.record.sentence}"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("workload", ["rw", "transactions"])
+def test_a_probe_does_not_overwrite_a_lost_update(workload):
+    """With a single client, no other client's probe reads the key first."""
+    make_store = partial(LostLastUpdate, DATA_TYPES[workload], 0)
+    runs = [run_against(make_store, workload, seed, clients=1, rate=5) for seed in range(20)]
+    assert {verdict_of(result) for result, has_defect in runs if has_defect} == {INVALID}
 
 
 def runs_with_defect(workload, defect, seeds):

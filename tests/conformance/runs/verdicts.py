@@ -13,6 +13,7 @@ from .stores import (
     PartialUpdate,
     ReadOnlyKey,
     Rollback,
+    RollbackAndNewSessions,
 )
 
 
@@ -102,7 +103,10 @@ EXPECTED = {
 EXPECTED |= {(workload, LostLastUpdate): EXPECTED[workload, Rollback] for workload in TABLE}
 EXPECTED["eventual", LostLastUpdate] = EXPECTED["causal", LostLastUpdate] = ANY_ORDER
 
-# Two more defects hide behind a timeout. A drain that timed out may have taken the elements that are missing.
+# The other defects hide behind unknown outcomes. Only causal consistency depends on sessions.
+EXPECTED["eventual", RollbackAndNewSessions] = EXPECTED["causal", RollbackAndNewSessions] = INVALID
+
+# A drain that timed out may have taken the elements that are missing.
 EXPECTED |= {(workload, LostDataAndOneTimeout): EXPECTED[workload, LostData] for workload in TABLE}
 EXPECTED["queue", LostDataAndOneTimeout] = UNKNOWN
 EXPECTED["unique_ids", LostDataAndOneTimeout] = NO_READS
