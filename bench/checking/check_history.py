@@ -382,7 +382,7 @@ def _with_workload_names(history: History, checkers: Sequence[Checker], user_nam
     if history.reading is None or history.reread is None:
         return history
     supported = {f for checker in checkers for f in signatures_of(checker, history) or ()}
-    mistaken = [f for f, kind in history.reading.names.items() if f in supported and kind not in supported]
+    mistaken = [f for f, kind in history.reading.names.items() if f in supported and kind != f]
     choices = {("f", f): f for f in mistaken if f not in user_names}
     return history.reread(choices) if choices else history
 
