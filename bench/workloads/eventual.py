@@ -55,6 +55,7 @@ def transactions(test: Test, random: random.Random) -> Calls:
     """Generate transactions of two to five reads and unique writes. Finally read all keys at every server."""
     values = count(1)
     keys = key_names(test)
+    final_keys = (*keys, "probe") if test.rules.verifies_probe_writes else keys
 
     def step() -> tuple[Value, ...]:
         key = random.choice(keys)
@@ -68,7 +69,7 @@ def transactions(test: Test, random: random.Random) -> Calls:
         faults=Repeat(transaction),
         probes=(lambda: Request("txn", input=(("read", "probe", None), ("write", "probe", next(values)))),),
         final=tuple(
-            Request("txn", input=tuple(("read", key, f"s{number}") for key in keys))
+            Request("txn", input=tuple(("read", key, f"s{number}") for key in final_keys))
             for number in range(1, test.servers + 1)
         ),
         write_to=lambda key: Request("txn", input=(("write", key, next(values)),)),

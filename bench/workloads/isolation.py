@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import count
 from random import Random
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, cast
 
 from splitbrain.checkers.transactions import EVERY
 from splitbrain.checkers.transactions.checker import Isolation
@@ -109,7 +109,8 @@ def range_calls(test: Test, random: Random) -> Calls:
         for low in range(0, end, RANGE_SIZE * RANGE_SIZE):
             yield Request("txn", input=(("scan", (low, low + RANGE_SIZE * RANGE_SIZE), None),))
 
-    return Calls(faults=Repeat(transaction), probes=(transaction,), final=Each(final()), write_to=_writes("w"))
+    probes = _probes(test, transaction)
+    return Calls(faults=Repeat(transaction), probes=probes, final=Each(final()), write_to=_writes("w"))
 
 
 def calls(pattern: Pattern, test: Test, random: Random, *, write: str = "w") -> Calls:
@@ -127,8 +128,20 @@ def calls(pattern: Pattern, test: Test, random: Random, *, write: str = "w") -> 
         for first in range(0, len(keys), FINAL_KEYS):
             yield Request("txn", input=tuple(("r", key, None) for key in keys[first : first + FINAL_KEYS]))
 
-    probe = partial(transaction, reads_first=test.rules.keeps_losses_visible)
-    return Calls(faults=Repeat(transaction), probes=(probe,), final=Each(final()), write_to=_writes(write))
+    probes = _probes(test, partial(transaction, reads_first=test.rules.keeps_losses_visible))
+    return Calls(faults=Repeat(transaction), probes=probes, final=Each(final()), write_to=_writes(write))
+
+
+def _probes(test: Test, transaction: Callable[[], Request]) -> tuple[Callable[[], Request], ...]:
+    """Add a probe that always writes. A read-only server passes the other once a retry has only reads."""
+
+    def writing_transaction() -> Request:
+        while True:
+            request = transaction()
+            if any(f in ("w", "append") for f, _, _ in cast(Steps, request.input)):
+                return request
+
+    return (transaction, writing_transaction) if test.rules.verifies_probe_writes else (transaction,)
 
 
 def _without_blind_writes(steps: Steps) -> Steps:

@@ -54,13 +54,22 @@ def calls(test: Test, random: random.Random) -> Calls:
     def value(key: str) -> Generator:
         return Mix(random, (1, Repeat(lambda: Request("get"))), (1, puts[key]))
 
+    newest_key = "new-0"
+
+    def create() -> Request:
+        """A new key has version 0, so this put's condition holds."""
+        nonlocal newest_key
+        number = next(values)
+        newest_key = f"new-{number}"
+        return Request("put", newest_key, (number, 0))
+
+    probes = [lambda: Request("get", next(keys)), create]
+    if test.rules.verifies_probe_writes:  # The final reads do not cover the new keys.
+        probes.append(lambda: Request("get", newest_key))
+
     return Calls(
         faults=PerKey(random, {key: value(key) for key in key_names(test)}),
-        probes=(
-            lambda: Request("get", next(keys)),
-            # A new key has version 0, so this put's condition holds.
-            lambda: Request("put", f"new-{(value := next(values))}", (value, 0)),
-        ),
+        probes=tuple(probes),
         final=tuple(Request("get", key) for key in key_names(test)),
         write_to=lambda key: puts[key].request(key),
     )

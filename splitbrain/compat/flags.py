@@ -61,6 +61,10 @@ class CompatFlags(Struct, frozen=True):
     """Whether a liveness probe is retried on the same key, and each written key must accept a write in the end."""
     keeps_losses_visible: bool = True
     """Whether transactional probes read a key before they overwrite it, and `eventual` has keys without deletes."""
+    verifies_probe_writes: bool = True
+    """Whether each client must commit a writing transaction after the faults, and the probes' own keys are read."""
+    compares_all_data: bool = True
+    """Whether the comparison of replicas covers etcd's latest revision and PySyncObj's registers."""
     operations_lift_time: bool = True
     """Whether an explicit number of `operations` lifts the default time limit."""
     triggers_select_roles: bool = True
@@ -86,6 +90,8 @@ class CompatFlags(Struct, frozen=True):
 _PLANNER_7: Final = CompatFlags(
     probes_every_key=False,
     keeps_losses_visible=False,
+    verifies_probe_writes=False,
+    compares_all_data=False,
     inherits_every_stage=False,
     reports_aborts=False,
     rates_bodies=False,

@@ -193,6 +193,27 @@ class PartialUpdate(Correct):
         self.has_defect = self.replica not in (None, self.objects)
 
 
+class ReadOnlyReplica(Correct):
+    """After the faults, s2 serves reads but rejects every update."""
+
+    def execute(self, call):
+        self.has_defect = self.faults_are_over
+        if self.faults_are_over and updated_keys(call) and _server_of(call) == "s2":
+            return REJECTED
+        return super().execute(call)
+
+
+class DiscardedUpdates(Correct):
+    """After the faults, updates are acknowledged but have no effect."""
+
+    def execute(self, call):
+        if not self.faults_are_over:
+            return super().execute(call)
+        response, objects = self.apply(self.objects, call)
+        self.has_defect |= objects != self.objects
+        return response
+
+
 def _server_of(call):
     """Clients are assigned to servers in turn, but a final read may name a server in place of a value."""
     named = call.input[0][2] if call.f == "txn" else call.input

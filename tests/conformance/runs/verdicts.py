@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from . import data_types as types
 from .stores import (
+    DiscardedUpdates,
     DivergedReplica,
     DuplicatedUpdate,
     HangingReads,
@@ -12,6 +13,7 @@ from .stores import (
     LostLastUpdate,
     PartialUpdate,
     ReadOnlyKey,
+    ReadOnlyReplica,
     Rollback,
     RollbackAndNewSessions,
 )
@@ -46,6 +48,7 @@ ANY_ORDER = Permitted("an older write may win, as with skewed clocks, unless the
 
 NO_DATA = Exempt("the service stores no client data, and has no final reads")
 NO_READS = Exempt("generated ids are never read back")
+NO_PROBES = Exempt("as in Maelstrom, the final reads follow the faults directly")
 
 DEFECTS = (LostData, Rollback, ReadOnlyKey, DivergedReplica, DuplicatedUpdate, HangingReads)
 TABLE = {
@@ -110,6 +113,11 @@ EXPECTED["eventual", RollbackAndNewSessions] = EXPECTED["causal", RollbackAndNew
 EXPECTED |= {(workload, LostDataAndOneTimeout): EXPECTED[workload, LostData] for workload in TABLE}
 EXPECTED["queue", LostDataAndOneTimeout] = UNKNOWN
 EXPECTED["unique_ids", LostDataAndOneTimeout] = NO_READS
+
+# These defects affect only the updates after the faults, so each client's probes must write, and be read back.
+EXPECTED |= {(workload, ReadOnlyReplica): EXPECTED[workload, ReadOnlyKey] for workload in TABLE}
+EXPECTED |= {(workload, DiscardedUpdates): EXPECTED[workload, LostData] for workload in TABLE}
+EXPECTED["maelstrom_kafka", ReadOnlyReplica] = EXPECTED["maelstrom_kafka", DiscardedUpdates] = NO_PROBES
 
 # Final reads that differ are inconclusive if the update that timed out may have taken effect between them.
 READ_AT_EVERY_SERVER = (
