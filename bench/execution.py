@@ -90,7 +90,7 @@ def execute_test(
         runner = Runner(test, system, workload, prepared.plan, events)
 
         def report_wait(waiting_for: str) -> None:
-            if runner.done:
+            if runner.done or runner.has_final_state:
                 phase = "checking"
             elif runner.has_begun:
                 phase = "healing"

@@ -39,7 +39,7 @@ class Ending(Struct, frozen=True):
     interrupted: str = ""
     """The reason why the run was interrupted, or ""."""
     findings: Sequence[Finding] = ()
-    """The violations that the runtime found after the last operation."""
+    """The violations that the runtime found after the final requests."""
     can_resume: bool = False
     """Whether the run only paused at the time `until`, and can be resumed."""
     is_overloaded: bool = False
@@ -101,6 +101,9 @@ def drive(
         while not runner.done and not (live_checker and live_checker.stopped):
             if until is not None and runtime.now >= until:
                 return Ending(can_resume=True)
+            if runner.has_final_state and (findings := runtime.findings()):
+                runner.end(runtime.now)
+                return Ending(findings=findings)
             for action in runner.next(runtime.now):
                 runtime.perform(action)
             wake = runner.wake
@@ -116,7 +119,7 @@ def drive(
                 live_checker.stop(runtime.now)
             if progress is not None:
                 progress(Progress(runner.phase, runtime.now, runner.operations))
-        return Ending(findings=runtime.findings() if runner.done else ())
+        return Ending(findings=runtime.findings() if runner.done and runner.has_final_state else ())
     except KeyboardInterrupt:
         return Ending(INTERRUPTED_BY_USER)
     except OverloadError as error:

@@ -166,6 +166,10 @@ class Recovery:
             )
         return phases
 
+    def plan_final_writes(self) -> bool:
+        """Prepare the `writes` phase, and return whether it has any requests."""
+        return self._final_writes is not None and self._final_writes.plan()
+
     def liveness(self, *, has_lost_servers: bool, is_over: bool) -> Liveness:
         """The verdict so far. `is_over` says whether the run came to the end of all probes."""
         if has_lost_servers:

@@ -152,6 +152,13 @@ class Runner:
         return self._phases[0].name if self._phases else "done"
 
     @property
+    def has_final_state(self) -> bool:
+        """Whether to inspect the servers' data now: after the final reads, but before final writes can repair it."""
+        if self._first_final_write is None:
+            return self.done
+        return self._first_final_write == self._pool.invoked_count
+
+    @property
     def has_failed(self) -> bool:
         """Whether a server crashed unexpectedly, or the system broke its promise to recover."""
         if any(not crash.excuse for crash in self._incidents.crashes):
@@ -230,7 +237,7 @@ class Runner:
         return self._pool.open[self._pool.invoked_count - 1].op
 
     def end(self, now: int) -> None:
-        """End a scripted run."""
+        """End the run, and skip its remaining phases."""
         self._advance_clock(now)
         self._phases.clear()
 
@@ -321,6 +328,9 @@ class Runner:
                 self._end_phase()
                 if self._is_healing:
                     return
+                if self.phase == "writes":  # Let the main loop see `has_final_state`.
+                    self._wait_until = now
+                    return
 
     def _only_overdue(self) -> bool:
         """Whether all open operations of the fault phase wait for the heal."""
@@ -333,6 +343,8 @@ class Runner:
             self._phases[:] = [phase for phase in self._phases if phase.name not in ("away", "writes")]
         # Skip a phase that `follows` a fault which never started.
         while self._phases and self._phases[0].follows not in (None, *self._faults.units):
+            del self._phases[0]
+        if self.phase == "writes" and not self._pool.call_workload(Recovery.plan_final_writes, self._recovery):
             del self._phases[0]
 
         if self._phases and self._phases[0].away is not None:

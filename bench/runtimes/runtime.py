@@ -131,7 +131,7 @@ class Runtime(Protocol):
         """Run until there are events to report, or until the time `until` (nanoseconds), and return those events."""
 
     def findings(self) -> Sequence[Finding]:
-        """Return the violations that remain after the last operation. The servers are still up."""
+        """Return the violations that remain after the final requests. Liveness probes may still follow."""
 
     def record(self) -> RuntimeRecord:
         """Return the runtime's observations. Called after its context has exited."""

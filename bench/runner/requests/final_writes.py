@@ -40,7 +40,6 @@ class FinalWrites:
         """When each key's latest write was invoked, or None if it did not succeed."""
         self._last_served_thread = 0
         self._healed_at = 0
-        self._has_started = False
 
     def record(self, thread: int, op: Invocation, completion: Completion) -> None:
         """Record a completed operation of any phase."""
@@ -58,11 +57,13 @@ class FinalWrites:
         """Record that all faults have ended, which happens again after each fault of the recovery phase."""
         self._healed_at = now
 
+    def plan(self) -> bool:
+        """Choose the keys to write, after the final requests. Return whether there are any."""
+        writes = {key: write for key in self._unconfirmed_keys() if (write := self._write_factory(key))}
+        self.probes = self._make_probes(writes, self._last_served_thread)
+        return bool(writes)
+
     def next(self, context: Context) -> Step:
-        if not self._has_started:
-            self._has_started = True
-            writes = {key: write for key in self._unconfirmed_keys() if (write := self._write_factory(key))}
-            self.probes = self._make_probes(writes, self._last_served_thread)
         return self.probes.next(context)
 
     def update(self, update: Update) -> None:

@@ -94,6 +94,13 @@ class Wordy(Registerd):
         return sites[0].options["padding"].upper()
 
 
+class Dumping(Registerd):
+    """Reports its registers as a difference, to show which data is compared."""
+
+    def differences(self, sites: Sequence[Site]) -> str:
+        return (sites[0].directory / "registers.json").read_text()
+
+
 class Sharing(Registerd):
     shares_memory = True
 
@@ -105,6 +112,7 @@ unprepared = replace(system, database=Unprepared())
 hasty = replace(system, database=Mistaken("hasty.py"))
 impatient = replace(system, database=Mistaken("impatient.py"))
 wordy = replace(system, database=Wordy(), options={"padding": ("", "x" * 1_000_000)})
+dumping = replace(system, database=Dumping())
 sharing = replace(system, database=Sharing())
 forgetful = replace(system, database=Scripted("rm -f registers.json; exec {server}"))
 talkative = replace(system, database=Scripted("echo starting afresh; rm -f registers.json; exec {server}"))

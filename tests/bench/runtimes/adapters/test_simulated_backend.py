@@ -1,5 +1,6 @@
 """A small server in Python with its adapter, in the simulated world. tests/systems/external has real databases."""
 
+import json
 import sys
 from pathlib import Path
 from random import Random
@@ -275,3 +276,17 @@ def test_a_test_of_an_own_server_keeps_the_date_on_which_it_was_made(monkeypatch
 def test_the_last_reads_of_a_growing_set_go_to_each_server() -> None:
     final = G_SET.calls(Test("etcd", world="simulated", workload="g_set"), Random(1)).final
     assert [(each.input, each.thread) for each in final] == [("n1", 0), ("n2", 1), ("n3", 2)]
+
+
+@pytest.mark.slow
+def test_replicas_are_compared_before_the_final_writes_can_repair_them() -> None:
+    options = {"keys": 20, "clients": 1}
+    passed = simulated("plain", **options)
+    operations = passed.history.operations
+    assert passed.grade == "valid"
+    assert operations[-1].f == "write"
+    final_reads = operations[passed.timing.first_final : passed.timing.first_final_write]
+
+    (finding,) = simulated("dumping", **options).record.findings
+    compared = {key: int(value) for key, value in json.loads(finding.sentence).items()}
+    assert compared == {read.key: read.output for read in final_reads if read.output is not None}
