@@ -1,6 +1,7 @@
 """Starts etcd servers and reads their state."""
 
-from collections.abc import Sequence
+import time
+from collections.abc import Iterable, Sequence
 from contextlib import ExitStack, closing
 from types import MappingProxyType
 from typing import Any
@@ -65,14 +66,28 @@ class Etcd(Adapter):
                 gateway.ask("cluster/member/add", {"peerURLs": [url]})
 
     def differences(self, sites: Sequence[Site]) -> str:
-        """Compare the members' keys at the latest revision that all of them have reached."""
+        """Compare the members' keys once all have caught up. If one only lags, the result is unknown."""
+        deadline = time.monotonic() + sites[0].timeout
         with ExitStack() as stack:
             gateways = {site.name: stack.enter_context(closing(Gateway(site))) for site in sites}
-            revision = min(int(gateway.status()["header"]["revision"]) for gateway in gateways.values())
+            revisions = _revisions(gateways.values())
+            revision = min(revisions)
+            # The target is fixed, because other clients of a running cluster may keep writing.
+            target = max(revisions) if sites[0].compares_all_data else revision
+            while revision < target and time.monotonic() < deadline:
+                time.sleep(0.1)
+                revision = min(_revisions(gateways.values()))
             hashes = {name: gateway.hash(revision) for name, gateway in gateways.items()}
-        if len(set(hashes.values())) == 1:
-            return ""
-        return f"members differ at revision {revision}: " + ", ".join(f"{n} has hash {h}" for n, h in hashes.items())
+        if len(set(hashes.values())) > 1:
+            details = ", ".join(f"{name} has hash {digest}" for name, digest in hashes.items())
+            return f"members differ at revision {revision}: {details}"
+        if revision < target:
+            raise TimeoutError(f"a member has reached only revision {revision} of {target}")
+        return ""
+
+
+def _revisions(gateways: Iterable[Gateway]) -> list[int]:
+    return [int(gateway.status()["header"]["revision"]) for gateway in gateways]
 
 
 def _status(site: Site) -> dict[str, Any]:

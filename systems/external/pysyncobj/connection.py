@@ -14,10 +14,10 @@ CLIENT_PORT = 7000
 PEER_PORT = 7001
 
 
-def query_local_state(site: Site, f: str) -> Value:
+def query_local_state(site: Site, f: str, key: Value = None) -> Value:
     """Query the server's local state on a new connection."""
     with closing(Client(site)) as client:
-        return client.ask(f, None, None, local=True)
+        return client.ask(f, key, None, local=True)
 
 
 class Client:

@@ -47,5 +47,6 @@ class PySyncObj(Adapter):
         return Client(site)
 
     def differences(self, sites: Sequence[Site]) -> str:
-        """Compare only the set, which a read without a key returns. Registers are not compared."""
-        return describe_divergence(sites, lambda site: query_local_state(site, "read"))
+        """Compare the registers, and the set, which a read without a key returns."""
+        keys = (None, *sites[0].keys) if sites[0].compares_all_data else (None,)
+        return describe_divergence(sites, lambda site: tuple(query_local_state(site, "read", key) for key in keys))

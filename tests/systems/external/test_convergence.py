@@ -9,6 +9,7 @@ from splitbrain import Site
 from splitbrain.systems.database import dial
 from splitbrain.systems.external import declare
 from splitbrain.systems.external.nats import server as nats
+from splitbrain.systems.external.pysyncobj import server as pysyncobj
 
 
 @pytest.mark.parametrize(
@@ -39,3 +40,12 @@ def test_a_server_of_nats_that_has_refused_its_snapshot_is_not_ready(monkeypatch
     seen = {"meta_cluster": {"leader": "n2", "cluster_size": 2}, "account_details": [{"stream_detail": [stream]}]}
     monkeypatch.setattr(nats, "_monitor", lambda _: seen)
     assert nats.Nats().ready(Site("n1", {"n1": "", "n2": ""}, Path(), {}, {}, dial, 0.0)) == is_ready
+
+
+@pytest.mark.parametrize(("data", "differ"), [({}, False), ({"x": 2}, True), ({None: ()}, True)])
+def test_pysyncobj_compares_its_registers_and_its_set(monkeypatch, data, differ):
+    first = {"x": 1, None: (7,)}
+    replicas = {"n1": first, "n2": first | data}
+    monkeypatch.setattr(pysyncobj, "query_local_state", lambda site, f, key=None: replicas[site.name][key])
+    sites = Site("n1", {"n1": "", "n2": ""}, Path(), {}, {}, dial, 0.0, keys=["x"]).servers()
+    assert bool(pysyncobj.PySyncObj().differences(sites)) == differ

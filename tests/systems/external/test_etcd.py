@@ -5,8 +5,10 @@ import socket
 import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
+from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -85,10 +87,37 @@ def listed(revision: int, value: str) -> Answers:
     return {**now, "kv/range": {"kvs": [{"key": "eA==", "value": value}]}}
 
 
-def test_members_are_compared_at_a_revision_that_all_have() -> None:
-    with members(listed(12, "MQ=="), listed(11, "MQ==")) as (sites, (first, _)):
+def differences(*answers: Answers, **changes: Any) -> str:
+    with members(*answers) as (sites, _):
+        return Etcd().differences([replace(site, **changes) for site in sites])
+
+
+@pytest.fixture
+def waits(monkeypatch: pytest.MonkeyPatch) -> list[float]:
+    """Replace the adapter's clock. Each wait takes 10 s."""
+    waits: list[float] = []
+    clock = SimpleNamespace(monotonic=lambda: 10 * len(waits), sleep=waits.append)
+    monkeypatch.setattr("splitbrain.systems.external.etcd.server.time", clock, raising=False)
+    return waits
+
+
+def test_members_are_compared_once_they_have_caught_up(waits: list[float]) -> None:
+    class Lagging(dict):
+        def __missing__(self, method: str) -> object:
+            return listed(12 if waits else 11, "MQ==")[method]
+
+    with members(listed(12, "MQ=="), Lagging()) as (sites, (first, _)):
         assert Etcd().differences(sites) == ""
-        everything = {"key": "AA==", "range_end": "AA==", "revision": 11, "serializable": True}
-        assert first.asked[-1] == ("kv/range", everything)
-    with members(listed(12, "MQ=="), listed(11, "Mg==")) as (sites, _):
-        assert "members differ at revision 11" in Etcd().differences(sites)
+    everything = {"key": "AA==", "range_end": "AA==", "revision": 12, "serializable": True}
+    assert first.asked[-1] == ("kv/range", everything)
+
+
+@pytest.mark.usefixtures("waits")
+def test_a_member_that_stays_behind_does_not_pass() -> None:
+    assert "members differ at revision 11" in differences(listed(12, "MQ=="), listed(11, "Mg=="))
+    with pytest.raises(TimeoutError, match="revision 1 of 12"):
+        differences(listed(12, "MQ=="), listed(1, "MQ=="))
+
+
+def test_stored_runs_do_not_wait_for_a_member() -> None:
+    assert differences(listed(12, "MQ=="), listed(11, "MQ=="), compares_all_data=False) == ""
