@@ -428,6 +428,11 @@ class System:
         for monitor in self.monitors:
             if not all(hasattr(monitor, name) for name in ("name", "initial", "events", "observe")):
                 raise argument_error("a monitor must have `name`, `initial`, `events` and `observe`", monitor)
+            if monitor.events and not any(isinstance(event, type) for event in monitor.events):
+                raise UsageError(
+                    f"the monitor {monitor.name} would never run: "
+                    "its `events` must be message classes, or `str` for timers and starts"
+                )
 
     def level(self, options: Mapping[str, str]) -> str:
         """The isolation level that the system promises with these options. Raises UsageError if it names none."""

@@ -50,6 +50,8 @@ class GuardedChecker:
                     return
                 last = verdict
                 yield verdict
+            if last is None:
+                yield Verdict(self.name, Validity.UNKNOWN, f"the checker {self.name} returned no verdict")
         except SplitbrainError:
             raise
         except (Exception, SystemExit) as error:

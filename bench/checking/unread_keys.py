@@ -32,11 +32,12 @@ def unread_keys(run: RunMetrics) -> str:
 
 
 def requires_final_reads(run: RunMetrics) -> bool:
-    """Whether an unread key makes the run inconclusive. Without a promise of recovery, it is only a caveat."""
+    """Whether an unread key makes the run inconclusive. Otherwise it is only a caveat."""
     # `liveness` is the time within which the system must recover. It does not apply to faults beyond its fault model.
     promises_recovery = run.system.fault_model.liveness is not None and not run.test.beyond_tolerance
+    has_final_reads = not all(map(is_write, run.final_operations))
     # The flag is off for runs of earlier releases, which did not read every key.
-    return promises_recovery and run.test.rules.reads_every_key
+    return promises_recovery and has_final_reads and run.test.rules.reads_every_key
 
 
 def format_keys(keys: Sequence[Value]) -> str:
@@ -64,9 +65,10 @@ def _omitted_keys(run: RunMetrics, final_reads: Sequence[Operation]) -> list[Val
 
     Only a model guarantees that keys are independent. For another checker, one read may cover any number of keys.
     """
-    reads_single_keys = all(read.f in READS and read.key is not None for read in final_reads)
+    reads = final_reads or [op for op in run.operations if not is_write(op)]
+    reads_single_keys = all(read.f in READS and read.key is not None for read in reads)
     has_model = any(map(model_in, run.workload.checkers))
-    if not (run.effective_faults and run.writes and final_reads and reads_single_keys and has_model):
+    if not (run.effective_faults and run.writes and reads and reads_single_keys and has_model):
         return []
     write_indices = {op.index for op in run.writes}
     later = (op for op in run.operations if op.invoked >= run.faults_end and op.outcome == "ok")

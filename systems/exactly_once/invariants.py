@@ -30,7 +30,7 @@ class InOrder:
                 return Broken(
                     f"request {number} of {client} was executed after request {state[client]}", "out-of-order"
                 )
-        return table
+        return {**state, **table}  # The server may forget a client.
 
 
 MONITORS: Final[tuple[Monitor, ...]] = (InOrder(),)

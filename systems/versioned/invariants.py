@@ -7,7 +7,7 @@ from ..node import Node
 from ..replicated import Scalar
 from ..system import Broken, Monitor
 from .messages import Put
-from .server import Server, Version
+from .server import NOTHING, Server, Version
 
 
 class OneByOne:
@@ -23,12 +23,12 @@ class OneByOne:
     def observe(self, state: object, event: object, node: Node, node_id: str) -> object | Broken:
         assert isinstance(state, Mapping)
         assert isinstance(node, Server)
-        if isinstance(event, Put):
-            before, now = state.get(event.key), node.data.get(event.key)
-            if before is not None and now is not None and now != before and now.version != before.version + 1:
-                return Broken(
-                    f"version {now.version} of {event.key!r} follows version {before.version}", "version-skipped"
-                )
+        if event == "start":
+            return dict(node.data)
+        for key in {**state, **node.data}:
+            before, now = state.get(key, NOTHING), node.data.get(key, NOTHING)
+            if now != before and now.version != before.version + 1:
+                return Broken(f"version {now.version} of {key!r} follows version {before.version}", "version-skipped")
         return dict(node.data)
 
 

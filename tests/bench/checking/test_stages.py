@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.bench.checking.guarded_checker import GuardedChecker
 from splitbrain.bench.checking.stages import check_in_stages
 from splitbrain.bench.cli import main
 from splitbrain.checkers.checker import Budget
@@ -69,3 +70,17 @@ def test_time_between_the_stages_does_not_count(stale: str, monkeypatch: pytest.
     next(stages)
     now = 100.0
     assert next(stages).evidence
+
+
+def test_a_checker_without_a_verdict_does_not_skip_the_other_checkers(stale: str) -> None:
+    class Silent:
+        name = "silent"
+
+        def stages(self, history, budget):
+            return iter(())
+
+        check = stages
+
+    checkers = [GuardedChecker(Silent()), GuardedChecker(linearizable(by_name("register")))]
+    checked = next(check_in_stages(load(Path(stale)), checkers, Budget(), requested=True))
+    assert [verdict.validity for verdict in checked.verdicts] == [Validity.UNKNOWN, Validity.INVALID]

@@ -82,6 +82,7 @@ omits_z = replace(
         READ_WRITE.calls(test, random).faults, probes=(), final=(Request("read", "x"), Request("read", "y"))
     ),
 )
+without_final_reads = replace(omits_z, calls=lambda test, random: replace(omits_z.calls(test, random), final=()))
 
 
 def records(system: str, **options):
@@ -129,3 +130,8 @@ def test_final_reads_that_omit_a_written_key_are_inconclusive() -> None:
     for record in records("loses_and_recovers_soon", workload=f"{__name__}:omits_z"):
         assert record.reason_code == "unread-keys"
         assert "omit key z" in record.sentence
+
+
+def test_a_workload_without_final_reads_gets_a_caveat_for_its_unread_keys() -> None:
+    for record in records("loses_and_recovers_soon", workload=f"{__name__}:without_final_reads"):
+        assert (record.grade, [caveat.code for caveat in record.caveats]) == ("valid", ["incomplete-final-reads"])
