@@ -27,6 +27,8 @@ class CompatFlags(Struct, frozen=True):
     """Whether that search also has the steps of bench/search/churn/variations.py, and chooses the workload."""
     rates_bodies: bool = True
     """Whether a store's response is a guess if only its status is declared, or only a word makes it an error."""
+    sets_login_variables: bool = True
+    """Whether simulated clients have variables such as SHELL and USER even if the caller lacks them."""
     confirms_responses: bool = True
     """Whether a declared store's warm-up reads back a value, and explicit requests must confirm guessed responses."""
     has_walk_triggers: bool = True
@@ -95,6 +97,7 @@ _PLANNER_7: Final = CompatFlags(
     inherits_every_stage=False,
     reports_aborts=False,
     rates_bodies=False,
+    sets_login_variables=False,
     separates_file_systems=False,
     tracks_file_copies=False,
     freezes_python_314_startup=False,

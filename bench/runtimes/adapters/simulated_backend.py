@@ -9,6 +9,7 @@ There are two clocks. If the startup takes 4 s, then 1 s later `simulation.now` 
 `is_legacy` and `test.rules` select the behavior of earlier releases, for replays.
 """
 
+import os
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
@@ -43,7 +44,7 @@ from ..runtime import RuntimeLog, RuntimeRecord, StoppedProcess
 from ..tracer.assertion_files import traced_files
 from ..tracer.capture import PacketCapture
 from ..tracer.changes import SyncScope
-from ..tracer.environment import PADDING_VARIABLES, heap_dependent_library
+from ..tracer.environment import PADDING_VARIABLES, heap_dependent_library, login_variables
 from ..tracer.file_calls import FileCalls
 from ..tracer.inline_workers import InlineLauncher
 from ..tracer.limits import limits_in
@@ -146,6 +147,8 @@ class SimulatedBackend(Backend):
         if is_sans_io(self.database):
             return InlineLauncher(adapter, simulation, self.clock, self.network)
         address = self._addresses[self.clients[0]]
+        if self.config.test.rules.sets_login_variables:
+            variables = {**login_variables(os.environ), **variables}
         if self.config.pads_environment:
             variables = {**PADDING_VARIABLES, **variables}
         process = TracedLauncher(simulation, self.clock, address, self._log, variables, WORKER_MODULES)

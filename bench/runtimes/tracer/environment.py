@@ -83,6 +83,20 @@ def adapter_environment(caller: Mapping[str, str]) -> dict[str, str]:
     return {name: value for name, value in caller.items() if not configures_python(name)} | dict(FIXED_VARIABLES)
 
 
+def login_variables(caller: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables of a login shell that the caller lacks, as a CI job may.
+
+    Without them, programs such as bash query the user database instead, and those system calls would shift the run.
+    """
+    import pwd  # Windows lacks it.
+
+    variables = {"SHELL": "/bin/sh", "SHLVL": "1"}
+    with suppress(KeyError):  # A container's user may have no entry.
+        user = pwd.getpwuid(os.getuid())
+        variables |= {"USER": user.pw_name, "HOME": user.pw_dir}
+    return {name: value for name, value in variables.items() if name not in caller}
+
+
 def heap_dependent_library(paths: Sequence[str]) -> str:
     """Return the name of the first of `HEAP_DEPENDENT_LIBRARIES` that is among these files, or ""."""
     return next((name for part, name in HEAP_DEPENDENT_LIBRARIES.items() for path in paths if part in path), "")

@@ -101,10 +101,13 @@ def claims_exact_replay(directory: str = "runs/latest") -> bool:
         *(pytest.param(name, marks=pytest.mark.long) for name in ("redis", "words", "kvctl")),
     ],
 )
-def test_each_client_type_replays_in_another_shell(client: str) -> None:
+def test_each_client_type_replays_in_another_shell(client: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SHELL", "/bin/bash")
     Path("kvstore.py").write_text(DECLARED.format(client))
     failure_of(*RUN, "--no-shrink")
     assert claims_exact_replay()
+    for name in ("SHELL", "SHLVL", "USER", "LOGNAME", "TERM"):
+        monkeypatch.delenv(name, raising=False)
     assert failure_of("replay", **OTHER_SHELL)["same"]
 
 
