@@ -18,13 +18,14 @@ from splitbrain.histories.field_mapping import ALL, ECHO, option_token
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
-from .models.operation_names import functions, listed_inputs, listed_outputs, outputs_of, with_values
+from .models.operation_names import functions, listed_inputs, listed_outputs, with_values
 from .verdict import Validity, Verdict
 
 COUNTER_UPDATES: Final = frozenset({"add", "inc", "decr"})
 STATUS_CODES: Final = "status_codes"
 """The key in a verdict's details for the ambiguous responses on which it depends."""
 
+_RETURN_CODES: Final = frozenset({-1, 0, 1})
 _HTTP_SUCCESSES: Final = frozenset({200, 201, 202, 204})
 _MAX_DOUBTFUL_UPDATES: Final = 4
 """If more updates than this all return a status code, it is the recorder's convention, and not a lost update."""
@@ -74,6 +75,10 @@ def counter_updates(supported: Set[str]) -> frozenset[str]:
     return COUNTER_UPDATES if supported >= COUNTER_UPDATES else frozenset()
 
 
+def resembles_status_code(response: Value) -> bool:
+    return response in _RETURN_CODES | _HTTP_SUCCESSES
+
+
 def with_null_as_zero(history: History) -> History:
     """Let a counter's reads return 0 instead of null, which many stores return until the first update."""
 
@@ -107,16 +112,24 @@ def _only_acknowledges(history: History, f: str) -> bool:
 
 
 def _is_convention(history: History, updates: Set[str]) -> bool:
-    """Return whether many updates all return status codes, while a read shows that the counter has other values."""
+    """Return whether many updates all return status codes, while a later read of their counter returns another sum."""
     update_count = sum(history.counts.get((f, "ok"), 0) for f in updates if _responses(history, {f}))
     if update_count <= _MAX_DOUBTFUL_UPDATES or not _possible_status_codes(history, updates):
         return False
-    sums = outputs_of(history, "read") | outputs_of(history, "get")
-    return bool(sums - {None, 0, *_responses(history, updates)})
+    uninformative = {None, 0, *_responses(history, updates)}
+    first_updates: dict[Value, Operation] = {}
+    for operation in history:
+        if operation.f in updates and operation.output is not None:
+            first_updates.setdefault(operation.key, operation)
+        elif operation.f in ("read", "get") and operation.output not in uninformative:
+            update = first_updates.get(operation.key)
+            if update is not None and update.precedes(operation):
+                return True
+    return False
 
 
 def _possible_status_codes(history: History, names: Set[str]) -> list[str]:
-    """Return the responses as `--answers` tokens, if they are constant, are HTTP statuses, or echo their inputs."""
+    """Return the responses as `--answers` tokens, if they are HTTP statuses, one return code, or echoed inputs."""
     responses = _responses(history, names)
     if {*map(type, responses)} != {int} or _is_declared(history, names, responses):
         return []
@@ -125,8 +138,7 @@ def _possible_status_codes(history: History, names: Set[str]) -> list[str]:
         return sorted(map(option_token, numbers))
     if names <= COUNTER_UPDATES and functions(history) <= COUNTER_UPDATES:
         return []  # A test without reads observes only the sums, and `inc → 1` twice is the classic lost update.
-    is_repeated = sum(history.counts.get((f, "ok"), 0) for f in names) > 1
-    if len(numbers) == 1 and (is_repeated or numbers <= {0, 1}):
+    if len(numbers) == 1 and numbers <= _RETURN_CODES:
         return [option_token(responses[0])]
     if not numbers.issubset(listed_inputs(history, names)):  # This avoids creating the operations of a long history.
         return []

@@ -419,6 +419,10 @@ def _implied_choices(
         if standard_name in ("read", "get"):
             for token in {*mapping.answers.get(f, ()), *ambiguous_tokens} & initial_tokens:
                 choices["answers", f"{option_token(f)}:{token}"] = "value"
+        elif standard_name == "cas":  # It may expect the initial value, as in `cas ["", 1]`.
+            null_tokens = {token for token, meaning in mapping.answers.get(f, {}).items() if meaning == "null"}
+            for token in null_tokens & initial_tokens:
+                choices["answers", f"{option_token(f)}:{token}"] = "value"
         # If the operation has several possible meanings (`--f`) and the model knows only one, choose that one.
         known_names = [name for key, name in candidates if key == ("f", f) and name in model_functions]
         if len(known_names) == 1:

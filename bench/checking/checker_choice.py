@@ -16,7 +16,7 @@ from splitbrain.checkers import transactions
 from splitbrain.checkers.checker import Checker, model_in
 from splitbrain.checkers.consistency import levels as consistency_levels
 from splitbrain.checkers.linearizability import linearizable
-from splitbrain.checkers.models import Model
+from splitbrain.checkers.models import Model, NoModelError
 from splitbrain.checkers.models.catalogue import ALIASES, NAMES, by_name, named
 from splitbrain.checkers.models.operation_names import functions
 from splitbrain.checkers.responses import normalize_responses
@@ -76,8 +76,17 @@ def checkers_for(
         chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history, mapping)
     if not isinstance(chosen, Model):
         return CheckerChoice(history, (chosen,), is_inferred=is_inferred)
+    if "release" in chosen.functions and not chosen.is_own:
+        _require_holders(chosen, history)
     adapted = chosen.adapt(chosen, _with_normal_responses(history, chosen))
     return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, is_inferred)
+
+
+def _require_holders(model: Model, history: History) -> None:
+    from splitbrain.checkers.models.lock_names import HOLDER_RELEASES, unknown_holders_reason
+
+    if model.assumes == HOLDER_RELEASES and (reason := unknown_holders_reason(history)):
+        raise NoModelError(reason)
 
 
 def _with_normal_responses(history: History, model: Model | None) -> History:
@@ -217,7 +226,9 @@ def with_initial_values(choice: CheckerChoice, history: History, engine: str | N
 
 def with_recorded_initial_values(choice: CheckerChoice, history: History, engine: str | None) -> CheckerChoice:
     """Apply a file's own initial values, unless the checkers have theirs, as an inferred model and `register:5` do."""
-    if choice.is_inferred or history.initial in ("", ()) or (choice.model is not None and choice.model.is_own):
+    from splitbrain.checkers.models.model_inference import starts_empty
+
+    if choice.is_inferred or starts_empty(history) or (choice.model is not None and choice.model.is_own):
         return choice
     try:
         return with_initial_values(choice, history, engine)

@@ -19,10 +19,10 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
-from ..models.lock_names import with_names_as_keys
+from ..models.lock_names import unknown_holders_reason, with_names_as_keys
 from ..models.locks import require_tokens, token
 from ..models.operation_names import outputs_of
-from ..responses import check_both_meanings, without_responses
+from ..responses import check_both_meanings, resembles_status_code, without_responses
 from ..signatures import Signature, Signatures
 from ..ties import allows_for_ties
 from ..verdict import Verdict
@@ -58,10 +58,11 @@ class _Lock:
         for operation in history.operations:
             if operation.f in ("acquire", "release"):
                 by_key.setdefault(operation.key, []).append(operation)
+        unknown_holders = "" if self.leases else unknown_holders_reason(history)
         anomalies: list[ValueAnomaly] = []
         for key, operations in by_key.items():
             anomalies += fencing_violations(key, operations)
-            if not self.leases:
+            if not self.leases and not unknown_holders:
                 anomalies += overlapping_holds(key, operations)
         acquired = sum(each.f == "acquire" and each.outcome == "ok" for each in history.operations)
         unknown = history.source.unjudged if acquired else "the lock was never acquired"
@@ -69,13 +70,14 @@ class _Lock:
             unknown = "no acquire returned a fencing token, and leases cannot be checked without one"
         how = "with increasing tokens" if self.leases else "by one process at a time"
         summary = "; ".join((f"the lock was acquired {acquired} times, {how}", *notes))
-        return verdict(self.name, anomalies, summary, unknown_reason=unknown)
+        return verdict(self.name, anomalies, summary, unknown_reason=unknown or unknown_holders)
 
 
 def _has_one_acknowledgement(history: History) -> bool:
-    """Return whether all acquires and releases have the same response, such as 1, which is then not a token."""
+    """Return whether all acquires and releases have the same status code, such as 1, which is then not a token."""
     responses = outputs_of(history, "acquire")
-    return len(responses) == 1 and responses == outputs_of(history, "release")
+    is_status_code = len(responses) == 1 and resembles_status_code(*responses)
+    return is_status_code and responses == outputs_of(history, "release")
 
 
 def overlapping_holds(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:

@@ -17,6 +17,8 @@ from .try_lock import with_rejections_failed
 from .values import canonical
 
 NOTE = "the values of acquire and release were interpreted as the names of {} locks; for one lock, use {}:single"
+HOLDER_RELEASES = "only its holder releases it"
+"""The assumption of the models that track a lock's holder."""
 AMBIGUOUS_NAMES_REASON = (
     "no two clients request the same lock, so the values may instead name concurrent holders of a single lock: "
     "pass --model {}:single, or --fields key=FIELD if they name locks"
@@ -49,6 +51,13 @@ def with_names_as_keys(history: History, model_name: str) -> tuple[History, tupl
 def single(model: Model, history: History) -> Adapted:
     """Adapt the history without interpreting values as lock names."""
     return Adapted(model, *with_rejections_failed(history))
+
+
+def unknown_holders_reason(history: History) -> str:
+    """Return why releases cannot be matched to their acquires, or ""."""
+    if not history.labels.anonymous or not any(f == "release" for f, _ in history.counts):
+        return ""
+    return "without clients, the lock's holders are unknown: pass --fields client=NAME, or --model mutex:anybody"
 
 
 def _may_name_holders(history: History) -> bool:

@@ -191,7 +191,7 @@ def _owned_lock_model(
         adapt=lock_names.by_name,
         anomaly=anomaly,
         summary=summary,
-        assumes="only its holder releases it",
+        assumes=lock_names.HOLDER_RELEASES,
         describe=describe,
         describe_state=format_state,
     )

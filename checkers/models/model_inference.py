@@ -26,7 +26,6 @@ from .multi_register import is_transaction
 from .operation_names import OK, functions, have_no_input, inputs, outputs_of
 
 READS: Final = frozenset({"read", "get"})
-_EMPTY_VALUES: Final = (None, "", ())
 
 
 def infer(history: History) -> Model:
@@ -85,7 +84,7 @@ def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
     is_object_store = has_tags and functions(history) <= READS | {"put", "write", "delete"}
     model = by_name("objects") if is_object_store else infer(history)
     first: Any = history.initial
-    if first in _EMPTY_VALUES:
+    if starts_empty(history):
         # `reading.fields` maps meanings to the fields of an imported file. Without clients, the holder is unknown.
         if reading and model.name == "mutex" and not reading.fields.get("client"):
             return by_name("mutex:anybody")
@@ -99,6 +98,14 @@ def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
         return model_with_initial_values(model, history)
     except UsageError:
         raise NoModelError(f"the initial value {as_json(first)} is not valid for a {model.name}: {ADVICE}") from None
+
+
+def starts_empty(history: History) -> bool:
+    """Return whether the recorded initial value stands for no value. A register may really start as ""."""
+    if history.initial == "":
+        results = outputs_of(history, "read")
+        return None in results or ("" not in results and "cas" not in functions(history))
+    return history.initial in (None, ())
 
 
 def anything(_: History) -> bool:

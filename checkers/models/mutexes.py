@@ -24,7 +24,7 @@ def mutex() -> Model:
         beside=lambda operation: operation.process,
         adapt=lock_names.by_name,
         summary="a lock, initially free; its name is the key or the value",
-        assumes="only its holder releases it",
+        assumes=lock_names.HOLDER_RELEASES,
         anomaly=anomaly,
         describe=describe,
         describe_state=lambda state: "free" if state is None else f"held by process {state}",

@@ -39,6 +39,15 @@ def test_many_equal_responses_are_acknowledgements(model, total, grade):
     assert check(in_turn([("inc", None, 1)] * 9 + [("read", None, total)]), model).grade == grade
 
 
+def test_a_repeated_sum_is_a_lost_update():
+    assert check(in_turn([("read", None, 9), ("inc", None, 10), ("inc", None, 10)]), "counter:9").grade == "invalid"
+
+
+@pytest.mark.parametrize(("response", "grade"), [(1, "valid"), (200, "valid"), (7, "invalid")])
+def test_a_release_that_returns_the_token_does_not_excuse_its_reuse(response, grade):
+    assert check(in_turn([("acquire", None, response), ("release", None, response)] * 2), "lock").grade == grade
+
+
 def test_a_status_code_does_not_hide_the_wrong_sum_of_another_update():
     steps = [("inc", 10, 10), ("inc", 10, 21), ("add", 2, 200), ("read", None, 22)]
     verdict = check(in_turn(steps), "counter-bounds")
