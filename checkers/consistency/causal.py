@@ -25,6 +25,7 @@ from ..models.values import canonical, format_model_value
 from ..orders.causal_past import CausalPast
 from ..signatures import Signature, Signatures
 from ..verdict import Verdict
+from .clients import unproven_sessions_reason
 
 
 @dataclass(frozen=True)
@@ -36,11 +37,7 @@ class _Causal:
         return dict.fromkeys(("read", "write", "delete"), Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        anomalies: list[ValueAnomaly] = []
-        parts = [history.operations] if self.across_keys else list(history.by_key().values())
-        for part in parts:
-            operations = relevant_operations(part)
-            anomalies += unwritten_reads(operations) or causal_anomalies(operations)
+        anomalies = self._anomalies(history)
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
         unknown = "" if reads else "no read succeeded, so there is nothing to check"
         repeated_write = first_repeated_write(history.operations)
@@ -48,8 +45,18 @@ class _Causal:
             anomalies = []
             value = format_model_value(repeated_write.input)
             unknown = f"{value} was written twice, so reads cannot be matched to writes"
+        if not anomalies and not unknown:
+            unknown = unproven_sessions_reason(history, lambda joined: not self._anomalies(joined))
         where = "across all keys" if self.across_keys else "(checked per key)"
         return verdict(self.name, anomalies, f"{reads} reads {where} are causally consistent", unknown_reason=unknown)
+
+    def _anomalies(self, history: History) -> list[ValueAnomaly]:
+        anomalies: list[ValueAnomaly] = []
+        parts = [history.operations] if self.across_keys else list(history.by_key().values())
+        for part in parts:
+            operations = relevant_operations(part)
+            anomalies += unwritten_reads(operations) or causal_anomalies(operations)
+        return anomalies
 
 
 causal: Checker = _Causal("causal", across_keys=True)

@@ -26,7 +26,7 @@ from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
 from .ambiguous_reads import Finding, decide, violation
 from .causal_chains import CausalChains
-from .clients import SPLIT_SESSIONS_REASON, missing_clients_reason, rejoin_sessions
+from .clients import unproven_sessions_reason
 from .levels import SESSIONS
 from .sequential import sequential
 from .sessions import SessionViolation, find_violations, to_finding
@@ -65,9 +65,12 @@ class _Consistency(Struct, frozen=True):
         return dict.fromkeys(self.model.functions, Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
+        def holds(joined: History) -> bool:
+            return self._check_level(joined, budget).validity is Validity.VALID
+
         with without_collector():  # pauses garbage collection
             finding = self._check_level(history, budget)
-            if finding.validity is Validity.VALID and (reason := self._inconclusive_reason(history, budget)):
+            if finding.validity is Validity.VALID and (reason := unproven_sessions_reason(history, holds)):
                 finding = Finding(Validity.UNKNOWN, reason)
 
         reason = f"{_TITLES.get(self.name, self.name)} {_VERDICT_PHRASES[finding.validity]}"
@@ -75,15 +78,6 @@ class _Consistency(Struct, frozen=True):
             reason += f": {finding.reason}"
         evidence = () if finding.evidence is None else (finding.evidence,)
         return Verdict(self.name, finding.validity, reason, evidence, {"model": self.model.name, "level": self.name})
-
-    def _inconclusive_reason(self, history: History, budget: Budget) -> str:
-        """Return why a pass is unreliable because processes may not match client sessions, or "" if it is reliable."""
-        if reason := missing_clients_reason(history):
-            return reason
-        joined = rejoin_sessions(history)
-        if joined is None or self._check_level(joined, budget).validity is Validity.VALID:
-            return ""
-        return SPLIT_SESSIONS_REASON
 
     def _check_level(self, history: History, budget: Budget) -> Finding:
         if self.name == "sequential":

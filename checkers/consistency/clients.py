@@ -8,6 +8,7 @@ processes violate it, and holds only if it also holds after `rejoin_sessions`. O
 """
 
 from collections import defaultdict
+from collections.abc import Callable
 from itertools import count
 from typing import Final
 
@@ -20,6 +21,14 @@ SPLIT_SESSIONS_REASON: Final = (
     "it holds only if a client begins a new session after an unknown outcome or overlapping operations: "
     "give each session its own name"
 )
+
+
+def unproven_sessions_reason(history: History, holds: Callable[[History], bool]) -> str:
+    """Return why a guarantee that holds for the processes may not hold for the clients, or ""."""
+    if reason := missing_clients_reason(history):
+        return reason
+    joined = rejoin_sessions(history)
+    return "" if joined is None or holds(joined) else SPLIT_SESSIONS_REASON
 
 
 def missing_clients_reason(history: History) -> str:

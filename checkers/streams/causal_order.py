@@ -11,6 +11,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
 from ..checker import Budget, Checker
+from ..consistency.clients import unproven_sessions_reason
 from ..data_types.sets import SIGNATURES
 from ..findings import ValueAnomaly, verdict
 from ..models.values import canonical
@@ -25,15 +26,11 @@ class _CausalOrder:
         return SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        anomalies = []
-        count = 0
-        for operations in history.by_key().values():
-            before = causal_predecessors(operations)
-            reads = [each for each in operations if each.f == "read" and isinstance(each.output, tuple)]
-            anomalies += [finding for read in reads for finding in _early_deliveries(read, before)]
-            count += len(reads)
+        anomalies = _anomalies(history)
+        count = sum(map(_is_list_read, history))
+        unknown = unproven_sessions_reason(history, lambda joined: not _anomalies(joined))
         summary = f"{count} reads list every value after the values that caused it"
-        return verdict(self.name, anomalies, summary, unknown_reason="" if count else "no read succeeded")
+        return verdict(self.name, anomalies, summary, unknown_reason=unknown if count else "no read succeeded")
 
 
 def causal_predecessors(operations: Sequence[Operation]) -> dict[Hashable, dict[Hashable, Operation]]:
@@ -55,6 +52,19 @@ def causal_predecessors(operations: Sequence[Operation]) -> dict[Hashable, dict[
             for value in operation.output:
                 known_to_process.setdefault(canonical(value), operation)
     return before
+
+
+def _anomalies(history: History) -> list[ValueAnomaly]:
+    anomalies = []
+    for operations in history.by_key().values():
+        before = causal_predecessors(operations)
+        for read in filter(_is_list_read, operations):
+            anomalies += _early_deliveries(read, before)
+    return anomalies
+
+
+def _is_list_read(operation: Operation) -> bool:
+    return operation.f == "read" and isinstance(operation.output, tuple)
 
 
 def _early_deliveries(read: Operation, before: dict[Hashable, dict[Hashable, Operation]]) -> list[ValueAnomaly]:

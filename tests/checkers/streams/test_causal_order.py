@@ -1,16 +1,31 @@
 """Causal order as clients saw it, and clocks against the time of the history."""
 
+import json
 import random
 
 import pytest
 from samples.handmade import MS, Step, build
 
+from splitbrain import load
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.data_types.clocks import clock_bounds, clocks_together
 from splitbrain.checkers.streams.causal_order import causal_order
 from splitbrain.checkers.verdict import Validity
 
 BUDGET = Budget()
+
+
+@pytest.mark.parametrize(("delivered", "grade"), [([1, 3], "valid"), ([3, 1], "unknown")])
+def test_a_timeout_does_not_hide_the_order_of_a_clients_broadcasts(delivered, grade, tmp_path):
+    records = [
+        {"client": 0, "op": "add", "in": 1, "call": 0, "return": 1},
+        {"client": 0, "op": "add", "in": 2, "call": 2, "return": None},
+        {"client": 0, "op": "add", "in": 3, "call": 4, "return": 5},
+        {"client": 1, "op": "read", "out": delivered, "call": 6, "return": 7},
+    ]
+    path = tmp_path / "history.json"
+    path.write_text(json.dumps(records))
+    assert causal_order.check(load(path), BUDGET).validity == grade
 
 
 def test_what_was_read_comes_before_what_is_said_then() -> None:
