@@ -13,7 +13,6 @@ from msgspec.structs import replace
 from splitbrain.checkers import transactions
 from splitbrain.checkers.checker import Budget, Checker
 from splitbrain.checkers.data_types.convergence import converged_counter, converged_set
-from splitbrain.checkers.data_types.sets import set_full
 from splitbrain.checkers.data_types.unique_ids import unique_ids
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import NoModelError
@@ -69,14 +68,11 @@ def _workload_checkers(history: History, workload: str, store: Store, engine: st
 
 
 def _set_checkers(history: History) -> CheckerChoice:
-    """Treat read results as sets, as Maelstrom does. An add with an unknown outcome must persist once it is read."""
+    """Treat read results as sets, as Maelstrom does."""
     deduplicated = map_operations(history, _without_duplicates)
     repeating = [op.index for op, own in zip(history, deduplicated, strict=True) if own is not op]
     notes = [f"reads with a duplicate element: {len(repeating):,}, the first is operation {n}" for n in repeating[:1]]
-    has_unknown_adds = ("add", "info") in history.counts
-    return CheckerChoice(
-        deduplicated, (converged_set, set_full()) if has_unknown_adds else (converged_set,), notes=tuple(notes)
-    )
+    return CheckerChoice(deduplicated, (converged_set,), notes=tuple(notes))
 
 
 def _without_duplicates(operation: Operation) -> Operation:

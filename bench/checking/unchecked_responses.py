@@ -15,6 +15,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.checkers.checker import model_in
 from splitbrain.checkers.models.operation_names import listed_inputs, listed_outputs
 from splitbrain.histories.field_mapping import ALL, COUNT, ECHO, FieldMapping, option_token
 from splitbrain.histories.history import History
@@ -30,11 +31,11 @@ _IGNORED: Final = {
 }
 """For each model, the operations whose responses it ignores."""
 _ALWAYS_POSSIBLE: Final = frozenset(
-    ("write", "put", "delete", "append", "add", "remove", "inc", "decr", "enqueue", "push")
+    ("write", "put", "multi_put", "delete", "append", "add", "remove", "inc", "decr", "enqueue", "push")
 )
 """Operations that are legal in any state, unless they return a value."""
 # Models in which a write is not always legal, so that writes alone can show a violation.
-_MAY_REFUSE: Final = ("versioned", "versioned-register", "multi-register", "transactions")
+_MAY_REFUSE: Final = ("versioned", "versioned-register", "multi-register")
 _NO_LOCK: Final = frozenset(("false", "no", "null", "nil", "0"))
 """Responses, besides `busy`, to a client that fails to acquire a lock or does not hold it."""
 
@@ -144,6 +145,8 @@ def _ignored_functions(choice: CheckerChoice) -> tuple[str, ...]:
 def _model_name(choice: CheckerChoice) -> str:
     """Return the bundled model's name without its initial values, or "" if no bundled model is used."""
     model = choice.model
+    if choice.is_from_workload and len(choice.checkers) == 1:
+        model = model_in(choice.checkers[0])
     return "" if model is None or model.is_own else model.name.replace(":", " ").partition(" ")[0]
 
 

@@ -102,17 +102,20 @@ class _MissingElements:
         acknowledged = [each for each in enqueues if each.outcome == "ok" and each.input is not None]
         acknowledged.sort(key=lambda enqueue: enqueue.return_ or 0)
         self._has_null = any(enqueue.input is None for enqueue in enqueues)
+        timeouts = [each for each in operations if each.f != "enqueue" and each.outcome == "info"]
+        timed_out_drains = [each for each in timeouts if each.f == "drain"]
 
         def proves_empty(operation: Operation) -> bool:
             if operation.f == "drain":
                 return True
+            if timed_out_drains:  # A dequeue may overlook an element that a drain then finds.
+                return False
             # A queue with redelivery hides elements for a while, so an empty dequeue counts only at the end.
             is_at_end = all(last.precedes(operation) for last in acknowledged[-1:])
             return not self._has_null and (at_most_once or is_at_end)
 
         proofs = (each for each in operations if leaves_empty(each) and proves_empty(each))
         emptied = max(proofs, key=lambda each: each.call, default=None)
-        timeouts = [each for each in operations if each.f != "enqueue" and each.outcome == "info"]
         self._takers = [each for each in timeouts if emptied is not None and not emptied.precedes(each)]
         self._drain = next((each for each in self._takers if each.f == "drain"), None)
 

@@ -85,8 +85,9 @@ def rollbacks(registers: Sequence[ReplicatedRegister]) -> Iterator[ValueAnomaly]
 
 
 def _divergence(register: ReplicatedRegister) -> ValueAnomaly | None:
-    if any(update.outcome == "ok" for update in register.unsettled_updates):
-        return None  # Clients were still writing.
+    returned = {source.index for read in register.final_reads for source in register.sources(read)}
+    if any(update.outcome == "ok" and update.index in returned for update in register.unsettled_updates):
+        return None  # That write may still be on its way to the other servers.
 
     def may_be_newer(read: Operation, other: Operation) -> bool:
         is_old = all(register.is_confirmed_before(source, other) for source in register.sources(read))

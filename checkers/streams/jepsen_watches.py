@@ -7,6 +7,7 @@ received since the process's last watch. Each process must receive a prefix of o
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, TypeAlias
 
+from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from ..findings import ValueAnomaly
@@ -59,6 +60,14 @@ def check(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str
 
     final_watches = [operation for operation in operations if operation.f == "final-watch"]
     return anomalies, sum(map(len, logs.values())), _inconclusive_reason(final_watches, logs, acknowledged)
+
+
+def undelivered_writes(history: History) -> Iterator[tuple[list[Operation], list[Operation]]]:
+    """For the test's only key, yield the acknowledged writes that no process received, and the watches."""
+    watches = [each for each in history if each.f in ("watch", "final-watch")]
+    received = {value for watch in watches for value in _logged_values(watch.output) or ()}
+    writes = (each for each in history if each.f == "write" and each.outcome == "ok")
+    yield [write for write in writes if write.input not in received], watches
 
 
 def _inconclusive_reason(

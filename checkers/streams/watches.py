@@ -72,7 +72,8 @@ class _Watches:
             unknown = "no change was delivered"
         changes = "1 change was" if received == 1 else f"{received:,} changes were"
         summary = f"{changes} delivered once, in order and without a gap"
-        doubts = [] if is_jepsen or unknown else unread_writes(history, _changes_ahead_of_streams(history))
+        find_unread = jepsen_watches.undelivered_writes if is_jepsen else _changes_ahead_of_streams
+        doubts = [] if unknown else unread_writes(history, find_unread(history))
         result = verdict(self.name, anomalies, summary, unknown_reason=unknown, doubts=doubts)
         if not anomalies:
             return result
@@ -131,13 +132,12 @@ def _changes_ahead_of_streams(history: History) -> Iterator[tuple[list[Operation
 
 
 def _next_revision(read: Operation) -> int:
-    """Return the revision at which the stream continues after the read, or 0 if the read did not succeed."""
+    """Return the revision at which the stream continues after the read, or 0 if the read delivered nothing."""
     if read.outcome != "ok":
         return 0
     if isinstance(read.output, int):
         return read.output
-    assert isinstance(read.input, int)
-    return max((change.revision + 1 for change in _changes(read)), default=read.input)
+    return max((change.revision + 1 for change in _changes(read)), default=0)
 
 
 class _ChangeLog:

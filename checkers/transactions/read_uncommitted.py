@@ -1,7 +1,7 @@
 """Reduces list reads to the facts that read uncommitted restricts.
 
 At this level, a read may show appends that are rolled back later, so two reads of a list need not agree. But every
-element must have been appended, and the committed appends must have one order.
+element must have been appended, and the longest read gives the order of the committed appends.
 """
 
 from collections import Counter

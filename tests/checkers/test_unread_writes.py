@@ -71,3 +71,29 @@ def test_a_jepsen_history_may_end_with_writes(tmp_path, extra_fields):
     verdict = check(path, model="set-full")
     assert verdict.validity == "valid"
     assert "1 acknowledged write was not read back" in verdict.reason
+
+
+def jepsen_events(*operations):
+    """Each operation is (f, request, outcome, response), and has its own process."""
+    return [
+        {"process": process, "type": kind, "f": f, "value": value}
+        for process, (f, request, outcome, response) in enumerate(operations)
+        for kind, value in (("invoke", request), (outcome, response))
+    ]
+
+
+def test_a_jepsen_watch_must_deliver_the_last_writes():
+    operations = [("write", 1, "ok", 1), ("watch", None, "ok", {"log": [1]}), ("write", 2, "ok", 2)]
+    assert check(jepsen_events(*operations, ("watch", None, "ok", {"log": [1, 2]})), "watch").grade == "valid"
+    assert check(jepsen_events(*operations, ("watch", None, "info", None)), "watch").grade == "unknown"
+
+
+def test_an_empty_watch_does_not_cover_the_changes_before_its_start():
+    history = in_sequence(op("put", 1, 1), op("watch", 1, ((1, "x", 1),)), op("put", 2, 2), op("watch", 3, ()))
+    assert result_of(watches(), history) == "unknown"
+
+
+@pytest.mark.parametrize("outcome", ["ok", "info"])
+def test_a_broadcast_is_not_lost_before_the_final_reads(outcome):
+    events = jepsen_events(("broadcast", 1, "ok", 1), ("read", None, "ok", []), ("broadcast", 2, outcome, 2))
+    assert check(events).grade == "unknown"

@@ -44,19 +44,19 @@ class Example:
     def new_recorder(self):
         return Recorder(self.specification, self.profile, self.random.random())
 
-    def forbid(self, forbidden, calls, options=None):
+    def forbid(self, forbidden, calls, options=None, route=None):
         """Check the calls. The current law is broken if they get the forbidden verdict."""
-        verdict, reason = self._check(calls, options or self.options)
+        verdict, reason = self._check(calls, options or self.options, route or self.route)
         self._checks.append(Check(self, self._law, calls, verdict, reason, is_broken=verdict == forbidden))
 
     @cached_property
     def mutant_verdict(self):
-        verdict, _ = self._check(self.mutant, self.options)
+        verdict, _ = self._check(self.mutant, self.options, self.route)
         return verdict
 
-    def _check(self, calls, options):
+    def _check(self, calls, options, route):
         try:
-            return self.route(calls, options)
+            return route(calls, options)
         except (HistoryError, UsageError) as error:
             return "rejected", str(error)
         except Exception as error:

@@ -11,6 +11,7 @@ from splitbrain.checkers.models import Model
 
 from .brute_force import is_linearizable
 from .recorder import FIRST_VALUE
+from .routes import through_anonymous_records
 from .specifications import containers, registers
 
 UNUSED_VALUE = 900_000
@@ -18,11 +19,11 @@ OTHER_PROCESS = 50_000
 
 _OPPOSITE = {"valid": "invalid", "invalid": "valid"}
 _INITIAL_VALUES = {
-    registers.CAS_REGISTER: UNUSED_VALUE,
-    registers.COUNTER: 50,
-    containers.SET: (UNUSED_VALUE,),
-    containers.QUEUE: (UNUSED_VALUE,),
-    containers.UNORDERED_QUEUE: (UNUSED_VALUE,),
+    registers.CAS_REGISTER: [UNUSED_VALUE, ""],
+    registers.COUNTER: [50],
+    containers.SET: [(UNUSED_VALUE,)],
+    containers.QUEUE: [(UNUSED_VALUE,)],
+    containers.UNORDERED_QUEUE: [(UNUSED_VALUE,)],
 }
 _LEVELS_THAT_READ_OWN_WRITES = {
     "read-your-writes",
@@ -33,6 +34,7 @@ _LEVELS_THAT_READ_OWN_WRITES = {
     "strong-session-snapshot-isolation",
     "strong-session-serializable",
 }
+_CAUSAL_WORKLOADS = {"workload:causal", "workload:eventual"}
 _LEVELS_THAT_READ_ALL_WRITES = {None, "linearizable", "strong-snapshot-isolation", "strict-serializable"}
 
 
@@ -51,13 +53,45 @@ def lost_response(example):
 
 def initial_value(example):
     """A store may start with the declared initial value."""
-    initial = _INITIAL_VALUES.get(example.specification)
-    if initial is None:
+    for initial in _INITIAL_VALUES.get(example.specification, ()):
+        recorder = example.new_recorder()
+        recorder.states.update(dict.fromkeys(recorder.keys, initial))
+        recorder.run_clients()
+        example.forbid("invalid", recorder.finish(), replace(example.options, initial=json.dumps(initial)))
+
+
+def anonymous_clients(example):
+    """Omitting the clients never makes a correct history invalid."""
+    if example.profile.name == "plain":
+        example.forbid("invalid", example.calls, route=through_anonymous_records)
+
+
+def only_acknowledgements(example):
+    """A history whose reads all timed out is never valid, unless its writes have results."""
+    if example.specification.write is None or example.profile.name != "plain":
         return
     recorder = example.new_recorder()
-    recorder.states.update(dict.fromkeys(recorder.keys, initial))
-    recorder.run_clients()
-    example.forbid("invalid", recorder.finish(), replace(example.options, initial=json.dumps(initial)))
+    recorder.send(example.specification.write(recorder.new_value()), recorder.keys[0])
+    write, *reads = recorder.finish()
+    if write.output is None:
+        example.forbid("valid", [write, *(read._replace(outcome="info", output=None) for read in reads)])
+
+
+def stuck_counter(example):
+    """Increments that all return the same sum are never valid, whatever was read before them or from another key."""
+    if example.specification is not registers.SUMMING_COUNTER:
+        return
+    for read_key in ("x", "y"):
+        recorder = example.new_recorder()
+        recorder.send(("add", 9), read_key)
+        recorder.send(("read", None), read_key)
+        total = recorder.states["x"]
+        for _ in range(6):
+            recorder.send(("inc", None), "x")
+            recorder.states["x"] = total
+        add, read, *others = recorder.finish()
+        increments = [call for call in others if call.f == "inc"]
+        example.forbid("valid", [add._replace(output=None), read, *increments])
 
 
 def invented_value(example):
@@ -94,6 +128,22 @@ def own_write_lost_after_timeout(example):
     recorder.send(write(recorder.new_value()), recorder.keys[0], process=0, outcome="info")
     recorder.states.clear()
     example.forbid("valid", recorder.finish(process=0))
+
+
+def own_write_missed_once(example):
+    """A causal store that converges must still show a client its write, even if the file obscures the session."""
+    if example.target.subject not in _CAUSAL_WORKLOADS or not example.profile.reuses_processes:
+        return
+    recorder = example.new_recorder()
+    write = example.specification.write
+    recorder.send(write(recorder.new_value()), "x", process=0)
+    recorder.send(write(recorder.new_value()), "x", process=0, outcome="info")
+    recorder.send(("read", None), "x", process=0)
+    calls = recorder.finish()
+    stale = _with_change(calls, calls[2], output=None)
+    options = replace(example.options, fields="input=in")  # Otherwise the inputs of the final reads are ambiguous.
+    for route in (example.route, through_anonymous_records):
+        example.forbid("valid", stale, options, route)
 
 
 def brute_force(example):
@@ -152,8 +202,12 @@ LAWS = (
     *LAWS_FOR_ANY_LENGTH,
     lost_response,
     initial_value,
+    anonymous_clients,
+    only_acknowledgements,
+    stuck_counter,
     all_data_lost,
     own_write_lost_after_timeout,
+    own_write_missed_once,
     brute_force,
     renaming,
     unrelated_key,

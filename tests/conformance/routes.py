@@ -17,7 +17,7 @@ def through_history(calls, options):
     return _check(history_of(calls), options).grade_and_reason
 
 
-def through_records(calls, options):
+def through_records(calls, options, has_clients=True):
     """Write one JSON record per operation, as the manual suggests. Without an `outcome` field, C++ reads the file."""
     has_failures = any(call.outcome == "fail" for call in calls)
     with NamedTemporaryFile("w", suffix=".jsonl") as file:
@@ -26,9 +26,15 @@ def through_records(calls, options):
             record |= {"call": call.start, "return": None if call.outcome == "info" else call.end}
             if has_failures:
                 record["outcome"] = call.outcome
+            if not has_clients:
+                del record["client"]
             file.write(json.dumps(record) + "\n")
         file.flush()
         return _check(file.name, options).grade_and_reason
+
+
+def through_anonymous_records(calls, options):
+    return through_records(calls, options, has_clients=False)
 
 
 def through_saved_file(calls, options):

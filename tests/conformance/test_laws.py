@@ -46,7 +46,12 @@ def test_correct_histories_are_valid():
 
 def test_a_timeout_never_hides_a_lost_write_of_a_session():
     profiles = [profile for profile in PROFILES if profile.reuses_processes]
-    assert_laws_hold(checks([0, 1], profiles, [laws.own_write_lost_after_timeout]))
+    assert_laws_hold(checks([0, 1], profiles, [laws.own_write_lost_after_timeout, laws.own_write_missed_once]))
+
+
+@pytest.mark.parametrize("law", [laws.anonymous_clients, laws.only_acknowledgements, laws.stuck_counter])
+def test_incomplete_recordings_do_not_mislead(law):
+    assert_laws_hold(checks([0], laws=[law], pattern=" plain$"))
 
 
 def test_a_sample_obeys_all_laws():

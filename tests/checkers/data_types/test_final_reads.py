@@ -49,6 +49,14 @@ def test_registers_and_transactions_converge_alike(operations, expected):
     assert result_of(read_committed, in_sequence(*map(as_transaction, operations))) == expected
 
 
+@pytest.mark.parametrize(("outputs", "expected"), [((1, 2), "invalid"), ((2, 3), "caveat"), ((3, 2), "caveat")])
+def test_a_concurrent_write_explains_only_its_own_value(outputs, expected):
+    writes = [WRITE, op("write", 2, process=1), op("write", 3, process=2)]
+    history = in_sequence(*writes, *finals(*outputs))
+    operations = [replace(each, return_=100) if each.input == 3 else each for each in history]
+    assert result_of(converged_register, history.with_operations(operations)) == expected
+
+
 def test_the_guarantee_decides_whether_an_overwritten_value_may_win():
     same_client = [WRITE, op("write", 2), *finals(1, 1)]
     assert result_of(converged_register, in_sequence(*same_client)) == "invalid"

@@ -15,6 +15,8 @@ EMPTY_DRAIN = op("drain", None, ())
         ([op("drain", outcome="info", process=1), EMPTY_DRAIN], "unknown"),
         ([op("drain", outcome="info", process=1), op("drain", None, (2,))], "valid"),
         ([op("dequeue", outcome="info", process=1), EMPTY_DRAIN], "caveat"),
+        ([op("dequeue"), op("drain", None, (2,))], "valid"),
+        ([op("dequeue"), op("drain", outcome="info")], "unknown"),
         ([EMPTY_DRAIN, op("dequeue", outcome="info")], "invalid"),
         ([EMPTY_DRAIN, op("enqueue", 3), op("dequeue", None, 3)], "invalid"),
         ([op("enqueue", None), op("dequeue", None, None), op("drain", None, (2,))], "unknown"),
