@@ -367,9 +367,10 @@ def _reread_for(options: CheckOptions, history: History) -> History:
     """Reread the file, using the user's model and initial values to resolve its ambiguities."""
     if options.own_model is not None:
         return _for_own_model(history)
+    model = options.chosen if isinstance(options.chosen, Model) else None
     if options.workload is not None and options.chosen is None:
         history = _with_workload_names(history, options.workload.checkers, options.names)
-    model = options.chosen if isinstance(options.chosen, Model) else None
+        model = next(filter(None, map(model_in, options.workload.checkers)), None)
     if (model is None and options.initial is None) or history.reading is None or history.reread is None:
         return history
     model_functions = set() if model is None else {*model.functions, *model.others}

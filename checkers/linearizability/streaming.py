@@ -195,7 +195,10 @@ class _Object:
     def invoke(self, operation: Operation) -> None:
         self.open[operation.index] = operation
         # `model.blind` returns an operation's blind equivalent, if it has one.
-        self.blind[operation.index] = self.model.blind(operation) == operation
+        # The response is not known yet. If it may be either null or a result, it may still reveal the previous state.
+        self.blind[operation.index] = (
+            self.model.blind(operation) == operation and len(self.model.step(self.model.initial, operation)) == 1
+        )
         self.configurations = [
             config._replace(
                 idle={**config.idle, operation.index: _Idle(self.read_only_responses(config.state, operation))}

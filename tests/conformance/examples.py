@@ -19,7 +19,7 @@ class Example:
         self.specification = target.specification
         self.options = target.options
         self.profile = profile
-        routes = [route for route in routes_for(profile) if not target.is_exempt_from(route)]
+        routes = [route for route in routes_for(profile) if not target.is_exempt_from(route.__name__)]
         first_route = Random(f"{target.name} {profile.name}").randrange(len(routes))
         self.route = routes[(first_route + seed) % len(routes)]
         self.name = f"{target.name} {profile.name} {self.route.__name__} seed={seed}"
@@ -37,7 +37,7 @@ class Example:
         default_laws = LAWS if self.profile in PROFILES else LAWS_FOR_ANY_LENGTH
         for law in laws or default_laws:
             self._law = law
-            if not self.target.is_exempt_from(law):
+            if not self.target.is_exempt_from(law.__name__):
                 law(self)
         return self._checks
 

@@ -30,6 +30,8 @@ def through_records(calls, options, has_clients=True):
                 del record["client"]
             file.write(json.dumps(record) + "\n")
         file.flush()
+        if options.workload is not None:  # Otherwise the reader asks what the server in a final read's input means.
+            options = structs.replace(options, fields="input=in")
         return _check(file.name, options).grade_and_reason
 
 

@@ -16,6 +16,8 @@ def checks(seeds, profiles=PROFILES, laws=None, pattern="", every=1):
     """Yield the checks of each target and profile whose names match, or of `every` nth such pair."""
     pairs = [pair for pair in product(TARGETS, profiles) if re.search(pattern, f"{pair[0].name} {pair[1].name}")]
     for target, profile in islice(pairs, None, None, every):
+        if target.is_exempt_from(profile.name):
+            continue
         for seed in seeds:
             yield from Example(target, profile, seed).checks(laws)
 

@@ -127,11 +127,12 @@ EXEMPTIONS = {
     ("workload:eventual/deletable-register", "all_data_lost"): "with skewed clocks, an earlier delete may win",
     ("*/fenced-from-zero", "unrelated_key"): "another lock can show whether 0 is a token or a rejection",
     ("model:lock*/fenced-mutex", "unrelated_key"): "another lock can show whether 1 is a token or a status code",
+    ("sequential:*", "long*"): "its general search is exponential, and has no separate path for long histories",
     ("*/bank", "through_stream"): "the model needs a read's response before the live check knows it",
     ("*:cas-register0/*", "through_stream"): "until its response arrives, a read looks like one that matches any value",
     ("*:fenced-mutex/*", "through_stream"): "the model needs a token before the live check knows it",
 }
-"""The reasons why a law or a route does not apply to the targets that match a pattern."""
+"""The reasons why a law, route or profile does not apply to the targets that match a pattern."""
 
 
 @dataclass(frozen=True)
@@ -147,8 +148,8 @@ class Target:
     def name(self):
         return f"{self.subject}/{self.specification.name}"
 
-    def is_exempt_from(self, law_or_route):
-        return any(name == law_or_route.__name__ and fnmatch(self.name, pattern) for pattern, name in EXEMPTIONS)
+    def is_exempt_from(self, name):
+        return any(fnmatch(name, exempt) and fnmatch(self.name, targets) for targets, exempt in EXEMPTIONS)
 
 
 def _model_targets(table, is_exact):

@@ -9,7 +9,6 @@ from splitbrain.checkers.consistency.levels import MEANINGS
 from splitbrain.checkers.models.catalogue import CHECKERS, NAMES
 from splitbrain.checkers.transactions import EVERY
 
-from . import laws, routes
 from .targets import EXEMPTIONS, TARGETS
 
 HERE = Path(__file__).parent
@@ -35,9 +34,8 @@ def test_every_workload_has_an_implementation():
 
 
 def test_every_exemption_applies_and_has_a_reason():
-    for (pattern, name), reason in EXEMPTIONS.items():
+    for (pattern, _), reason in EXEMPTIONS.items():
         assert any(fnmatch(target.name, pattern) for target in TARGETS)
-        assert hasattr(laws, name) or hasattr(routes, name)
         assert reason
 
 

@@ -70,6 +70,11 @@ def test_all_targets_and_profiles_obey_all_laws(seed):
 def test_long_histories_obey_the_laws(seed, every):
     results = list(checks([seed], LONG_PROFILES, every=every))
     assert_laws_hold(results)
+    assert_mostly_valid(results)
+
+
+def test_the_live_check_accepts_long_histories_of_a_set_whose_updates_return_results():
+    assert_laws_hold(checks(range(4), LONG_PROFILES, pattern="^model:set/mutable-set long$"))
 
 
 @pytest.mark.parametrize("pattern", ["^model:register/", full("^model:(cas-register|kv|counter|lock|set-full)")])
