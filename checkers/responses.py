@@ -112,11 +112,15 @@ def _only_acknowledges(history: History, f: str) -> bool:
 
 
 def _is_convention(history: History, updates: Set[str]) -> bool:
-    """Return whether many updates all return status codes, while a later read of their counter returns another sum."""
+    """Return whether many updates return one constant or status codes, and a later read returns another sum."""
     update_count = sum(history.counts.get((f, "ok"), 0) for f in updates if _responses(history, {f}))
-    if update_count <= _MAX_DOUBTFUL_UPDATES or not _possible_status_codes(history, updates):
+    if update_count <= _MAX_DOUBTFUL_UPDATES:
         return False
-    uninformative = {None, 0, *_responses(history, updates)}
+    responses = _responses(history, updates)
+    is_constant = len(set(responses)) == 1 and not _is_declared(history, updates, responses)
+    if not is_constant and not _possible_status_codes(history, updates):
+        return False
+    uninformative = {None, 0, *responses}
     first_updates: dict[Value, Operation] = {}
     for operation in history:
         if operation.f in updates and operation.output is not None:

@@ -225,6 +225,9 @@ class _Check(Struct, frozen=True):
         verdict = result.verdicts[0]
         if verdict.validity is not Validity.INVALID or self.run_dir is not None:
             return None, ()
+        if result.choice.ignores_initial_values:
+            reason = f"{verdict.checker} assumes empty keys, but the file has initial values: choose another model"
+            return self.unknown_result(result.history, result.field_mapping, f"{reason} ({verdict.reason})"), ()
         from .assumptions import assumption_about_deletes, assumption_about_versions, doubtful_assumption
 
         options = self.options

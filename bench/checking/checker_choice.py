@@ -49,6 +49,7 @@ class CheckerChoice(Struct, frozen=True):
         is_inferred: Whether the checkers were inferred from the operations.
         is_from_workload: Whether the checkers come from a workload.
         requested: Whether that workload generated the operations, so that a malformed response is the system's fault.
+        ignores_initial_values: Whether the file has initial values that these checkers do not support.
     """
 
     history: History
@@ -58,6 +59,7 @@ class CheckerChoice(Struct, frozen=True):
     is_inferred: bool = False
     is_from_workload: bool = False
     requested: bool = False
+    ignores_initial_values: bool = False
 
 
 def checkers_for(
@@ -233,7 +235,9 @@ def with_recorded_initial_values(choice: CheckerChoice, history: History, engine
     try:
         return with_initial_values(choice, history, engine)
     except UsageError as error:
-        return replace(choice, notes=(*choice.notes, f"the file's initial values were not used: {error}"))
+        is_overridden = choice.model is not None and ":" in choice.model.name
+        note = f"the file's initial values were not used: {error}"
+        return replace(choice, notes=(*choice.notes, note), ignores_initial_values=not is_overridden)
 
 
 def with_counts(

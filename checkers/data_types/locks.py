@@ -21,11 +21,13 @@ from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
 from ..models.lock_names import unknown_holders_reason, with_names_as_keys
 from ..models.locks import require_tokens, token
-from ..models.operation_names import outputs_of
+from ..models.operation_names import have_no_input, inputs, outputs_of
 from ..responses import check_both_meanings, resembles_status_code, without_responses
 from ..signatures import Signature, Signatures
 from ..ties import allows_for_ties
 from ..verdict import Verdict
+
+_NAMES_OR_DURATIONS = "the tokens increase only if the inputs of acquire name separate locks: record each lock as a key"
 
 
 def lock(*, leases: bool = False) -> Checker:
@@ -43,7 +45,10 @@ class _Lock:
 
     @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
+        may_have_durations = _may_have_durations(history)
         history, notes = with_names_as_keys(history, "mutex")
+        if may_have_durations and fencing_violations(None, history.operations):
+            history = history.with_source(unjudged=_NAMES_OR_DURATIONS)
         if _has_one_acknowledgement(history):
             history = without_responses(history, {"acquire"})
         require_tokens(history)  # Raises an error if integer tokens are mixed with other results.
@@ -71,6 +76,12 @@ class _Lock:
         how = "with increasing tokens" if self.leases else "by one process at a time"
         summary = "; ".join((f"the lock was acquired {acquired} times, {how}", *notes))
         return verdict(self.name, anomalies, summary, unknown_reason=unknown or unknown_holders)
+
+
+def _may_have_durations(history: History) -> bool:
+    """Return whether only acquires have inputs, and these are numbers, as the durations of leases would be."""
+    are_numbers = {*map(type, inputs(history, {"acquire"}))} == {int}
+    return are_numbers and have_no_input(history, {"release"}) and history.by_key().keys() == {None}
 
 
 def _has_one_acknowledgement(history: History) -> bool:

@@ -56,7 +56,8 @@ def as_dequeues(model: Model, history: History) -> Adapted:
             turns |= {part.index: Turn(operation.index, offset) for offset, part in enumerate(parts, 1)}
         for offset, part in enumerate(parts):
             # The dequeues of an uninterrupted drain follow each other. Otherwise each spans the whole drain.
-            begin, end = (2 * offset, 2 * offset + 1) if is_uninterrupted else (0, 0)
+            # Reordering a tie permutes its positions, so in a coarse history these must all differ.
+            begin, end = (2 * offset, 2 * offset + 1) if is_uninterrupted or history.coarse else (0, 0)
             events.append((operation.call, begin, len(operations), False))
             if part.return_ is not None:
                 events.append((operation.call if is_uninterrupted else part.return_, end, len(operations), True))

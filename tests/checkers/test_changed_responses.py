@@ -35,6 +35,8 @@ def is_free(history, operation, path, new):
             return new == NUMBER and operation == history.filter(f="acquire")[-1]
         case "append" | "swap":  # a number is a length or a row count, which only acknowledges the update
             return new == NUMBER and not path
+        case "send":  # offsets may have gaps, so a log's last operation may return any greater one
+            return new == NUMBER and operation == history.by_key()[operation.key][-1]
         case "time":  # the error that a clock states, and the name of its round
             return new == NUMBER and path in ((1,), (2,))
         case "txn":  # a transaction that only writes may be acknowledged in any words

@@ -35,8 +35,9 @@ def test_responses_to_counter_updates(model, responses, grade):
 
 @pytest.mark.parametrize("model", ["counter", "counter-bounds"])
 @pytest.mark.parametrize(("total", "grade"), [(9, "valid"), (8, "invalid"), (1, "invalid")])
-def test_many_equal_responses_are_acknowledgements(model, total, grade):
-    assert check(in_turn([("inc", None, 1)] * 9 + [("read", None, total)]), model).grade == grade
+@pytest.mark.parametrize("code", [1, 20000])
+def test_many_equal_responses_are_acknowledgements(model, code, total, grade):
+    assert check(in_turn([("inc", None, code)] * 9 + [("read", None, total)]), model).grade == grade
 
 
 def test_a_repeated_sum_is_a_lost_update():
@@ -83,3 +84,12 @@ def test_the_lock_checker_separates_locks_that_are_named_by_value():
     ]
     assert check(records[:-1], "lock").grade == "valid"
     assert check(records, "lock").grade == "invalid"
+
+
+@pytest.mark.parametrize(("tokens", "grade"), [((5, 6, 7), "valid"), ((5, 4, 7), "unknown"), ((5, 6, 4), "invalid")])
+def test_lease_durations_do_not_pass_as_lock_names(tokens, grade):
+    records = [
+        {"client": time, "op": "acquire", "in": duration, "out": token, "call": 2 * time, "return": 2 * time + 1}
+        for time, (duration, token) in enumerate(zip((10, 30, 10), tokens, strict=True))
+    ]
+    assert check(records, "lock:leases").grade == grade

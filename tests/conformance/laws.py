@@ -20,6 +20,8 @@ OTHER_PROCESS = 50_000
 _OPPOSITE = {"valid": "invalid", "invalid": "valid"}
 _INITIAL_VALUES = {
     registers.CAS_REGISTER: [UNUSED_VALUE, ""],
+    registers.REGISTER: [UNUSED_VALUE],
+    registers.INCREMENTS: [50],
     registers.COUNTER: [50],
     containers.SET: [(UNUSED_VALUE,)],
     containers.QUEUE: [(UNUSED_VALUE,)],

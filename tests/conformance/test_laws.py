@@ -73,8 +73,9 @@ def test_long_histories_obey_the_laws(seed, every):
     assert_mostly_valid(results)
 
 
-def test_the_live_check_accepts_long_histories_of_a_set_whose_updates_return_results():
-    assert_laws_hold(checks(range(4), LONG_PROFILES, pattern="^model:set/mutable-set long$"))
+@pytest.mark.parametrize("pattern", ["^model:set/mutable-set long$", "^model:queue/drained-queue long-ties"])
+def test_rare_interleavings_obey_the_laws_on_every_route(pattern):
+    assert_laws_hold(checks(range(4), LONG_PROFILES, pattern=pattern))
 
 
 @pytest.mark.parametrize("pattern", ["^model:register/", full("^model:(cas-register|kv|counter|lock|set-full)")])
