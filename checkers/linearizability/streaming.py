@@ -113,6 +113,15 @@ class Streaming:
             tracker.invoke(operation)
 
 
+def _is_blind(model: Model, operation: Operation) -> bool:
+    """Return whether an open operation replaces the whole state, and its response cannot reveal the previous one.
+
+    A put of some keys leaves the others. A set's `add` may return either null or whether the element was new.
+    """
+    is_overwrite = model.blind(operation) == operation and model.is_reset(operation)
+    return is_overwrite and len(model.step(model.initial, operation)) == 1
+
+
 class _LimitExceededError(Exception):
     """A key exceeded its configuration limit or its work credit."""
 
@@ -194,11 +203,7 @@ class _Object:
 
     def invoke(self, operation: Operation) -> None:
         self.open[operation.index] = operation
-        # `model.blind` returns an operation's blind equivalent, if it has one.
-        # The response is not known yet. If it may be either null or a result, it may still reveal the previous state.
-        self.blind[operation.index] = (
-            self.model.blind(operation) == operation and len(self.model.step(self.model.initial, operation)) == 1
-        )
+        self.blind[operation.index] = _is_blind(self.model, operation)
         self.configurations = [
             config._replace(
                 idle={**config.idle, operation.index: _Idle(self.read_only_responses(config.state, operation))}
