@@ -179,7 +179,9 @@ class _HistoryIndex:
 
 
 def _guessed_meanings(exchanges: Sequence[Exchange]) -> set[str]:
-    return {exchange.meaning for exchange in exchanges if exchange.certainty == "guess"} - {"unknown"}
+    """An unknown outcome needs no confirmation, because it cannot cause a violation."""
+    guesses = (exchange for exchange in exchanges if exchange.certainty == "guess")
+    return {guess.meaning for guess in guesses if guess.meaning != "unknown"}
 
 
 def _is_rejected_read(exchange: Exchange) -> bool:
