@@ -68,7 +68,7 @@ class _Lock:
         for key, operations in by_key.items():
             anomalies += fencing_violations(key, operations)
             if not self.leases and not unknown_holders:
-                anomalies += overlapping_holds(key, operations)
+                anomalies += overlapping_holds(key, operations, has_ties=history.coarse)
         acquired = sum(each.f == "acquire" and each.outcome == "ok" for each in history.operations)
         unknown = history.source.unjudged if acquired else "the lock was never acquired"
         if acquired and self.leases and not any(token(each) is not None for each in history):
@@ -91,9 +91,9 @@ def _has_one_acknowledgement(history: History) -> bool:
     return is_status_code and responses == outputs_of(history, "release")
 
 
-def overlapping_holds(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def overlapping_holds(key: Value, operations: Sequence[Operation], *, has_ties: bool = False) -> list[ValueAnomaly]:
     """Find pairs of acquires whose processes certainly held the lock at the same time."""
-    releases = {process: _Releases(own) for process, own in _by_process(operations).items()}
+    releases = {process: _Releases(own, has_ties=has_ties) for process, own in _by_process(operations).items()}
     # (begin, end, acquire), in event positions. A hold is empty if a release may already be in flight at `begin`.
     holds = [
         (operation.return_, releases[operation.process].earliest_call_after(operation), operation)
@@ -117,13 +117,14 @@ def overlapping_holds(key: Value, operations: Sequence[Operation]) -> list[Value
 class _Releases:
     """The releases of one process."""
 
-    def __init__(self, operations: Sequence[Operation]) -> None:
-        # A completed release precedes all later calls of its process, even if their timestamps are equal.
-        ends = [
-            (inf if each.return_ is None else each.call, each.call)
-            for each in operations
-            if each.f == "release" and each.outcome != "fail"
-        ]
+    def __init__(self, operations: Sequence[Operation], *, has_ties: bool) -> None:
+        def end_of(release: Operation) -> float:
+            if release.return_ is None:
+                return inf
+            # A reordered tie may list the return after the next call of its process, which it still precedes.
+            return release.call if has_ties else release.return_
+
+        ends = [(end_of(each), each.call) for each in operations if each.f == "release" and each.outcome != "fail"]
         ends.sort()
         self._ends = [end for end, _ in ends]
         self._earliest_calls_from = [*accumulate((call for _, call in reversed(ends)), min)][::-1]

@@ -103,12 +103,13 @@ class _MissingElements:
         acknowledged.sort(key=lambda enqueue: enqueue.return_ or 0)
         self._has_null = any(enqueue.input is None for enqueue in enqueues)
         timeouts = [each for each in operations if each.f != "enqueue" and each.outcome == "info"]
-        timed_out_drains = [each for each in timeouts if each.f == "drain"]
+        # A dequeue may overlook an element that a later dequeue or drain then finds.
+        may_overlook = any(each.f == "drain" for each in timeouts) or _has_overlooked_element(operations)
 
         def proves_empty(operation: Operation) -> bool:
             if operation.f == "drain":
                 return True
-            if timed_out_drains:  # A dequeue may overlook an element that a drain then finds.
+            if may_overlook:
                 return False
             # A queue with redelivery hides elements for a while, so an empty dequeue counts only at the end.
             is_at_end = all(last.precedes(operation) for last in acknowledged[-1:])
@@ -116,7 +117,9 @@ class _MissingElements:
 
         proofs = (each for each in operations if leaves_empty(each) and proves_empty(each))
         emptied = max(proofs, key=lambda each: each.call, default=None)
-        self._takers = [each for each in timeouts if emptied is not None and not emptied.precedes(each)]
+        self._takers = timeouts
+        if emptied is not None and emptied.f == "drain":
+            self._takers = [each for each in timeouts if not emptied.precedes(each)]
         self._drain = next((each for each in self._takers if each.f == "drain"), None)
 
         self.gone: list[Operation] = []
@@ -153,6 +156,16 @@ def leaves_empty(operation: Operation) -> bool:
     """Whether the operation has drained the queue, or found it empty."""
     found_nothing = operation.f == "dequeue" and operation.output is None
     return operation.outcome == "ok" and (operation.f == "drain" or found_nothing)
+
+
+def _has_overlooked_element(operations: Sequence[Operation]) -> bool:
+    """Return whether an element was enqueued before the queue last seemed empty, and dequeued afterwards."""
+    empty = max(filter(leaves_empty, operations), key=lambda each: each.call, default=None)
+    if empty is None:
+        return False
+    newer = {canonical(each.input) for each in operations if each.f == "enqueue" and not each.precedes(empty)}
+    later_values = (value for each in operations if empty.precedes(each) for value in _dequeued_values(each))
+    return any(canonical(value) not in newer for value in later_values)
 
 
 def _dequeued_values(operation: Operation) -> tuple[Value, ...]:

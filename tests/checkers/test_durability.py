@@ -82,3 +82,9 @@ def test_an_empty_string_is_a_missing_key_for_get():
     steps = (0, "put", "1", None, "ok", 0, 1), (1, "get", None, "", "ok", 2, 3)
     assert validity(*steps, (1, "get", None, "1", "ok", SETTLED, SETTLED + 1)) == "valid"
     assert validity(*steps, (1, "get", None, "", "ok", SETTLED, SETTLED + 1)) == "invalid"
+
+
+def test_a_liveness_write_right_after_a_final_read_does_not_excuse_it():
+    found = (1, "read", None, 1, "ok", SETTLED, SETTLED + 1)
+    missing = (2, "read", None, None, "ok", SETTLED, SETTLED + 2)
+    assert validity(WRITE, found, missing, (2, "write", 2, None, "ok", SETTLED + 2, SETTLED + 3)) == "invalid"
