@@ -35,7 +35,7 @@ class Calls:
         settle: Nanoseconds between the recovery of all clients and the final requests.
         warms_up: Whether faults on external servers wait for the first successful request.
         write_to: Creates a write to the given key, or returns None to skip the key. After the final requests, each
-            written key must accept one. If all checkers have models, the default takes such writes from `probes`.
+            written key must accept one. If all checkers have models, the default takes overwrites from `probes`.
     """
 
     faults: Generator

@@ -59,9 +59,15 @@ def spread(test: Test, random: random.Random, add: Callable[[], Request], parts:
     def read() -> Request:
         return Request("read")
 
+    def positive_add() -> Request:
+        """Amounts that sum to 0 would not show that a counter discards updates."""
+        request = add()
+        assert isinstance(request.input, int)
+        return replace(request, input=abs(request.input) or 1)
+
     calls = Calls(
         faults=Mix(random, (parts[0], Repeat(add)), (parts[1], Repeat(read))),
-        probes=(add, read),
+        probes=(positive_add if test.rules.verifies_probe_writes else add, read),
         final=tuple(Request("read", input=name) for name in servers(test)),
         settle=SETTLE_NS,
     )

@@ -23,17 +23,21 @@ class PutNext:
     def __init__(self, values: Iterator[int]) -> None:
         self._values = values
         self._seen = 0
+        self.has_returned_false = False
+        self._offsets = (offset for limit in count(2) for offset in range(limit))  # 0, 1, 0, 1, 2, …
 
     def next(self, context: Context) -> Step:
         return self.request()
 
-    def request(self, key: Value = None) -> Request:
-        return Request("put", key, (next(self._values), self._seen))
+    def request(self, key: Value = None, *, tries_later_versions: bool = False) -> Request:
+        offset = next(self._offsets) if tries_later_versions else 0
+        return Request("put", key, (next(self._values), self._seen + offset))
 
     def update(self, update: Update) -> None:
         op, completion = update.op, update.completion
         if completion is None or completion.outcome != "ok":
             return
+        self.has_returned_false |= completion.output is False
         if isinstance(completion.output, tuple):
             _, version = completion.output
         elif completion.output is True and isinstance(op.input, tuple):
@@ -63,6 +67,11 @@ def calls(test: Test, random: random.Random) -> Calls:
         newest_key = f"new-{number}"
         return Request("put", newest_key, (number, 0))
 
+    def write_to(key: Value) -> Request:
+        """After a lost response, the observed version is stale. A client that rejects such puts needs the real one."""
+        may_reject_conflicts = not any(put.has_returned_false for put in puts.values())
+        return puts[key].request(key, tries_later_versions=may_reject_conflicts)
+
     probes = [lambda: Request("get", next(keys)), create]
     if test.rules.verifies_probe_writes:  # The final reads do not cover the new keys.
         probes.append(lambda: Request("get", newest_key))
@@ -71,7 +80,7 @@ def calls(test: Test, random: random.Random) -> Calls:
         faults=PerKey(random, {key: value(key) for key in key_names(test)}),
         probes=tuple(probes),
         final=tuple(Request("get", key) for key in key_names(test)),
-        write_to=lambda key: puts[key].request(key),
+        write_to=write_to,
     )
 
 

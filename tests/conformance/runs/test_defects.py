@@ -9,7 +9,7 @@ from splitbrain.bench.definition.catalogue import WORKLOADS
 from splitbrain.checkers.verdict import Validity
 
 from .cluster import run_against
-from .stores import Correct, LostLastUpdate
+from .stores import Correct, DiscardedUpdates, LostLastUpdate
 from .verdicts import DATA_TYPES, EXPECTED, INVALID, LIVENESS, TABLE, UNKNOWN, VALID, Exempt, accepted_verdicts
 
 PAIRS = [pair for pair, verdict in EXPECTED.items() if not isinstance(verdict, Exempt)]
@@ -49,6 +49,13 @@ def test_a_probe_does_not_overwrite_a_lost_update(workload):
     make_store = partial(LostLastUpdate, DATA_TYPES[workload], 0)
     runs = [run_against(make_store, workload, seed, clients=1, rate=5) for seed in range(20)]
     assert {verdict_of(result) for result, has_defect in runs if has_defect} == {INVALID}
+
+
+@pytest.mark.slow
+def test_a_probe_always_changes_a_counter():
+    make_store = partial(DiscardedUpdates, DATA_TYPES["g_counter"], 0)
+    runs = [run_against(make_store, "g_counter", seed, clients=1) for seed in range(20)]
+    assert {verdict_of(result) for result, _ in runs} == {INVALID}
 
 
 def runs_with_defect(workload, defect, seeds):
