@@ -19,7 +19,7 @@ from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from splitbrain.checkers.checker import Budget, Checker, model_in
-from splitbrain.checkers.consistency.levels import WITHOUT_TIMES
+from splitbrain.checkers.consistency.levels import LINEARIZABLE, WITHOUT_TIMES
 from splitbrain.checkers.input_validation import IGNORED_OPERATION
 from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.models import Model, NoModelError
@@ -27,6 +27,7 @@ from splitbrain.checkers.models.catalogue import ADVICE
 from splitbrain.checkers.models.operation_names import renamed, with_standard_names
 from splitbrain.checkers.responses import COUNTER_UPDATES, STATUS_CODES
 from splitbrain.checkers.signatures import signatures_of
+from splitbrain.checkers.transactions.levels import respects_time
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import ContractError, HistoryError, InvalidResponseError, NoTimesError, OperationError
 from splitbrain.histories import initial
@@ -98,6 +99,12 @@ def check_history(
         reason = "timed out while reading the file: increase --time"
         yield unknown_result(History(), options, budget, name or source, reason)
         return
+    except NoTimesError as error:
+        if options.level is None:
+            raise
+        reason = f"the level {options.level} needs times: {error.reason}"
+        yield unknown_result(History(), options, budget, name or source, reason)
+        return
     # A short history gets the full budget, because its loading time was spent on imports.
     budget = clock.left() if len(history) >= RECORDS_PER_CHECK else budget
     if history.reading is not None and not options.is_shared:  # Shared options may be meant for another file.
@@ -126,10 +133,14 @@ def _load(file: str, options: CheckOptions) -> History:
     try:
         return load_with(file, options.format, options.read_options)
     except NoTimesError:
-        if options.level not in WITHOUT_TIMES:
+        if options.level is None or options.level == LINEARIZABLE or respects_time(options.level):
             raise
     # Declare that no field holds the invocation time.
-    return load_with(file, options.format, {**options.read_options, **field_option("call")})
+    history = load_with(file, options.format, {**options.read_options, **field_option("call")})
+    if options.level in WITHOUT_TIMES:
+        return history
+    # An isolation checker also reports the stronger levels that hold, and must not take line order for real time.
+    return history.with_labels(replace(history.labels, times="none"))
 
 
 class _Check(Struct, frozen=True):

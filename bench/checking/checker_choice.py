@@ -18,8 +18,9 @@ from splitbrain.checkers.consistency import levels as consistency_levels
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import Model, NoModelError
 from splitbrain.checkers.models.catalogue import ALIASES, NAMES, by_name, named
-from splitbrain.checkers.models.operation_names import functions
+from splitbrain.checkers.models.operation_names import functions, renamed
 from splitbrain.checkers.responses import normalize_responses
+from splitbrain.checkers.signatures import signatures_of
 from splitbrain.errors import RunDirectoryError, UsageError
 from splitbrain.histories.field_mapping import FieldMapping
 from splitbrain.histories.history import History
@@ -77,6 +78,8 @@ def checkers_for(
 
         chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history, mapping)
     if not isinstance(chosen, Model):
+        if "get" in functions(history) and {"get", "read"} & set(signatures_of(chosen, history) or ()) == {"read"}:
+            history = renamed(history, {"get": "read"})
         return CheckerChoice(history, (chosen,), is_inferred=is_inferred)
     if "release" in chosen.functions and not chosen.is_own:
         _require_holders(chosen, history)
@@ -87,7 +90,8 @@ def checkers_for(
 def _require_holders(model: Model, history: History) -> None:
     from splitbrain.checkers.models.lock_names import HOLDER_RELEASES, unknown_holders_reason
 
-    if model.assumes == HOLDER_RELEASES and (reason := unknown_holders_reason(history)):
+    reason = unknown_holders_reason(history, is_reentrant=model.name.startswith("reentrant-mutex"))
+    if reason and model.assumes == HOLDER_RELEASES:
         raise NoModelError(reason)
 
 

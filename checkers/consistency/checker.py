@@ -10,15 +10,18 @@ Wawrzyniak, "From session causality to causal consistency", PDP 2004).
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final, cast
 
 from msgspec import Struct
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
 from splitbrain.support.garbage_collection import without_collector
 
-from ..checker import Budget, Checker
+from ..checker import Budget, Checker, stages
+from ..linearizability import linearizable
 from ..models.model import Model
 from ..orders.version_graph import ALL_GUARANTEES, Guarantee, version_graph
 from ..orders.versions import Versions, versions
@@ -34,6 +37,7 @@ from .sessions import SessionViolation, find_violations, to_finding
 MAX_COUNTEREXAMPLE_OPERATIONS: Final = 40
 """A sequential consistency violation with more operations than this is reported without a counterexample."""
 
+_QUICK_CONFIGURATIONS: Final = 100_000
 _READ_GUARANTEES: Final = Guarantee.READ_YOUR_WRITES | Guarantee.MONOTONIC_READS
 _WRITE_GUARANTEES: Final = Guarantee.MONOTONIC_WRITES | Guarantee.WRITES_FOLLOW_READS
 _GUARANTEES_BY_LEVEL: Final = {
@@ -88,6 +92,8 @@ class _Consistency(Struct, frozen=True):
         )
 
     def _check_sequential(self, history: History, budget: Budget) -> Finding:
+        if self.model.access is None and _has_quick_linearization(self.model, history, budget):
+            return Finding(Validity.VALID, "the history is even linearizable")
         verdict = sequential(self.model).check(history, budget)
         indexes = {*cast("Sequence[int]", verdict.details["operations"])}
         if verdict.validity is not Validity.INVALID or len(indexes) > MAX_COUNTEREXAMPLE_OPERATIONS:
@@ -120,6 +126,21 @@ class _Consistency(Struct, frozen=True):
             "but not if versions are in real-time order" if fails_in_real_time else "",
             lacks_premise=any(broken.guarantees in _premises(required) for broken in in_any_order),
         )
+
+
+def _has_quick_linearization(model: Model, history: History, budget: Budget) -> bool:
+    """Look for a sequential order that also respects real time, which narrows the search greatly."""
+    last_successes: dict[int, Operation] = {}
+    for operation in history:
+        previous = last_successes.get(operation.process)
+        if previous is not None and not previous.precedes(operation):
+            return False  # Real time does not imply this process's order.
+        if operation.outcome == "ok":
+            last_successes[operation.process] = operation
+    # Keep ties as listed. Reordering them for each key separately need not give one order of all keys.
+    listed = History().with_operations(history)
+    quick = replace(budget, seconds=budget.seconds and budget.seconds / 10, configurations=_QUICK_CONFIGURATIONS)
+    return bool(next(stages(linearizable(model), listed, quick)))
 
 
 def _premises(required: Guarantee) -> Guarantee:

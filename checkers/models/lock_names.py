@@ -53,9 +53,10 @@ def single(model: Model, history: History) -> Adapted:
     return Adapted(model, *with_rejections_failed(history))
 
 
-def unknown_holders_reason(history: History) -> str:
-    """Return why releases cannot be matched to their acquires, or ""."""
-    if not history.labels.anonymous or not any(f == "release" for f, _ in history.counts):
+def unknown_holders_reason(history: History, *, is_reentrant: bool = False) -> str:
+    """Return why releases or repeated acquires cannot be matched to a holder, or ""."""
+    needs_holders = is_reentrant or any(f == "release" for f, _ in history.counts)
+    if not history.labels.anonymous or not needs_holders:
         return ""
     return "without clients, the lock's holders are unknown: pass --fields client=NAME, or --model mutex:anybody"
 

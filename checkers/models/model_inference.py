@@ -104,7 +104,9 @@ def starts_empty(history: History) -> bool:
     """Return whether the recorded initial value stands for no value. A register may really start as ""."""
     if history.initial == "":
         results = outputs_of(history, "read")
-        return None in results or ("" not in results and "cas" not in functions(history))
+        swapped_in = {pair[-1] for pair in inputs(history, {"cas"}) if isinstance(pair, tuple) and pair}
+        is_null_initial = None in results - inputs(history, {"write"}) - swapped_in
+        return is_null_initial or ("" not in results and "cas" not in functions(history))
     return history.initial in (None, ())
 
 

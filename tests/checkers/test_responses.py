@@ -93,3 +93,10 @@ def test_lease_durations_do_not_pass_as_lock_names(tokens, grade):
         for time, (duration, token) in enumerate(zip((10, 30, 10), tokens, strict=True))
     ]
     assert check(records, "lock:leases").grade == grade
+
+
+@pytest.mark.parametrize(("total", "grade"), [(5, "valid"), (None, "invalid")])
+def test_the_bounds_checker_accepts_get_as_the_model_does(total, grade):
+    assert (
+        check(in_turn([("get", None, None), ("add", 5, None), ("get", None, total)]), "counter-bounds").grade == grade
+    )

@@ -127,7 +127,7 @@ EXEMPTIONS = {
     ("workload:eventual/deletable-register", "all_data_lost"): "with skewed clocks, an earlier delete may win",
     ("*/fenced-from-zero", "unrelated_key"): "another lock can show whether 0 is a token or a rejection",
     ("model:lock*/fenced-mutex", "unrelated_key"): "another lock can show whether 1 is a token or a status code",
-    ("sequential:*", "long*"): "its general search is exponential, and has no separate path for long histories",
+    ("sequential:*", "long*"): "unless the listed order is linearizable, the general search is exponential",
     ("*/bank", "through_stream"): "the model needs a read's response before the live check knows it",
     ("*:cas-register0/*", "through_stream"): "until its response arrives, a read looks like one that matches any value",
     ("*:fenced-mutex/*", "through_stream"): "the model needs a token before the live check knows it",
