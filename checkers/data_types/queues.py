@@ -104,7 +104,8 @@ class _MissingElements:
         self._has_null = any(enqueue.input is None for enqueue in enqueues)
         timeouts = [each for each in operations if each.f != "enqueue" and each.outcome == "info"]
         # A dequeue may overlook an element that a later dequeue or drain then finds.
-        may_overlook = any(each.f == "drain" for each in timeouts) or _has_overlooked_element(operations)
+        has_unsuccessful_drain = any(each.f == "drain" and each.outcome != "ok" for each in operations)
+        may_overlook = has_unsuccessful_drain or _has_overlooked_element(operations)
 
         def proves_empty(operation: Operation) -> bool:
             if operation.f == "drain":

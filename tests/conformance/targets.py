@@ -110,7 +110,7 @@ WORKLOADS = {
     "eventual": [read_at_each_server(registers.REGISTER), read_at_each_server(registers.DELETABLE_REGISTER)],
     "causal": [read_at_each_server(registers.REGISTER)],
     "set": [containers.SET],
-    "queue": [containers.UNORDERED_QUEUE],
+    "queue": [containers.UNORDERED_QUEUE, containers.BROKER],
     "kafka": [streams.LOG, streams.JEPSEN_KAFKA],
     "maelstrom_kafka": [streams.LOG],
     "watch": [streams.CHANGE_STREAM],

@@ -35,6 +35,11 @@ def mutable_set(elements, call):
             return is_member, elements
 
 
+def _broker(elements, call):
+    """A dequeue may find nothing although elements are waiting, as when a broker's poll expires."""
+    return (None, elements) if call.f == "dequeue" and call.id % 2 else container(elements, call)
+
+
 def _sorted_container(sort_key):
     def apply(elements, call):
         output, elements = container(elements, call)
@@ -65,6 +70,7 @@ PEEKED_QUEUE = QUEUE.variant(
     "peeked-queue", draw=one_of(_QUEUE_INPUTS | {"peek": no_input}), final=(("dequeue", None),)
 )
 DRAINED_QUEUE = QUEUE.variant("drained-queue", draw=one_of(_QUEUE_INPUTS | {"drain": no_input}))
+BROKER = QUEUE.variant("broker", apply=_broker)
 UNORDERED_QUEUE = QUEUE.variant("unordered-queue", apply=_sorted_container(lambda element: repr(element)[::-1]))
 
 _STACK_INPUTS = {"push": new_value, "pop": no_input, "peek": no_input}
