@@ -17,7 +17,7 @@ from splitbrain.reports.model.setup_codes import DATA_OUTSIDE_DISK, SHARED_FILES
 from splitbrain.systems.groups import defines
 from splitbrain.systems.stores.adapter import StoreAdapter
 
-from ..runtimes.file_usage import FileUse
+from ..runtimes.file_usage import FileUsage, FileUse
 from .inconclusive import InconclusiveReason
 from .run_metrics import RunMetrics
 
@@ -26,12 +26,9 @@ NETWORK_FAULTS: Final = ("partition", "links.hold", *PACKETS)
 
 
 def bypass_reason(run: RunMetrics) -> InconclusiveReason | None:
-    """Return why the run is inconclusive, or None.
-
-    An application gets only caveats, because its services share volumes on purpose, and many of them keep no data.
-    """
-    if _is_application(run):
-        return None
+    """Return why the run is inconclusive, or None."""
+    if _is_application(run) and _uses_volumes(run.finished.runtime.files):
+        return None  # Its services share volumes on purpose, and their other files may only be caches.
     shared = run.finished.runtime.files.shared
     # A declared store must replicate. An adapter's servers may share storage by design, but no partition splits that.
     must_use_network = isinstance(run.system.database, StoreAdapter) or _has_network_faults(run)
@@ -39,6 +36,8 @@ def bypass_reason(run: RunMetrics) -> InconclusiveReason | None:
         limit = _shared_limit(run, shared)
     elif unreached := next(_unreached_data(run), None):
         limit = _disk_limit(run, unreached)
+    elif server := _flushed_without_sync(run):
+        limit = _flush_limit(server)
     else:
         return None
     return InconclusiveReason("inert", limit.code, limit.text)
@@ -56,8 +55,7 @@ def bypass_caveats(run: RunMetrics) -> Iterator[Caveat]:
     if unreached := [use for use in files.reread if use.server in targets and use.location != "disk"]:
         yield _disk_limit(run, unreached)
     elif flushed := sorted(files.flushed & targets):
-        reason = "it changed a directory in a way that the simulator cannot undo, such as a rename from its parent"
-        yield Caveat(UNTRACKED_WRITES, f"{flushed[0]} kept unsynced changes, because {reason}")
+        yield _flush_limit(flushed[0])
     if runtime.network_bypass and _has_network_faults(run):
         yield Caveat("network-bypassed", runtime.network_bypass)
 
@@ -71,9 +69,21 @@ def _unreached_data(run: RunMetrics) -> Iterator[Sequence[FileUse]]:
             used = [use for use in files.synced if use.server == server]
         reached = [use for use in used if use.location == "disk"]
         unreached = [use for use in used if use.location != "disk"]
-        has_no_other_source = run.test.servers == 1 and not reached
+        has_no_other_source = run.test.servers == 1 and not reached and not _is_application(run)
         if unreached and (has_no_other_source or (_is_data(unreached) and not _is_data(reached))):
             yield unreached
+
+
+def _flushed_without_sync(run: RunMetrics) -> str | None:
+    """Return a server that never synced a file, but read back data that its disk had to keep."""
+    files = run.finished.runtime.files
+    rereading = {use.server for use in files.reread if use.is_repeated}
+    syncing = {use.server for use in files.synced}
+    return min((files.flushed & rereading & _disk_fault_targets(run)) - syncing, default=None)
+
+
+def _uses_volumes(files: FileUsage) -> bool:
+    return bool(files.shared) or any(use.location == "disk" for use in (*files.reread, *files.synced))
 
 
 def _is_data(uses: Sequence[FileUse]) -> bool:
@@ -82,8 +92,13 @@ def _is_data(uses: Sequence[FileUse]) -> bool:
 
 
 def _disk_fault_targets(run: RunMetrics) -> set[str]:
-    """Return the servers whose disk a fault was meant to test. A Maelstrom node loses unsynced data in any kill."""
-    return _targets(run, DISK_FAULTS if run.system.database else KILLS)
+    """Return the servers whose disk a fault was meant to test."""
+    if run.system.database is None:  # A Maelstrom node loses unsynced data in any kill.
+        return _targets(run, KILLS)
+    aim = run.test.plan.aim if run.test.plan else None
+    # A crash-point search cuts the power at syncs on the disk. With the data elsewhere, only its kills remain.
+    searches_syncs = aim is not None and aim.at_syncs is not None and not aim.only
+    return _targets(run, (*DISK_FAULTS, *KILLS) if searches_syncs else DISK_FAULTS)
 
 
 def _targets(run: RunMetrics, families: Collection[str]) -> set[str]:
@@ -116,6 +131,11 @@ def _disk_limit(run: RunMetrics, uses: Iterable[FileUse]) -> Caveat:
     return Caveat(DATA_OUTSIDE_DISK, f"{text}: keep it in {_directory_name(run)}")
 
 
+def _flush_limit(server: str) -> Caveat:
+    reason = "it changed a directory in a way that the simulator cannot undo, such as mknod or a rename from its parent"
+    return Caveat(UNTRACKED_WRITES, f"{server} kept unsynced changes, because {reason}")
+
+
 def _best_example(uses: Iterable[FileUse]) -> FileUse:
     return max(uses, key=lambda use: use.is_repeated)
 
@@ -123,5 +143,5 @@ def _best_example(uses: Iterable[FileUse]) -> FileUse:
 def _directory_name(run: RunMetrics) -> str:
     """Return the term by which the user knows the simulated disk."""
     if _is_application(run):
-        return "a volume, or in the server's directory"
+        return "a volume that only this server uses, or in the server's directory"
     return "{directory}" if isinstance(run.system.database, StoreAdapter) else "the server's working directory"

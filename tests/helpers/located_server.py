@@ -9,6 +9,7 @@ import os
 import socket
 import sys
 from contextlib import suppress
+from functools import cache
 
 SIZE = 1 << 14
 
@@ -67,6 +68,30 @@ def append_to_mapping(record):
             memory.flush()
 
 
+@cache
+def large_mapping():
+    """It has more data than the simulated disk keeps a copy of."""
+    with opened(path) as file:
+        if not os.path.getsize(path):
+            os.pwrite(file.fileno(), b"x" * (65 << 20), SIZE)
+        return mmap.mmap(file.fileno(), 0)
+
+
+def append_to_large_mapping(record):
+    memory = large_mapping()
+    memory.seek(memory.find(b"\0"))
+    memory.write(record)
+    if syncs == "yes":
+        memory.flush()
+
+
+def append_after_mknod(record):
+    append(record)
+    with suppress(FileNotFoundError):
+        os.unlink("marker")
+    os.mknod("marker")
+
+
 def replace(record, temporary=f"{path}.new"):
     with opened(temporary, os.O_TRUNC) as file:
         file.write(read() + record)
@@ -106,6 +131,8 @@ FORMATS = {
     "pread": (pread, append),
     "private-mapping": (read_private_mapping, append),
     "mapping": (lambda: shared_mapping()[:], append_to_mapping),
+    "large-mapping": (lambda: large_mapping()[:SIZE], append_to_large_mapping),
+    "mknod": (read, append_after_mknod),
     "snapshot": (read, replace),
     "unnamed": (read, replace_unnamed),
     "two-copies": (lambda: read("copy") + read(), lambda record: (append(record), append(record, "copy"))),

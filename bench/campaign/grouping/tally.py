@@ -102,7 +102,8 @@ class SignatureBucket:
             return "known"
         if self.failed:
             return "failed"
-        return "inconclusive" if self.is_inconclusive else self.examples[0].grade
+        example = self.examples[0]
+        return "inconclusive" if self.is_inconclusive or example.reason_code in SETUP_CODES else example.grade
 
     @property
     def rank(self) -> tuple[bool, bool, bool, int, str, str]:

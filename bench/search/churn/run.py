@@ -19,6 +19,7 @@ from splitbrain.nemesis import search_tuning
 from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import failure_of, failures_of
+from splitbrain.reports.model.setup_codes import SETUP_CODES
 
 from ...definition.test import Test
 from ...run import RunResult
@@ -128,6 +129,8 @@ def has_tested_little(result: RunResult) -> bool:
     """Return whether the run is inconclusive although the system recovered. Without recovery, the verdict stands."""
     healed_at = result.record.healed_at
     if result.grade not in ("vacuous", "inert") or healed_at is None:
+        return False
+    if result.record.reason_code in SETUP_CODES:  # A run with other faults could pass, and hide the problem.
         return False
     after_faults = [op for op in result.history.operations if op.invoked >= healed_at]
     # Recovered: each operation type that was tried after the faults had an attempt without an error.

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.model.failure import failure_of
+from splitbrain.reports.model.setup_codes import SETUP_CODES
 
 from ...definition.test import Test
 from ...run import RunResult
@@ -74,7 +75,7 @@ class CrashPointRun(SearchRun):
         except (ContractError, UsageError) as error:  # Both come before any fault.
             self._ignore_risk(LARGE_VALUES, str(error), command(replace(test, plan=None, faults="none")))
         else:
-            if result.found_by or result.grade in ("valid", "interrupted"):
+            if result.found_by or result.grade in ("valid", "interrupted") or result.record.reason_code in SETUP_CODES:
                 return result
             self._avoid(LARGE_VALUES.name)
             self._notes.append("a run with large values was inconclusive, so the search continues with small values")

@@ -10,11 +10,12 @@ from typing import Any
 import pytest
 from traced import needs_tracer
 
-from splitbrain import SECOND, Fault, Lines, RunResult, run, store, verify
+from splitbrain import SECOND, Aim, Fault, Lines, Outline, Plan, RunResult, run, store, verify
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.runtimes.tracer.isolation import ISOLATION_VARIABLE, ISOLATIONS
 from splitbrain.bench.runtimes.tracer.self_test import isolation_unavailable_reason
+from splitbrain.bench.search.churn.run import has_tested_little
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
@@ -129,6 +130,31 @@ def test_an_unnamed_file_needs_a_sync_although_its_name_has_one(run_store: Run) 
     assert outcome(run_store(".", "unnamed", syncs=False)) == ("inert", "untracked-writes")
 
 
+def test_a_large_mapping_needs_a_sync(run_store: Run) -> None:
+    assert outcome(run_store(".", "large-mapping", syncs=False)) == ("inert", "untracked-writes")
+    assert outcome(run_store(".", "large-mapping")) == ("valid",)
+
+
+def test_a_run_says_that_a_mknod_preserved_unsynced_data(run_store: Run) -> None:
+    assert outcome(run_store(".", "mknod", syncs=False)) == ("inert", "untracked-writes")
+    assert outcome(run_store(".", "mknod")) == ("valid", "untracked-writes")
+
+
+@pytest.mark.parametrize(
+    ("folder", "at_syncs", "expected"),
+    [
+        (".", "power", ("valid",)),
+        ("/tmp", "power", ("inert", "data-outside-disk")),
+        ("/tmp", None, ("valid", "data-outside-disk")),
+    ],
+)
+def test_crash_points_exist_only_in_the_directory(
+    run_store: Run, folder: str, at_syncs: Any, expected: tuple[str, ...]
+) -> None:
+    plan = Plan((), Outline(5 * SECOND), aim=Aim(("restart",), "kill", at_syncs, most=2))
+    assert outcome(run_store(folder, extras="/tmp", schedule=(), plan=plan)) == expected
+
+
 @pytest.mark.parametrize("folder", ["REAL", "../n1"])
 def test_servers_cannot_pass_by_sharing_a_file(run_store: Run, folder: str) -> None:
     result = run_store(folder, servers=2, schedule=(), faults="none")
@@ -152,3 +178,5 @@ def test_test_suites_and_campaigns_do_not_tolerate_unreached_data(run_store: Run
     tally, test = Tally(), {"system": "store", "workload": "read_write", "faults": "power"}
     tally.add(ResultRow(number=0, seed=0, grade=result.grade, reason_code=result.record.reason_code, **test))
     assert [group.is_inconclusive for group in tally.buckets.values()] == [False]
+    assert "1 inconclusive" in tally.outcome
+    assert not has_tested_little(result), "a search must not replace the run"
