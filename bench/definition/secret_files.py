@@ -31,7 +31,9 @@ _PROGRAM_HEADERS: Final = (b"\x7fELF", b"#!")
 def is_likely_secret(path: Path) -> bool:
     """For example `.env`, `.git/config`, `db.password` and `secrets/prod/db.json`, but not code such as `token.py`."""
     names = _own_names(path)
-    if is_hidden_secret(path) or _KEY_FILE.fullmatch(path.name.lower()) or not VERSION_CONTROL.isdisjoint(names):
+    file_names = path.name, os.path.basename(os.path.realpath(path))
+    is_key_file = any(_KEY_FILE.fullmatch(name.lower()) for name in file_names)
+    if is_hidden_secret(path) or is_key_file or not VERSION_CONTROL.isdisjoint(names):
         return True
     if not is_data(path):
         return False
@@ -40,8 +42,12 @@ def is_likely_secret(path: Path) -> bool:
 
 
 def is_hidden_secret(path: Path) -> bool:
-    """Return whether the path is or is inside an entry such as `.env` or `.ssh`, which `ls` does not show."""
-    return any(map(_HIDDEN.fullmatch, path.parts))
+    """Return whether the path is or is inside an entry such as `.env` or `.ssh`, which `ls` does not show.
+
+    A symbolic link to such an entry, or into a repository's folder, counts too.
+    """
+    targets = _own_names(path) if os.path.realpath(path) != os.path.abspath(path) else []
+    return any(map(_HIDDEN.fullmatch, (*path.parts, *targets))) or not VERSION_CONTROL.isdisjoint(targets)
 
 
 def is_hidden_data(path: Path) -> bool:

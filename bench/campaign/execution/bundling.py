@@ -106,4 +106,4 @@ def _repository_or_file(path: Path) -> Path:
 
 
 def _listed(paths: Iterable[Path]) -> str:
-    return ",".join(sorted(map(display_path, paths)))
+    return ",".join(sorted(set(map(display_path, paths))))

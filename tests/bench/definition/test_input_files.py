@@ -210,3 +210,13 @@ def test_a_stored_file_that_now_counts_as_a_secret_is_still_compared(project, ed
     write(project, {edited: "changed"})
     [change] = changed_files(recorded, comparable_hashes(test, recorded))
     assert change.startswith(os.path.basename(edited))
+
+
+@pytest.mark.parametrize(
+    ("pattern", "target"),
+    [(".", ".env"), (".", "prod.env"), ("conf", ".env"), ("conf", ".git"), ("conf", ".git/config")],
+)
+def test_a_link_does_not_bring_a_secret_into_a_bundle(project, pattern, target):
+    write(project, {"conf/kv.conf": "", "prod.env": "", ".git/config": ""})
+    (project / "conf/settings").symlink_to(project / target)
+    assert set(bundle_of([Test("raft", seed=1, include=pattern)]).manifest.files) == {"conf/kv.conf"}
