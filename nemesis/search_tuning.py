@@ -58,7 +58,7 @@ SMALL_RUNS, LARGE_RUNS = 2, 1 / 2
 """After this many runs, this share uses large values. They cost more, but reach compactions and file rotation."""
 MOVE_ORDER: Final[tuple[Move, ...]] = ("depose", "idle", "burst", "restart", "lag", "blackout", "depend")
 EXPENSIVE_MOVES: Final = ("blackout", "depend")
-"""The expensive moves that reveal few new crash points. The first run of a search skips them."""
+"""The expensive moves that reveal few new crash points. The first run of a search usually skips them."""
 MAY_REST: Final = ("partition", "power")
 RESTING_RUNS: Final = 3
 """If a move with one of these fault types causes a failure without a crash point, this many runs skip the type.

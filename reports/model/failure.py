@@ -27,6 +27,7 @@ from ..formatting.normalize import normalize_message
 from . import legacy
 from .origin import CRASH, LIVENESS, Origin
 from .record import Crash, Finding, RunRecord
+from .setup_codes import SETUP_CODES
 from .suspects import named_operations
 
 FailureKind = Literal["answer", "crash", "invariant", "check", "liveness"]
@@ -185,6 +186,8 @@ def cause(run: Graded) -> str:
     record = run.record
     if underlying := underlying_failure(run):
         return underlying.cause
+    if record.reason_code in SETUP_CODES:  # Their messages make no sense without the file names.
+        return f"{record.grade}: {record.reason_code.replace('-', ' ')}"
     if "unclear-response" in record.doubts:  # `doubts` are codes that qualify the verdict.
         return f"unknown: {record.reason_code.replace('-', ' ')}"
     if record.grade == "unknown" and "lost-assertions" in record.doubts:

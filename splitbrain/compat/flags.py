@@ -85,6 +85,8 @@ class CompatFlags(Struct, frozen=True):
     """Whether data from `sendfile`, `splice` and `copy_file_range` needs a sync on the simulated disk."""
     freezes_python_314_startup: bool = True
     """Whether the clock stays frozen while Python 3.14 and later load their modules, as with earlier versions."""
+    cuts_power_in_first_run: bool = True
+    """Whether the first run of a crash-point search without kills has a blackout."""
     requires_go_lock_count: bool = True
     """Whether goroutines are suspended only if the runtime's lock count can be checked."""
 
@@ -101,6 +103,7 @@ _PLANNER_7: Final = CompatFlags(
     separates_file_systems=False,
     tracks_file_copies=False,
     freezes_python_314_startup=False,
+    cuts_power_in_first_run=False,
     requires_go_lock_count=False,
 )
 _PLANNER_6: Final = replace(

@@ -108,7 +108,11 @@ def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable) ->
         if table.runs == 1:
             moves.sort(key=lambda move: move != "blackout")
     else:
-        moves = [move for move in moves if move not in EXPENSIVE_MOVES]
+        postponed = set(EXPENSIVE_MOVES)
+        # Without kills, servers stop only at syncs. One that never syncs would pass without any fault.
+        if not initial_aim.at_changes and test.rules.cuts_power_in_first_run:
+            postponed.discard("blackout")
+        moves = [move for move in moves if move not in postponed]
 
     # Some later runs write large values. They cost more, but reach compactions and file rotation.
     may_enlarge = initial_aim.enlarges_values and LARGE_VALUES.name not in avoided and table.runs >= SMALL_RUNS

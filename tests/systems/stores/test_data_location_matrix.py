@@ -16,6 +16,9 @@ from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.runtimes.tracer.isolation import ISOLATION_VARIABLE, ISOLATIONS
 from splitbrain.bench.runtimes.tracer.self_test import isolation_unavailable_reason
 from splitbrain.bench.search.churn.run import has_tested_little
+from splitbrain.bench.search.coverage_table import CoverageTable
+from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
+from splitbrain.reports.model.failure import cause
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
@@ -155,6 +158,16 @@ def test_crash_points_exist_only_in_the_directory(
     assert outcome(run_store(folder, extras="/tmp", schedule=(), plan=plan)) == expected
 
 
+@pytest.mark.parametrize(
+    ("folder", "syncs", "grade"), [(".", True, "valid"), (".", False, "invalid"), ("/tmp", False, "inert")]
+)
+def test_the_first_run_of_a_power_failure_search_cuts_the_power(
+    run_store: Run, folder: str, syncs: bool, grade: str
+) -> None:
+    test = run_store(folder, syncs=syncs, schedule=(), faults="power").test
+    assert run(with_crash_point_plan(test, first_aim(test), CoverageTable()), trials=False).grade == grade
+
+
 @pytest.mark.parametrize("folder", ["REAL", "../n1"])
 def test_servers_cannot_pass_by_sharing_a_file(run_store: Run, folder: str) -> None:
     result = run_store(folder, servers=2, schedule=(), faults="none")
@@ -180,3 +193,4 @@ def test_test_suites_and_campaigns_do_not_tolerate_unreached_data(run_store: Run
     assert [group.is_inconclusive for group in tally.buckets.values()] == [False]
     assert "1 inconclusive" in tally.outcome
     assert not has_tested_little(result), "a search must not replace the run"
+    assert cause(result) == "inert: data outside disk"
