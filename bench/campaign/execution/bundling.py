@@ -72,6 +72,7 @@ class Bundler:
         withheld = (path for path in needed - bundled if is_likely_secret(path) or is_hidden_data(path))
         missing = (path for path in mentioned - needed if not is_likely_secret(path))
         self._report("the bundle contains these data files, which your system uses:", added)
+        self._report("--include adds these likely secrets to the bundle:", filter(is_likely_secret, bundled))
         self._report(
             "hidden files and likely secrets are not bundled, although your system uses them:",
             map(_repository_or_file, withheld),

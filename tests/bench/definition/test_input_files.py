@@ -220,3 +220,10 @@ def test_a_link_does_not_bring_a_secret_into_a_bundle(project, pattern, target):
     write(project, {"conf/kv.conf": "", "prod.env": "", ".git/config": ""})
     (project / "conf/settings").symlink_to(project / target)
     assert set(bundle_of([Test("raft", seed=1, include=pattern)]).manifest.files) == {"conf/kv.conf"}
+
+
+def test_a_campaign_names_the_secrets_of_an_included_folder(project):
+    write(project, {"conf/kv.conf": "", "conf/server.key": ""})
+    notes = []
+    Bundler([Job(test=Test("raft", seed=1, include="conf"))], Limits(), notes.append)
+    assert notes == ["--include adds these likely secrets to the bundle: conf/server.key"]
