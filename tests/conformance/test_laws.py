@@ -54,6 +54,11 @@ def test_incomplete_recordings_do_not_mislead(law):
     assert_laws_hold(checks([0], laws=[law], pattern=" plain$"))
 
 
+def test_checkers_without_a_model_accept_equal_timestamps():
+    pattern = "^(model:(set-full|counter-bounds|total-queue|lock|watch)|workload:kafka).* ties$"
+    assert_laws_hold(checks(range(1, 21), laws=[laws.correct_history], pattern=pattern))
+
+
 def test_a_sample_obeys_all_laws():
     assert_laws_hold(checks([1], every=5))
 
