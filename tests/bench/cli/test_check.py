@@ -116,7 +116,7 @@ def test_a_link_is_followed_out_of_a_folder_but_not_around_it(capsys: pytest.Cap
 def test_a_level_without_real_time_needs_no_times() -> None:
     path = write("h.csv", "client,op,key,value\na,write,x,1\na,write,y,2\nb,read,y,2\nb,read,x,null\n")
     levels = ["causal", "sequential", "monotonic-reads", "linearizable"]
-    assert [check(path, "--level", level) for level in levels] == [1, 1, 0, 254]
+    assert [check(path, "--level", level) for level in levels] == [1, 1, 0, 2]
 
 
 def test_files_of_clients_are_no_histories_each(capsys: pytest.CaptureFixture[str]) -> None:
