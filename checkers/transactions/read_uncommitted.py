@@ -37,7 +37,7 @@ def orders_only(transactions: Transactions) -> Transactions:
                 yield step
 
     reduced = transactions_of(history_with(transactions, steps_of))
-    return replace(reduced, rows=transactions.rows, omitted=transactions.omitted)
+    return replace(reduced, rows=transactions.rows, omitted=transactions.omitted or reduced.omitted)
 
 
 class _List:

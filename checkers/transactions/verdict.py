@@ -142,6 +142,8 @@ def judge(
     # `odd` has flat (problem, transaction, step) triples. INCOMPATIBLE: neither of two reads is a prefix of the other.
     if uncommitted is None or (uncommitted.validity is Validity.VALID and Problem.INCOMPATIBLE not in given.odd[::3]):
         return result
+    if uncommitted.anomaly is not None and uncommitted.anomaly.problem is Problem.UNWRITTEN:
+        return result  # No rollback explains it.
     # Read uncommitted restricts only the order of writes, so lists may show appends that are rolled back later.
     rechecked = _check_levels(orders_only(given), (UNCOMMITTED,), "", spent)
     further = rechecked.further if needed == UNCOMMITTED else result.further

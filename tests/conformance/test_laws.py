@@ -59,6 +59,11 @@ def test_checkers_without_a_model_accept_equal_timestamps():
     assert_laws_hold(checks(range(1, 21), laws=[laws.correct_history], pattern=pattern))
 
 
+def test_repeated_appends_do_not_hide_an_invented_value():
+    pattern = "read-uncommitted/list-append (repeated-values|retries)"
+    assert_laws_hold(checks(range(1000, 1060), laws=[laws.invented_value], pattern=pattern))
+
+
 def test_a_sample_obeys_all_laws():
     assert_laws_hold(checks([1], every=5))
 
