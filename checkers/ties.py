@@ -13,7 +13,7 @@ if A's events are listed first. A violation must therefore not depend on the ord
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from functools import wraps
 from itertools import count, groupby
 from operator import attrgetter
@@ -62,7 +62,7 @@ def allows_for_ties(check: Callable[[C, History, Budget], Verdict]) -> Callable[
         verdict = check(checker, history, budget)
         if verdict.validity is not Validity.INVALID or not history.coarse:
             return verdict
-        for operations in _certain_orders(history.operations):
+        for operations in _certain_orders(history):
             if deadline.spent():
                 return Verdict(verdict.checker, Validity.UNKNOWN, _OUT_OF_TIME)
             verdict = check(checker, history.with_operations(operations), deadline.left())
@@ -73,15 +73,36 @@ def allows_for_ties(check: Callable[[C, History, Budget], Verdict]) -> Callable[
     return check_with_ties
 
 
-def find_ties(operations: Sequence[Operation]) -> list[Tie]:
-    """Return the ties that list one client's return before another's call."""
+def first_processes(history: History) -> dict[int, int]:
+    """Map each process to its client's first one, because a reader starts a new process after a timeout.
+
+    A client that overlaps itself has no order of its own, and is omitted.
+    """
+    client_of = dict(history.labels.clients)
+    first: dict[int | str, int] = {}
+    last_completed: dict[int | str, Operation] = {}
+    overlapping = set()
+    for operation in history:
+        client = client_of.setdefault(operation.process, operation.process)
+        first.setdefault(client, operation.process)
+        previous = last_completed.get(client, operation)
+        if previous.process != operation.process and not previous.precedes(operation):
+            overlapping.add(client)
+        if operation.return_ is not None:
+            last_completed[client] = operation
+    return {process: first.get(client, process) for process, client in client_of.items() if client not in overlapping}
+
+
+def find_ties(operations: Sequence[Operation], clients: Mapping[int, int]) -> list[Tie]:
+    """Return the ties that list one client's return before another's call. `clients` is from `first_processes`."""
     events = []
     for row, operation in enumerate(operations):
         if operation.index < 0:  # It sets an initial value, and has no time.
             continue
-        events.append(Event(operation.call, operation.invoked, False, row, operation.process))
+        process = clients.get(operation.process, operation.process)
+        events.append(Event(operation.call, operation.invoked, False, row, process))
         if operation.return_ is not None:
-            events.append(Event(operation.return_, operation.completed or 0, True, row, operation.process))
+            events.append(Event(operation.return_, operation.completed or 0, True, row, process))
     groups = (list(tied) for _, tied in groupby(sorted(events), key=attrgetter("time")))
     return [tie for tie in groups if _orders_clients(tie)]
 
@@ -98,13 +119,13 @@ def overlapped(tie: Tie, ordered_processes: Container[int] = ()) -> Tie:
 
 
 def consecutive_rows(tie: Iterable[Event]) -> Iterator[tuple[int, int]]:
-    """Yield the pairs (i, j) where a client returned from row i and then called row j."""
+    """Yield the pairs (i, j) where a client returned from row i and then called row j. If j times out, i recurs."""
     returned: dict[int, int] = {}
     for event in tie:
         if event.is_return:
             returned[event.process] = event.row
         elif event.process in returned:
-            yield returned.pop(event.process), event.row
+            yield returned[event.process], event.row
 
 
 def with_reordered_ties(operations: Sequence[Operation], ties: Iterable[Tie]) -> list[Operation]:
@@ -138,13 +159,14 @@ def _orders_clients(tie: Tie) -> bool:
     return False
 
 
-def _certain_orders(operations: Sequence[Operation]) -> Iterator[list[Operation]]:
+def _certain_orders(history: History) -> Iterator[list[Operation]]:
     """Yield variants in which an operation precedes another only if it certainly did.
 
     A variant can keep only one client's order per tie. Each client has its turn, so that a client that misses its own
     write is still noticed.
     """
-    ties = find_ties(operations)
+    operations = history.operations
+    ties = find_ties(operations, first_processes(history))
     for processes in _groups_without_common_ties(ties):
         reordered = with_reordered_ties(operations, [overlapped(tie, processes) for tie in ties])
         yield sorted(reordered, key=attrgetter("call"))

@@ -491,7 +491,7 @@ class _Linearizable(Struct, frozen=True):
             evidence = [with_other_keys(each, history) for each in evidence[:MAX_COUNTEREXAMPLES]]
             if history.coarse:
                 clock = Deadline(budget).share(MIN_EXPLAIN_SECONDS)
-                evidence = [with_responses_at_ties(self.model, recorded.operations, each, clock) for each in evidence]
+                evidence = [with_responses_at_ties(self.model, recorded, each, clock) for each in evidence]
             yield replace(verdict, reason=_summary(verdicts, evidence)[1], evidence=tuple(evidence))
 
 

@@ -4,6 +4,7 @@
 client's next operation is legal only after its previous one.
 """
 
+from collections import Counter
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import replace
 from math import inf
@@ -14,7 +15,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget
 from ..models.model import Model, State, Step
-from ..ties import Event, Tie, consecutive_rows, find_ties, overlapped, with_reordered_ties
+from ..ties import Event, Tie, consecutive_rows, find_ties, first_processes, overlapped, with_reordered_ties
 from ..verdict import Validity
 from .engines.choose import decide
 from .engines.engine import EngineResult
@@ -28,10 +29,11 @@ def resolve_ties(model: Model, history: History, budget: Budget) -> tuple[Histor
     objects: dict[Value, list[Operation]] = {}
     for operation in history.operations:
         objects.setdefault(model.partition(operation), []).append(operation)
+    clients = first_processes(history)
     moved: dict[int, Operation] = {}
     undecided: list[Value] = []
     for key, operations in objects.items():
-        ties = find_ties(operations)
+        ties = find_ties(operations, clients)
         if ties:
             reordered = _linearizable_reordering(model, operations, ties, clock)
             if reordered is None:
@@ -42,35 +44,31 @@ def resolve_ties(model: Model, history: History, budget: Budget) -> tuple[Histor
     return history.with_operations(operations), undecided
 
 
-def overlap_ties(model: Model, operations: Sequence[Operation]) -> tuple[Sequence[Operation], Mapping[int, int]]:
+def overlap_ties(
+    model: Model, operations: Sequence[Operation], clients: Mapping[int, int]
+) -> tuple[Sequence[Operation], Mapping[int, int]]:
     """Make one object's operations overlap at each tie.
 
     Also return a mapping from an operation's index to that of its client's previous operation in the same tie.
     """
-    ties = find_ties(operations)
-    indexes = {operation.index for operation in relevant(model, operations)}
-    previous: dict[int, int] = {}
-    for tie in ties:
-        relevant_events = [event for event in tie if operations[event.row].index in indexes]
-        for earlier, later in consecutive_rows(relevant_events):
-            previous[operations[later].index] = operations[earlier].index
-    return with_reordered_ties(operations, map(overlapped, ties)), previous
+    return _overlap(model, operations, find_ties(operations, clients))
 
 
 def with_client_order(model: Model, before: Mapping[int, int]) -> Model:
     """Wrap the model so that operation i is legal only after operation `before[i]`."""
-    awaited = frozenset(before.values())
+    awaited = Counter(before.values())
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
-        # `done` has the linearized operations whose successor is still to come.
+        # `done` has the linearized operations, once for each successor that is still to come.
         inner, done = cast("tuple[State, tuple[int, ...]]", state)
         index = operation.index
         if index in before:
             if before[index] not in done:
                 return ()
-            done = tuple(each for each in done if each != before[index])
+            position = done.index(before[index])
+            done = done[:position] + done[position + 1 :]
         if index in awaited:
-            done = tuple(sorted((*done, index)))
+            done = tuple(sorted(done + (index,) * awaited[index]))
         return tuple((output, (following, done)) for output, following in model.step(inner, operation))
 
     def beside(operation: Operation) -> Hashable:
@@ -83,6 +81,18 @@ def with_client_order(model: Model, before: Mapping[int, int]) -> Model:
     names = "is_read", "is_reset", "observes", "marks", "access", "blind", "narrowed"
     hints = {each: getattr(plain, each) for each in names}
     return replace(model, initial=(model.initial, ()), step=step, beside=beside, **hints)
+
+
+def _overlap(
+    model: Model, operations: Sequence[Operation], ties: Sequence[Tie]
+) -> tuple[Sequence[Operation], Mapping[int, int]]:
+    indexes = {operation.index for operation in relevant(model, operations)}
+    previous: dict[int, int] = {}
+    for tie in ties:
+        relevant_events = [event for event in tie if operations[event.row].index in indexes]
+        for earlier, later in consecutive_rows(relevant_events):
+            previous[operations[later].index] = operations[earlier].index
+    return with_reordered_ties(operations, map(overlapped, ties)), previous
 
 
 def _linearizable_reordering(
@@ -98,7 +108,7 @@ def _linearizable_reordering(
 
     if check(model, operations).validity is Validity.VALID:
         return operations
-    overlapping, before = overlap_ties(model, operations)
+    overlapping, before = _overlap(model, operations, ties)
     if check(model, overlapping).validity is Validity.INVALID:  # Invalid even without the clients' own order.
         return overlapping
     result = check(with_client_order(model, before), overlapping)
@@ -119,7 +129,7 @@ def _order_tie(operations: Sequence[Operation], tie: Tie, ranks: Mapping[int, in
 
     def rank_of(event: Event) -> float:
         operation = operations[event.row]
-        process = operation.process
+        process = event.process
         if event.is_return:
             has_later_call = process in last_call and event < last_call[process]
             if not has_later_call:

@@ -32,6 +32,7 @@ from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.linearizability.ties import overlap_ties, resolve_ties
 from splitbrain.checkers.models import values
 from splitbrain.checkers.models.model import Model, State
+from splitbrain.checkers.ties import first_processes
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -125,7 +126,9 @@ def _linearization(run: CheckedRun, history: History, model: Model, verdict: Ver
     drawings = []
     for key in keys[:MAX_KEYS]:
         operations, predecessors = (
-            overlap_ties(model, by_key[key]) if history.coarse and not verdict else (by_key[key], {})
+            overlap_ties(model, by_key[key], first_processes(history))
+            if history.coarse and not verdict
+            else (by_key[key], {})
         )
         culprit = next((op for op in operations if op.index in known_orders), None)
         known_order = known_orders[culprit.index] if culprit and not history.coarse else ()

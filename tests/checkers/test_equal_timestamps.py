@@ -39,3 +39,14 @@ def test_only_ties_need_the_third_file_version(second_time, version, tmp_path):
     assert json.loads(path.read_text().splitlines()[0])["version"] == version
     assert load(path).coarse == history.coarse
     assert check(path).grade == check(history).grade
+
+
+@pytest.mark.parametrize(("result", "grade"), [(1, "valid"), (2, "valid"), (None, "invalid")])
+def test_a_client_keeps_its_order_across_a_timeout(result, grade):
+    records = [
+        {"client": 0, "op": "write", "in": 1, "return": 5},
+        {"client": 0, "op": "write", "in": 2, "return": None},
+        {"client": 0, "op": "read", "out": result, "return": 5},
+        *[{"client": 1, "op": "read", "out": None, "return": 5}] * 2,
+    ]
+    assert check([record | {"call": 5} for record in records]).grade == grade

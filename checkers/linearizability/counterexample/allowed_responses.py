@@ -13,10 +13,12 @@ from dataclasses import replace
 from json import dumps
 from typing import Final
 
+from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
 from ...models.model import ANY, Model, State
 from ...models.values import canonical, same
+from ...ties import first_processes
 from ...verdict import Evidence
 from ..prepare import relevant
 from ..remaining_budget import STEPS_PER_CLOCK_READ, Deadline
@@ -112,14 +114,13 @@ def allowed_responses(
     return ()
 
 
-def with_responses_at_ties(
-    model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline
-) -> Evidence:
+def with_responses_at_ties(model: Model, history: History, evidence: Evidence, clock: Deadline) -> Evidence:
     """Recompute the allowed responses over every order of equal timestamps that preserves each client's order."""
     if not evidence.answers:
         return evidence
-    key = next(model.partition(operation) for operation in operations if operation.index == evidence.culprit)
-    loose, previous = overlap_ties(model, [operation for operation in operations if model.partition(operation) == key])
+    key = next(model.partition(operation) for operation in history if operation.index == evidence.culprit)
+    operations = [operation for operation in history if model.partition(operation) == key]
+    loose, previous = overlap_ties(model, operations, first_processes(history))
     culprit = next(operation for operation in loose if operation.index == evidence.culprit)
     return replace(evidence, answers=allowed_responses(model, loose, culprit, clock, previous))
 
