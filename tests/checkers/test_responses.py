@@ -100,3 +100,10 @@ def test_the_bounds_checker_accepts_get_as_the_model_does(total, grade):
     assert (
         check(in_turn([("get", None, None), ("add", 5, None), ("get", None, total)]), "counter-bounds").grade == grade
     )
+
+
+@pytest.mark.parametrize(("swapped", "grade"), [(True, "valid"), (False, "unknown")])
+def test_a_rejected_cas_from_an_empty_text_need_not_expect_null(swapped, grade):
+    read = {"client": 0, "op": "read", "out": None, "call": 1, "return": 2}
+    cas = {"client": 0, "op": "cas", "in": ["", 7], "out": swapped, "call": 3, "return": 4}
+    assert check([read, cas]).grade == grade
