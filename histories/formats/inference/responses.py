@@ -345,7 +345,7 @@ def _input_for_nothing(index: ResponseIndex, f: str) -> None:
     for value in sorted(unwritten_texts):
         is_nothing = is_blank(value) or value in index.placeholders | null_tokens
         if is_nothing and value != index.initial and (kind in COUNTER_OPS or value not in index.responses[f]):
-            may_be_value = kind == "cas" and None in index.read_responses and _is_only_rejected(index, f, value)
+            may_be_value = kind == "cas" and value not in index.read_responses and _is_only_rejected(index, f, value)
             index.decide(f, option_token(value), ["null", "value"] if may_be_value else ["null"])
 
 
