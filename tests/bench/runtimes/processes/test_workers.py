@@ -131,8 +131,9 @@ def test_the_run_begins_when_the_cluster_takes_a_write():
     outcomes = [each.outcome for each in result.history.operations]
     assert result, result.record.sentence
     assert outcomes[-20:] == ["ok"] * 20
-    # The warm-up, the test, the probes, a read before each write probe, and the final reads.
-    assert len(outcomes) - outcomes.count("fail") == 3 + 20 + 2 * 2 + 2 + 5
+    written_keys = {each.key for each in result.history if each.f != "read"}
+    # The warm-up, the test, the probes, a read before each write probe, the final reads, and the unprobed keys' writes.
+    assert len(outcomes) - outcomes.count("fail") == 3 + 20 + 2 * 2 + 2 + 5 + (len(written_keys) - 2)
 
 
 @pytest.mark.slow
