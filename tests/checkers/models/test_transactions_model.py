@@ -89,7 +89,7 @@ def drawn(model: Model, choose: random.Random) -> list[Operation]:
             if done:
                 operations[index] = replace(operations[index], outcome="ok", return_=position)
             elif choose.random() < 1 - crash / 2:
-                [(output, state)] = model.step(state, operations[index])
+                output, state = choose.choice(model.step(state, operations[index]))
                 answer = None if output is ANY else output
                 operations[index] = replace(operations[index], output=answer)
                 if choose.random() < 1 - crash / 2:
