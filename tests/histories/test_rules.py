@@ -56,7 +56,8 @@ class Rule(NamedTuple):
 def all_rules() -> list[Rule]:
     modules = [import_module(f"{inference.__name__}.{each.name}") for each in pkgutil.iter_modules(inference.__path__)]
     lists = [(module, name) for module in modules for name in vars(module) if name.endswith("RULES")]
-    return [Rule(function, module, name) for module, name in lists for function in getattr(module, name)]
+    rules = [Rule(function, module, name) for module, name in lists for function in getattr(module, name)]
+    return sorted(rules, key=lambda rule: rule.name)
 
 
 def reading_of(example: Path, name: str) -> list[str]:
