@@ -37,6 +37,9 @@ DATA = [
     "templates/c/*.c",
     "templates/compose/*.*",
     "templates/compose/tests/*",
+    "templates/kits/**/*.go",
+    "templates/kits/**/*.java",
+    "templates/kits/**/*.py",
     "templates/labs/*.md",
     "templates/labs/*/*.*",
 ]

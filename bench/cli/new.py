@@ -1,5 +1,7 @@
 """`splitbrain new`"""
 
+import os
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
@@ -10,6 +12,9 @@ import click
 from splitbrain.errors import UsageError
 from splitbrain.reports.formatting.text import printable
 from splitbrain.support import output_file, shell
+
+from ..kits.catalogue import KITS
+from ..kits.kit import Hook
 
 TEMPLATES: Final = Path(__file__).parents[1] / "templates"
 PYTEST: Final = "pytest"
@@ -77,6 +82,7 @@ KINDS: Final = {
         ),
     ),
 }
+DESCRIPTIONS: Final = {name: kind.about for kinds in (KINDS, KITS) for name, kind in kinds.items()}
 
 
 @click.command()
@@ -85,26 +91,20 @@ KINDS: Final = {
     "--kind",
     default="server",
     show_default=True,
-    metavar="|".join(KINDS),
-    help="; ".join(f"{name}: {kind.about}" for name, kind in KINDS.items()) + ".",
+    metavar="KIND",
+    help="; ".join(f"{name}: {about}" for name, about in DESCRIPTIONS.items()) + ".",
 )
 def command(directory: Path, kind: str) -> int:
-    """Create an example project in DIRECTORY, with a system, its adapter and a test.
+    """Create an example project in DIRECTORY, or add a course kit to the lab solution there.
 
-    Existing files are never overwritten.
+    An example has a system, its adapter and a test. Existing files are never changed.
     """
-    if kind not in KINDS:
-        raise UsageError(f"--kind {kind}: choose from {', '.join(KINDS)}")
-    written = write(kind, directory)
-    click.echo(printable(f"Written to {directory}: {', '.join(written)}"))
-    click.echo("\nNext:")
-    first, *others = KINDS[kind].commands
-    if directory.resolve() != Path.cwd():
-        first = f"cd {shell.quote(str(directory))} && {first}"
-    if others[-1] == PYTEST and find_spec(PYTEST) is None:
-        others[-1] = f"pip install {PYTEST} && {PYTEST}"
-    for line in (first, *others):
-        click.echo(printable(f"  {line}"))
+    if kind in KITS:
+        _add_kit(kind, directory)
+    elif kind in KINDS:
+        _print_summary(directory, write(kind, directory), KINDS[kind].commands)
+    else:
+        raise UsageError(f"--kind {kind}: choose from {', '.join(DESCRIPTIONS)}")
     return 0
 
 
@@ -113,9 +113,48 @@ def write(kind: str, directory: Path) -> list[str]:
     template = TEMPLATES / kind
     files = (file for file in sorted(template.rglob("*")) if file.is_file() and "__pycache__" not in file.parts)
     contents = {file.relative_to(template).as_posix(): file.read_bytes() for file in files}
+    _create_files(directory, contents, advice="choose a different directory")
+    return list(contents)
+
+
+def _add_kit(kind: str, project: Path) -> None:
+    """Write the kit's missing files, so that the command can be repeated when the project has a further lab."""
+    kit = KITS[kind]
+    try:
+        installation = kit.detect(project) if project.is_dir() else None
+        if installation is None:
+            raise UsageError(f"{project.absolute()} is not a {kind} project: pass the directory with {kit.expected}")
+        contents = {path.as_posix(): text.encode() for path, text in installation.files.items()}
+        missing = {name: content for name, content in contents.items() if not _has_content(project / name, content)}
+    except OSError as error:
+        raise UsageError(f"{error.filename}: cannot be read: {error.strerror}") from None
+    _create_files(project, missing, advice="it differs from the kit's file, so rename or delete it")
+    _print_summary(project, list(missing), installation.commands, installation.hooks)
+
+
+def _has_content(path: Path, content: bytes) -> bool:
+    return path.is_file() and path.read_bytes() == content
+
+
+def _print_summary(directory: Path, written: list[str], commands: Sequence[str], hooks: Sequence[Hook] = ()) -> None:
+    lines = [f"Written to {directory}: {', '.join(written)}" if written else "The kit's files are up to date."]
+    for hook in hooks:
+        lines += ["", f"Add this line to {directory / hook.file}, {hook.where}:", f"  {hook.line}"]
+    steps = list(commands)
+    if directory.resolve() != Path.cwd():
+        steps[0] = f"cd {shell.quote(str(directory))} && {steps[0]}"
+    if steps[-1] == PYTEST and find_spec(PYTEST) is None:
+        steps[-1] = f"pip install {PYTEST} && {PYTEST}"
+    lines += ["", "Next:", *(f"  {step}" for step in steps)]
+    for line in lines:
+        click.echo(printable(line))
+
+
+def _create_files(directory: Path, contents: Mapping[str, bytes], advice: str) -> None:
+    """Create all files or none. `advice` ends the error message for a file that already exists."""
     for name in contents:
-        if (directory / name).exists():
-            raise UsageError(f"{directory / name} already exists: choose a different directory")
+        if os.path.lexists(directory / name):
+            raise UsageError(f"{directory / name} already exists: {advice}")
     written: list[Path] = []
     try:
         for name, content in contents.items():
@@ -128,4 +167,3 @@ def write(kind: str, directory: Path) -> list[str]:
         for path in written:  # A partial project would block the next attempt.
             path.unlink()
         raise UsageError(f"{directory}: cannot be written: {error.strerror}") from None
-    return list(contents)

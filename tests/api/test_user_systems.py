@@ -15,6 +15,7 @@ from seed_search import proves_nothing
 from splitbrain import ClientNode, Deployment, FaultModel, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.new import KINDS, TEMPLATES
+from splitbrain.bench.kits.catalogue import KITS
 from splitbrain.bench.runtimes.simulated import Simulation
 
 ROOT = Path(__file__).parents[2]
@@ -136,7 +137,7 @@ def test_a_new_project_replaces_nothing(
     assert main.run(["new", "other", "--kind", "sever"]) == 254
     assert capsys.readouterr().err == (
         "splitbrain: tickets.py/inside: cannot be written: Not a directory\n"
-        "splitbrain: --kind sever: choose from store, service, server, c, compose, maelstrom, nodes\n"
+        f"splitbrain: --kind sever: choose from {', '.join([*KINDS, *KITS])}\n"
     )
 
 

@@ -1,0 +1,8 @@
+"""The course kits, by their name in `splitbrain new --kind`."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from .kit import Kit
+
+KITS: Final[Mapping[str, Kit]] = {}
