@@ -20,6 +20,7 @@ from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.terminal.verbose import TONES
 from splitbrain.support import output_file
+from splitbrain.support.garbage_collection import without_collector
 
 from ..checking.check_history import CheckResult
 from ..checking.checker_choice import assumptions_of
@@ -207,6 +208,7 @@ def to_json(checked: CheckResult) -> str:
     ).decode()
 
 
+@without_collector()
 def write_report(checked: CheckResult, report: str) -> None:
     """Write the HTML report. Raises RunDirectoryError on failure."""
     from splitbrain.reports.html.run_page import render_check

@@ -43,6 +43,9 @@ class Context:
         self._observed = observed
         self._timeline = observed.timeline
         self._key_ids = sorted(key_ids)
+        self._ids_by_stage: defaultdict[str, list[int]] = defaultdict(list)
+        for id, ref in enumerate(self._timeline):
+            self._ids_by_stage[ref.stage].append(id)
         self._focus = bisect_right(self._timeline, focus, key=lambda ref: ref.time)  # The first id after that time.
         # Seven eighths of the window precede the focus, unless the run begins or ends too close to it.
         first = max(0, min(self._focus - WINDOW_EVENTS * 7 // 8, len(self._timeline) - WINDOW_EVENTS))
@@ -52,14 +55,11 @@ class Context:
 
     def included_ids(self) -> set[int]:
         all_ids = range(len(self._timeline))
-        culprit = self._observed.run.culprit
-        on_failing_key = {op.index for op in self._observed.operations.values() if culprit and op.key == culprit.key}
-        operations = [id for id in self._ids("invoke", "complete") if self._timeline[id].subject in on_failing_key]
         return {
             *self.window,
             *self.traffic,
             *(id for key_id in self._key_ids for id in all_ids[max(0, key_id - NEIGHBOURS) : key_id + NEIGHBOURS + 1]),
-            *self._nearest(operations, MAX_PER_KIND),
+            *self._nearest(self._on_failing_key(), MAX_PER_KIND),
             *self._nearest(self._faults(), MAX_PER_KIND),
             *self._nearest(self._ids("role"), MAX_PER_KIND),
             *self._log_lines(MAX_PER_KIND),
@@ -67,12 +67,21 @@ class Context:
 
     def nearby(self) -> set[int]:
         """Return the events that `explain` and the JSON output list besides the key events."""
-        other_keys = OtherKeys(self._observed)
-        traffic = (id for id in self.traffic[:50] if not other_keys.has(self._timeline[id].subject))
-        return {*traffic, *self._nearest(self._faults(), 12), *self._log_lines(12)}
+        ids = {*self._nearest(self._faults(), 12), *self._log_lines(12)}
+        if self.traffic:
+            other_keys = OtherKeys(self._observed)
+            ids.update(id for id in self.traffic[:50] if not other_keys.has(self._timeline[id].subject))
+        return ids
 
     def _ids(self, *stages: str) -> list[int]:
-        return [id for id, ref in enumerate(self._timeline) if ref.stage in stages]
+        return sorted(chain.from_iterable(self._ids_by_stage[stage] for stage in stages))
+
+    def _on_failing_key(self) -> list[int]:
+        culprit = self._observed.run.culprit
+        if culprit is None:
+            return []
+        indexes = {op.index for op in self._observed.run.history.operations if op.key == culprit.key}
+        return [id for id in self._ids("invoke", "complete") if self._timeline[id].subject in indexes]
 
     def _faults(self) -> list[int]:
         return self._ids("network fault", "disk stall", "server fault", "fault end")
@@ -115,7 +124,8 @@ class Context:
         """Yield traffic ids. Skip heartbeats and retries, except for their first round after a fault or key event."""
         recent: defaultdict[object, deque[object]] = defaultdict(lambda: deque(maxlen=PERIOD))
         reset_ids = {*self._key_ids, *self._faults()}
-        for id, (_, stage, subject) in enumerate(self._timeline):
+        for id in sorted({*reset_ids, *self._ids("send", "deliver", "drop", "file")}):
+            _, stage, subject = self._timeline[id]
             if id in reset_ids:
                 recent.clear()
             if isinstance(subject, FileCall) and subject not in routine:

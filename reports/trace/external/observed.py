@@ -4,9 +4,12 @@ Its entries are `Ref(time, stage, subject)`. The stage, such as `deliver` or `fa
 events, with `other` last. The selection rules and the trace builder share the indexes that are cached here.
 """
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import pairwise
+from operator import attrgetter
 from typing import Final, get_args
 
 from splitbrain.histories.operation import Operation
@@ -122,7 +125,14 @@ class ExternalTimeline:
     @cached_property
     def timeline(self) -> list[Ref]:
         """All events in order. The position of an event is its id."""
-        return sorted(self._refs(), key=self._order)
+        events = sorted(self._refs(), key=attrgetter("time"))
+        # `_order` is slow, and only simultaneous events need it.
+        times = [event.time for event in events]
+        shared_times = {time for time, following in pairwise(times) if time == following}
+        for time in shared_times:
+            simultaneous = slice(bisect_left(times, time), bisect_right(times, time))
+            events[simultaneous] = sorted(events[simultaneous], key=self._order)
+        return events
 
     def _refs(self) -> Iterator[Ref]:
         history, record = self.run.history, self.run.record
@@ -146,8 +156,8 @@ class ExternalTimeline:
         if self.failure_ref and self.failure_ref.subject is self.run.violation:
             yield self.failure_ref
 
-    def _order(self, ref: Ref) -> tuple[int, int]:
-        """Return the sort key. An end that has the same time as its start must still sort after it."""
+    def _order(self, ref: Ref) -> int:
+        """Return the sort key among simultaneous events. An end must sort after its own start."""
         match ref:
             case (_, "complete", int(index)):
                 start = self.operations[index].invoked
@@ -156,5 +166,5 @@ class ExternalTimeline:
             case (_, _, FaultEnd() as end):
                 start = end.fault.start
             case _:
-                return ref.time, _ORDER[ref.stage]
-        return ref.time, _ORDER["other" if start == ref.time else ref.stage]
+                return _ORDER[ref.stage]
+        return _ORDER["other" if start == ref.time else ref.stage]
