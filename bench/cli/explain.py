@@ -155,7 +155,7 @@ def explain_run(
         hints: list[Line] = []
         if catalogue.may_load():
             hints += simulator_hint(test, results.record)
-            remarks = [*remarks, *stale_read_hint(test, results.violation)]
+            remarks = [*remarks, *stale_read_hint(test, results.violation, results.record.effects)]
         if (path / REPORT).exists():
             pointers.append(Line(f"Report: {path / REPORT}", "dim"))
         if verbosity() == "verbose" or (events and verbosity() == "normal"):

@@ -123,7 +123,7 @@ def run_and_show(
     # 3. Print the result.
     with suppress(KeyboardInterrupt):
         results = results_of(result.record, result.history, result.verdicts)
-        remarks += (*_missing_file_notes(result), *stale_read_hint(test, results.violation))
+        remarks += (*_missing_file_notes(result), *stale_read_hint(test, results.violation, results.record.effects))
         if verbose:
             whole_run = details(result.record, result.history, result.verdicts, shrunk, table_width())
             show((*whole_run, *remarks, Line(""), *report_lines(result.record, result.directory), *_next_steps(result)))

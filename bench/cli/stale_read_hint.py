@@ -1,11 +1,13 @@
 """Suggests the workload `stale_reads` after a stale read, so that one known weakness does not hide other bugs."""
 
+from collections.abc import Sequence
 from contextlib import suppress
 
 from msgspec.structs import replace
 
-from splitbrain.checkers.models.stale_or_lost import MAYBE_STALE
+from splitbrain.checkers.models.stale_or_lost import MAYBE_STALE, UNDECIDED
 from splitbrain.errors import SplitbrainError
+from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.model.violation import Violation
 from splitbrain.reports.terminal.line import Line
 from splitbrain.systems import large_values
@@ -17,10 +19,12 @@ from ..runner.preparation import resolve
 from ..runner.replay_command import command
 
 
-def stale_read_hint(test: Test, violation: Violation | None) -> list[Line]:
+def stale_read_hint(test: Test, violation: Violation | None, effects: Sequence[Effect]) -> list[Line]:
     """Return the command for that search, if clients use several servers and the system supports the workload."""
     if violation is None or violation.kind not in MAYBE_STALE or test.requests:
         return []
+    if violation.kind == UNDECIDED and any(effect.losses for effect in effects):
+        return []  # A server has lost disk writes, so this may already be a lost write.
     # That workload does not accept the option for large values.
     options = tuple(each for each in test.options if each != (large_values.OPTION, "large"))
     with suppress(SplitbrainError):

@@ -15,7 +15,6 @@ import re
 from collections.abc import Callable, Sequence
 from collections.abc import Generator as Coroutine
 from dataclasses import replace
-from http import HTTPStatus
 from itertools import chain, count, cycle
 from typing import Final, TypeAlias
 
@@ -27,8 +26,9 @@ from splitbrain.histories.history import History
 from splitbrain.reports.counterexample.responses import response_lines
 from splitbrain.support.units import MILLISECOND, SECOND, seconds_of
 from splitbrain.systems.database import READS, Adapter
-from splitbrain.systems.stores.adapter import StoreAdapter, has_process_client
+from splitbrain.systems.stores.adapter import StoreAdapter
 from splitbrain.systems.stores.exchange import Exchange
+from splitbrain.systems.stores.protocol import StoreProtocol
 from splitbrain.systems.system import System
 
 from ..checking.responses.confirmation import values_in, written_by
@@ -37,6 +37,7 @@ from ..definition.catalogue import TESTS, is_users
 from ..definition.generators import DONE, Context, Done, Generator, Request, Step, Update, Wait
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
+from .store_advice import FailedRequest, store_advice
 
 FIRST_SUCCESS_TIMEOUT_NS: Final = 30 * SECOND
 """How long a cluster has for its first success, unless its adapter states `starts_within`."""
@@ -47,30 +48,6 @@ RETRY_PAUSE_NS: Final = 50 * MILLISECOND
 SEE_LOGS: Final = "See the service logs and adapter.log"
 SLOW_CLUSTER: Final = "See the servers' logs, or set `starts_within` for a cluster that needs longer"
 OF_MISSING_KEY: Final = "of a missing key"
-DECLARE_RESPONSES: Final = (
-    "Check the requests and the servers' logs. Declare an unrecognized response in the client as `ok` (a write "
-    "succeeded), `value` (where a read's value is), `missing` (no such key) or `not_leader` (a definite rejection)."
-)
-CONNECTION_ADVICE: Final = (
-    "If a response is incomplete or late, raise --timeout, or pass `keep_alive=False` (a server takes one "
-    "connection at a time), `until` (how a line ends) or `writes_to` (replicas ignore writes)."
-    "\n  TLS, a login such as Redis AUTH, and several commands per request need your own client class"
-)
-PROCESS_ADVICE: Final = (
-    "The client program must keep reading requests, print one response line for each, and flush its standard output. "
-    "If it needs more time, raise --timeout"
-)
-ACCEPTED_ADVICE: Final = "HTTP 202 does not promise that the write was applied. If your store does, pass ok=202."
-UNREAD_BODY_ADVICE: Final = (
-    "If the server rejects a request without reading its body, that body garbles the next request on the connection: "
-    "read the body, or pass `keep_alive=False`."
-)
-ADVICE_BY_STATUS: Final = {
-    HTTPStatus.ACCEPTED: ACCEPTED_ADVICE,
-    HTTPStatus.BAD_REQUEST: UNREAD_BODY_ADVICE,
-    HTTPStatus.NOT_IMPLEMENTED: UNREAD_BODY_ADVICE,
-}
-"""The advice for an unrecognized response with this status."""
 READ_BACK_ADVICE: Final = (
     "Check that the read request fetches the key that the write request stores, and that `ok`, `value` and `missing` "
     "match only their own responses. If the declaration is right, the store drops or corrupts all writes"
@@ -133,8 +110,8 @@ def warm_up(
         return None
     per_kind = declared_limit or PER_KIND_TIMEOUT_NS
     if isinstance(system.database, StoreAdapter):
-        advice = PROCESS_ADVICE if has_process_client(system.database) else CONNECTION_ADVICE
-        return StoreWarmUp(test, workload, calls.probes, promised, time_limit, per_kind, exchanges, advice)
+        client = system.database.client
+        return StoreWarmUp(test, workload, calls.probes, promised, time_limit, per_kind, exchanges, client)
     return ProbeWarmUp(test, workload, calls.probes, promised, time_limit, per_kind)
 
 
@@ -365,12 +342,12 @@ class StoreWarmUp(ProbeWarmUp):
         time_limit: int,
         per_kind: int,
         exchanges: Sequence[Exchange],
-        client_advice: str,
+        client: StoreProtocol | type,
     ) -> None:
         super().__init__(test, workload, probes, promised, time_limit, per_kind)
         self._test = test
         self._exchanges = exchanges
-        self._client_advice = client_advice
+        self._client = client
 
     def _pause(self, now: int) -> int:
         """Backs off, so that a wrong declaration costs a few hundred requests instead of thousands."""
@@ -442,19 +419,21 @@ class StoreWarmUp(ProbeWarmUp):
     def _list_errors(self, read: Request) -> Script:
         """Send each type of request from several clients, and set `problem` to the distinct errors, if any."""
         errors: dict[str, str] = {}
+        failures = []
         threads = {update.thread for update in self._failures.values()} | {0}
         if self._successful_write:
             threads.add(self._successful_write.thread)
         for thread in sorted(threads):
             for label, request in self._sample_requests(read).items():
                 completion = yield replace(request, thread=thread)
-                if problem := _problem_with(completion, is_missing=label.endswith(OF_MISSING_KEY)):
+                is_missing = label.endswith(OF_MISSING_KEY)
+                if problem := _problem_with(completion, is_missing=is_missing):
                     line = f"{label}: {problem}"
                     errors.setdefault(_deduplication_key(line, request), line)
+                    own = (each for each in reversed(self._exchanges) if each.operation == completion.operation)
+                    failures.append(FailedRequest(next(own, None), is_missing))
         if errors:
-            statuses = {exchange.status for exchange in self._exchanges if exchange.meaning == "unknown"}
-            status_advice = dict.fromkeys(text for status, text in ADVICE_BY_STATUS.items() if status in statuses)
-            advice = *status_advice, DECLARE_RESPONSES, self._client_advice
+            advice = store_advice(self._client, failures, self._exchanges)
             lines = "before any fault, these requests failed:", *errors.values(), *advice
             self.problem = "\n  ".join(lines)
 

@@ -20,6 +20,8 @@ from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
 from splitbrain.bench.shrinking.pinned_test import pinned_tests
 from splitbrain.checkers.data_types.durability import MISSING
+from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.loss import Loss
 from splitbrain.reports.model.violation import Violation
 from splitbrain.support.units import SECOND
 
@@ -136,9 +138,13 @@ def test_a_walk_stays_within_its_group():
 
 
 def test_a_stale_read_suggests_the_tolerant_workload():
-    def hint(system, kind):
-        return stale_read_hint(Test(system=system, seed=1), Violation(kind=kind, found_by="linearizable", sentence=""))
+    def hint(system, kind, *effects):
+        violation = Violation(kind=kind, found_by="linearizable", sentence="")
+        return stale_read_hint(Test(system=system, seed=1), violation, effects)
 
+    power = Effect(unit=0, family="power", losses=(Loss("n1", "log"),))
+    assert hint("lagging_store:correct", "stale read or lost write")
+    assert not hint("lagging_store:correct", "stale read or lost write", power)
     assert "--workload stale_reads" in hint("lagging_store:correct", "stale read")[0].text
     assert not hint("lagging_store:correct", "lost write")
     assert not hint("lagging_store:grouped", "stale read")

@@ -1,0 +1,35 @@
+"""A failed warm-up of a declared store suggests only the remedies that fit its client and responses."""
+
+import re
+
+import pytest
+
+from splitbrain import Http, Lines
+from splitbrain.bench.runner.store_advice import FailedRequest, store_advice
+from splitbrain.systems.stores.exchange import Exchange
+
+HTTP = Http(write="PUT /{key} {value}", read="GET /{key}")
+LINES = Lines(write="set {key} {value}", read="get {key}", keep_alive=False)
+
+
+def failed(kind, meaning="unknown", is_of_missing_key=False, **response):
+    exchange = Exchange(operation=0, kind=kind, key="x", server="n1", request="", text="", meaning=meaning, **response)
+    return FailedRequest(exchange, is_of_missing_key)
+
+
+@pytest.mark.parametrize(
+    ("client", "failure", "remedies"),
+    [
+        (HTTP, failed("write", status=421), ["not_leader"]),
+        (HTTP, failed("read", "value", status=200), ["value"]),
+        (HTTP, failed("read", status=500, is_of_missing_key=True), ["missing", "not_leader"]),
+        (HTTP, failed("write", has_response=False), ["--timeout", "keep_alive", "writes_to"]),
+        (HTTP, FailedRequest(None), []),
+        (LINES, failed("write"), ["ok", "not_leader"]),
+        (LINES, failed("read", has_response=False), ["--timeout", "until"]),
+        (object, FailedRequest(None), ["read", "Refused", "--timeout"]),
+    ],
+)
+def test_only_applicable_remedies_are_named(client, failure, remedies):
+    advice = " ".join(store_advice(client, [failure], ()))
+    assert re.findall(r"(?<=`)\w+|--\w+|AUTH|TLS", advice) == remedies
