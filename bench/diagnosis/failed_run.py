@@ -83,7 +83,13 @@ class FailedRun:
     @cached_property
     def _traffic(self) -> Traffic:
         recorded = self.finished.runtime.trace
-        return Traffic(recorded.transfers, recorded.undelivered, recorded.file_calls, self.finished.files_read)
+        return Traffic(
+            recorded.transfers,
+            recorded.undelivered,
+            recorded.file_calls,
+            self.finished.files_read,
+            recorded.disconnects,
+        )
 
     @cached_property
     def _messages(self) -> Messages:

@@ -20,7 +20,7 @@ from splitbrain.reports.model.record import Doubt, Finding, Grade
 from splitbrain.reports.model.server_record import LogLine, RoleSpan, ServerRecord
 from splitbrain.reports.trace.steps import RecordedSteps
 from splitbrain.reports.traffic.observations import FileCall
-from splitbrain.reports.traffic.transfer import Transfer
+from splitbrain.reports.traffic.transfer import Disconnect, Transfer
 
 from .actions import Action, RuntimeEvent
 from .file_usage import FileUsage
@@ -51,6 +51,8 @@ class RuntimeLog(Struct, frozen=True, kw_only=True):
     """The bytes sent over connections, for a runtime that cannot decode messages. They are kept like `events`."""
     undelivered: Sequence[Transfer] = ()
     """The bytes that were sent but never arrived."""
+    disconnects: Sequence[Disconnect] = ()
+    """The resets, refusals and closes of connections."""
     file_calls: Sequence[FileCall] = ()
     """The system calls that changed the servers' files."""
     calls: Callable[[], bytes] = bytes

@@ -21,6 +21,7 @@ Kind = Literal[
     "deliver",
     "drop",
     "hold",  # The network holds a message back.
+    "disconnect",  # A connection is refused or reset, or is closed without a response.
     "timer",
     "start",
     "kill",

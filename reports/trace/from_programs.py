@@ -12,13 +12,14 @@ from .external.applications import check_highlights
 from .external.builder import Highlights, TraceBuilder
 from .external.key_events import failure_events
 from .external.observed import ExternalTimeline
+from .external.write_messages import WriteMessages
 from .external.written_values import CutLinks, WrittenValues
 from .summarize import summarize_trace
 
 EVENT_TYPES: Final = {
     **{kind: kind for kind in ("invoke", "complete", "role", "file", "log", "event")},
     **dict.fromkeys(("fault", "heal", "stall"), "fault"),
-    **dict.fromkeys(("send", "deliver", "drop"), "transfer"),
+    **dict.fromkeys(("send", "deliver", "drop", "disconnect"), "transfer"),
 }
 """The documented `type` of each kind of event in the JSON output."""
 MAX_EVENTS: Final = 120
@@ -55,5 +56,11 @@ def _highlights(
     selected = failure_events(observed, set(values.blocking_faults()))
     # Where each payload contains a value, so that a shortened payload still shows it.
     offsets = dict(sighting for _, sightings in values.followed for sighting in sightings)
-    highlights = Highlights([*selected, *values.selected()], list(values.fields()), offsets=offsets)
+    messages = WriteMessages(observed, culprit, values.tracker)
+    highlights = Highlights(
+        [*selected, *values.selected(), *messages.selected],
+        list(values.fields()),
+        offsets=offsets,
+        notes=messages.notes,
+    )
     return highlights, tuple(trail for trail, _ in values.followed)

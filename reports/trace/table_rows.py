@@ -25,6 +25,8 @@ MIN_ROWS: Final = 8
 """A shorter table is filled up with less important events."""
 MAX_STALL_ROWS: Final = 18
 MAX_VERBOSE_ROWS: Final = 24
+RESERVED_ROWS: Final = 7
+"""The room for IMPORTANT events of external programs, such as faults, however many rows a client's attempts take."""
 MAX_FAULT_ROWS: Final = 4
 """The limit for faults that are not known to be required. A run that was not shrunk has many of them."""
 
@@ -77,10 +79,13 @@ def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext)
     chosen: list[Group] = []
     fillers: list[Group] = []  # Shown only to reach `MIN_ROWS`.
     fault_rows = 0
+    essential_rows = sum(_rank(group, trace) == ESSENTIAL for group in best_first)
     for group in best_first:
         event = group[0]
         rank = _rank(group, trace)
         limit = MAX_STALL_ROWS if context.is_stall and rank <= IMPORTANT else MAX_MAIN_ROWS
+        if rank == IMPORTANT and not context.has_state:
+            limit = max(limit, essential_rows + RESERVED_ROWS)
         if rank > ESSENTIAL and (rank > RELEVANT or len(chosen) >= limit):
             break
 

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from .transfer import Transfer
+from .transfer import Disconnect, Transfer
 
 
 class FileCall(Struct, frozen=True, gc=False):
@@ -48,3 +48,4 @@ class Traffic(NamedTuple):
     undelivered: Sequence[Transfer] = ()
     file_calls: Sequence[FileCall] = ()
     files: Sequence[str] = ()
+    disconnects: Sequence[Disconnect] = ()

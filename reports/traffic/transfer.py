@@ -1,6 +1,6 @@
-"""The unit of network traffic that the simulator records for external programs."""
+"""The units of network traffic that the simulator records for external programs."""
 
-from typing import Final
+from typing import Final, Literal
 
 from msgspec import Struct
 
@@ -30,3 +30,20 @@ class Transfer(Struct, frozen=True, gc=False):
     arrived: int
     is_late: bool
     data: bytes = b""
+
+
+Ending = Literal["refused", "abandoned while connecting", "reset", "closed locally", "closed by the peer"]
+
+
+class Disconnect(Struct, frozen=True, gc=False):
+    """The end of a TCP connection, at the time when the node that opened it closed it or was notified."""
+
+    connection: int
+    dialler: str
+    listener: str
+    time: int
+    how: Ending
+
+    @property
+    def never_connected(self) -> bool:
+        return self.how in ("refused", "abandoned while connecting")

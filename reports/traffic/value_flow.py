@@ -70,6 +70,11 @@ class ValueTracker:
             (time, self.decoded.get(transfer, data), transfer)
             for time, data, transfer in _with_earlier_pieces(self._transfers)
         ]
+        if isinstance(value, str):  # The client of a declared store sends "17 " as `17_`.
+            encoded = value.replace(" ", "_")
+            requests = (data for time, data, transfer in messages if transfer.src == client and time >= since)
+            if any(encoded.encode(errors="replace") in request for request in requests):
+                value = encoded
         patterns = list(_patterns(value))
         sent = _search(patterns or _after_key(write.key, value), messages, since, self.until)
         stored = _search(patterns, [(call.time, call.data, call) for call in self._writes], since, self.until)
@@ -233,7 +238,8 @@ def _patterns(value: Value) -> Iterator[bytes]:
     text = str(value).encode(errors="replace")
     if type(value) not in (int, str) or len(text) < 2:
         return
-    yield rb"(?<![0-9])%b(?![0-9])" % re.escape(text)
+    ending = b"" if text.endswith(b"_") else rb"(?![0-9])"  # The next append may follow a separator.
+    yield rb"(?<![0-9])%b%b" % (re.escape(text), ending)
     yield rb'"%b"' % re.escape(b64encode(text))
     if isinstance(value, int) and 0 <= value < 1 << 64:
         size = 4 if value < 1 << 32 else 8

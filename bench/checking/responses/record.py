@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.reports.model.record import RunRecord
+from splitbrain.reports.model.suspect_writes import missed_write
 
 from ..finished_run import AmbiguousResponse, FinishedRun
 from .ambiguities import describe_discarded_acknowledgement
@@ -41,8 +42,12 @@ def with_responses(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdi
         )
 
     # 3. Otherwise any ambiguity is only a warning. Keep the responses in each checker's first counterexample.
-    counterexamples = (verdict.evidence[0] for verdict in verdicts if verdict.evidence)
-    operations = {op.index for counterexample in counterexamples for op in counterexample.operations}
+    operations = set[int]()
+    counterexamples = [verdict.evidence[0] for verdict in verdicts if verdict.evidence]
+    for counterexample in counterexamples:
+        operations.update(op.index for op in counterexample.operations)
+        if run.summary.exchanges and (expected := missed_write(counterexample, run.history.operations)):
+            operations.add(expected.index)
     return replace(
         record,
         responses=tuple(exchange for exchange in run.summary.exchanges if exchange.operation in operations),

@@ -240,6 +240,7 @@ class SimulatedBackend(Backend):
             heap_dependent_client=heap_dependent_library(simulation.client_files()) if inherits_environment else "",
             transfers=_relative_to(origin, relay.transfers),
             undelivered=_relative_to(origin, relay.undelivered),
+            disconnects=[replace(end, time=end.time - origin) for end in relay.disconnects],
             file_calls=[replace(call, time=call.time - origin) for log in self._file_calls for call in log.calls],
             calls=partial(simulation.call_log, origin),
             files_read=simulation.files_read,

@@ -21,7 +21,7 @@ from struct import Struct
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from splitbrain.nemesis.fault import Fault
-from splitbrain.reports.traffic.transfer import Transfer
+from splitbrain.reports.traffic.transfer import Disconnect, Transfer
 from splitbrain.systems.random_streams import stream
 
 from .capture import PacketCapture
@@ -123,6 +123,10 @@ class Relay:
             return []
         waiting = ((src, dst, packet) for (src, dst), wire in self._wires.items() for packet in wire.queued_packets)
         return self._traffic.undelivered(waiting)
+
+    @property
+    def disconnects(self) -> list[Disconnect]:
+        return self._traffic.disconnects
 
     def route_localhost(self, port: int, node: str) -> None:
         """Route `localhost:port` on every node to this node, over the simulated network."""

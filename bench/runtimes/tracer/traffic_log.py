@@ -7,11 +7,11 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from splitbrain.reports.traffic.transfer import Transfer
+from splitbrain.reports.traffic.transfer import Disconnect, Ending, Transfer
 
 from .capture import PacketCapture
 from .simulation import Simulation
-from .wire import MAX_LATENCY_NS, Packet
+from .wire import MAX_LATENCY_NS, Flag, Packet
 
 _PORT, _PAYLOAD = slice(22, 24), slice(28, None)
 """The destination port and the payload of an IP packet that carries UDP."""
@@ -32,6 +32,8 @@ class TrafficLog:
 
     def __init__(self, simulation: Simulation) -> None:
         self.transfers: list[Transfer] = []
+        self.disconnects: list[Disconnect] = []
+        self._established: set[Connection] = set()
         self._simulation = simulation
         self._lost: list[Transfer] = []
         self._datagrams: dict[int, Transfer] = {}
@@ -50,9 +52,11 @@ class TrafficLog:
         return self._connections[end].number if end in self._connections else 0
 
     def add(self, src: str, dst: str, packet: Packet, *, is_lost: bool) -> None:
-        """Record a TCP packet as delivered now or as lost. Packets without data are ignored."""
+        """Record a TCP packet as delivered now or as lost."""
         if packet.data:
             (self._lost if is_lost else self.transfers).append(self._transfer(src, dst, packet))
+        else:
+            self._track_connection(src, dst, packet, is_lost=is_lost)
 
     def datagram_sent(self, src: str, dst: str, packet: bytes, sent: int) -> int:
         """Record an outgoing datagram, given as an IP packet, and return its number."""
@@ -74,6 +78,25 @@ class TrafficLog:
         """Return the transfers that are lost or still `waiting` on a wire, sorted by send time."""
         held = [self._transfer(src, dst, packet) for src, dst, packet in waiting if packet.data and src != dst]
         return sorted((*self._lost, *self._datagrams.values(), *held), key=lambda each: each.sent)
+
+    def _track_connection(self, src: str, dst: str, packet: Packet, *, is_lost: bool) -> None:
+        """Record the effect of a packet without data on the node that opened its connection."""
+        connection = self._connections[packet.receiver]
+        is_established = connection in self._established
+        how: Ending
+        if src == connection.dialler:
+            if packet.flag == Flag.FIN or (packet.flag == Flag.RST and not is_established):
+                how = "closed locally" if is_established else "abandoned while connecting"
+                self.disconnects.append(Disconnect(connection.number, src, dst, packet.sent, how))
+        elif is_lost:
+            return
+        elif packet.flag == Flag.SYN_ACK:
+            self._established.add(connection)
+        elif packet.flag in (Flag.FIN, Flag.RST):
+            how = "closed by the peer"
+            if packet.flag == Flag.RST:
+                how = "reset" if is_established else "refused"
+            self.disconnects.append(Disconnect(connection.number, dst, src, self._simulation.now, how))
 
     def _transfer(self, src: str, dst: str, packet: Packet) -> Transfer:
         sent = packet.sent
@@ -103,3 +126,8 @@ class WireTap:
         """Record a packet that a fault dropped on the way. The capture has only packets that arrived."""
         if self.log is not None:
             self.log.add(self.src, self.dst, packet, is_lost=True)
+
+    def rejected(self, packet: Packet) -> None:
+        """Record the reset that a rejecting partition returns to the packet's sender."""
+        if self.log is not None:
+            self.log.add(self.dst, self.src, Packet(packet.receiver, Flag.RST), is_lost=False)

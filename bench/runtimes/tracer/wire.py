@@ -66,6 +66,8 @@ class Tap(Protocol):
 
     def lost(self, packet: Packet) -> None: ...
 
+    def rejected(self, packet: Packet) -> None: ...
+
 
 class Wire(Link):
     """A one-way link. `latencies` is None within one machine. `label` identifies the wire in the run's hash."""
@@ -254,10 +256,15 @@ class Wire(Link):
     def _reject(self, packet: Packet) -> None:
         """Reset both ends. If only the sender were reset, a client could wait forever for a rejected response."""
         if packet.flag == Flag.SYN:
-            self._timers.call(REFUSAL_DELAY_NS, self._loop.reset_sender, packet.receiver)
+            self._timers.call(REFUSAL_DELAY_NS, self._reset_sender, packet)
             return
         self._lose(packet)
         self._deliver(Packet(packet.receiver, Flag.RST, sent=packet.sent))
+        self._reset_sender(packet)
+
+    def _reset_sender(self, packet: Packet) -> None:
+        if self._tap is not None:
+            self._tap.rejected(packet)
         self._loop.reset_sender(packet.receiver)
 
     def _is_held(self, packet: Packet) -> bool:

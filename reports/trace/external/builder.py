@@ -20,7 +20,7 @@ from ...model.record import Crash, Finding
 from ...model.server_record import Entry, LogLine, RoleSpan
 from ...model.violation import Violation
 from ...traffic.observations import FileCall
-from ...traffic.transfer import Transfer
+from ...traffic.transfer import Disconnect, Transfer
 from ..history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
 from . import refs
 from .code.activities import Activity
@@ -30,7 +30,7 @@ from .context import Context
 from .faults import FaultEnd, InjectedFault, disk_stall_event, end_event, start_event
 from .key_events import key_events
 from .logs import log_text
-from .network import file_event
+from .network import disconnect_event, file_event
 from .observed import ExternalTimeline
 from .refs import Ref
 
@@ -44,6 +44,7 @@ class Highlights:
         routine: The least relevant traffic.
         offsets: The position to show in each long payload.
         words: A long result set is shortened to the rows that contain one of these.
+        notes: Remarks to add to rows, such as the number of repetitions.
     """
 
     selected: Collection[tuple[Ref, KeyEventReason]]
@@ -52,6 +53,7 @@ class Highlights:
     routine: Collection[object] = ()
     offsets: Mapping[Transfer | FileCall, int] = field(default_factory=dict)
     words: Collection[str] = ()
+    notes: Mapping[Ref, str] = field(default_factory=dict)
 
 
 class TraceBuilder:
@@ -80,6 +82,7 @@ class TraceBuilder:
             replace(
                 event,
                 id=id,
+                text=self._with_notes(event.text, observed.timeline[id]),
                 key=self._keys.get(observed.timeline[id]),
                 nearby=id in nearby,
                 cause=causes.get(id),
@@ -138,6 +141,8 @@ class TraceBuilder:
                 return completion_event(self._observed.run, operation, client, "" if is_silent else server)
             case Transfer():
                 return observed.network.event(ref, subject, offsets.get(subject, 0), self._highlights.words)
+            case Disconnect():
+                return disconnect_event(subject)
             case FileCall():
                 return file_event(subject, offsets.get(subject, 0))
             case Activity():  # A server did work without having read a known message.
@@ -163,6 +168,13 @@ class TraceBuilder:
             case Entry():
                 return _excerpt_event(subject)
         raise TypeError(f"no event for {subject!r}")
+
+    def _with_notes(self, text: str, ref: Ref) -> str:
+        """Key events end at the failure, so a send says if its delivery comes later."""
+        is_key_send = ref.stage == "send" and ref in self._keys
+        if is_key_send and isinstance(ref.subject, Transfer) and ref.subject.arrived > self._observed.failed_at:
+            text = "(not delivered before the failure)"
+        return " ".join(filter(None, (text, self._highlights.notes.get(ref))))
 
     def _nearby(self, failure: int, causes: Mapping[int, int]) -> set[int]:
         """Return the ids of the context events before the failure.

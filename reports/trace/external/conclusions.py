@@ -51,10 +51,9 @@ def _missing_data(observed: ExternalTimeline) -> Iterator[Field]:
 
 def _responses_without_peers(observed: ExternalTimeline, ids: Mapping[Ref, int]) -> Iterator[Field]:
     """Report each of the two conflicting operations that its server completed without a quorum or peer message."""
-    violation = observed.run.violation
-    if violation is None or violation.contradicts is None or violation.operation is None:
+    if observed.contradicted is None or observed.duplicated_write:
         return
-    for operation in map(observed.operations.get, (violation.contradicts, violation.operation)):
+    for operation in (observed.missed_write or observed.contradicted, observed.run.culprit):
         if operation is None or operation.outcome != "ok" or not (server := observed.server_of(operation)):
             continue
         request = f"{keyed_request(operation)} at {server}"

@@ -13,6 +13,7 @@ reruns traced the failure to it. `active(faults, 0, time)` returns the faults th
 
 from collections import Counter
 from collections.abc import Collection, Iterable
+from itertools import filterfalse
 from typing import Final
 
 from splitbrain.checkers.linearizability.counterexample.other_keys import ANOTHER_KEY, write_to_another_key
@@ -75,21 +76,32 @@ def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Co
     indexes = {op.index for op in evidence.operations}
     if evidence.anomaly == ANOTHER_KEY and (write := write_to_another_key(observed.run.history, evidence)):
         indexes.add(write.index)
-    contradicted = observed.run.violation and observed.run.violation.contradicts
+    suspect = observed.duplicated_write or observed.missed_write
+    if suspect:
+        indexes.add(suspect.index)
 
     def importance(operation: Operation) -> tuple[bool, ...]:
-        return operation.index == evidence.culprit, operation.index == contradicted, operation.outcome == "ok"
+        return (
+            operation.index == evidence.culprit,
+            operation == suspect,
+            operation == observed.contradicted,
+            operation.outcome == "ok",
+        )
 
     recorded = (op for op in observed.operations.values() if op.index in indexes)
     operations = sorted(recorded, key=importance)[-MAX_OPERATIONS:]  # The culprit comes last.
     if not operations:
         return
+
+    def is_bystander(operation: Operation) -> bool:
+        """The counterexample of a string has each of its parts, although only the suspect one went wrong."""
+        is_part = operation.f in ("append", "put") and any(op.f == "append" for op in operations)
+        return is_part and suspect is not None and operation not in operations[-2:]
+
     for operation in operations:
-        yield (
-            refs.outcome(operation),
-            KeyEventReason("counterexample", ESSENTIAL if operation in operations[-3:] else IMPORTANT),
-        )
-    for write in expected_writes(observed.run):
+        rank = ESSENTIAL if operation in operations[-3:] else IMPORTANT
+        yield refs.outcome(operation), KeyEventReason("counterexample", CONTEXT if is_bystander(operation) else rank)
+    for write in filterfalse(is_bystander, expected_writes(observed.run)):
         # A write may be expected although its response arrives after the failure.
         ref = refs.outcome(write) if (write.completed or 0) <= observed.failed_at else refs.invocation(write)
         yield ref, KeyEventReason("wrote the expected value", ESSENTIAL)
@@ -101,7 +113,7 @@ def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Co
 
 def _logged_during(observed: ExternalTimeline, operation: Operation) -> Selected:
     """Select the server's last log lines before its response. They may show an election that role polling missed."""
-    server_lines = (line for line in observed.servers.logs if line.server == observed.server_of(operation))
+    server_lines = (line for line in observed.logs if line.server == observed.server_of(operation))
     during = [line for line in server_lines if operation.invoked <= line.time <= refs.outcome(operation).time]
     for line, rank in zip(reversed(during), (RELEVANT, CONTEXT), strict=False):
         yield refs.log(line), KeyEventReason("logged during the operation", rank)
@@ -159,7 +171,7 @@ def _before_crash(observed: ExternalTimeline, crash: Crash) -> Selected:
     yield from _last_faults(kills)
     if kills:
         yield from _calls_around(observed, kills[-1], server)
-    output = [line for line in observed.servers.logs if line.server == server and line.time <= crash.time]
+    output = [line for line in observed.logs if line.server == server and line.time <= crash.time]
     for line in output[-3:]:
         yield refs.log(line), KeyEventReason("last output", CONTEXT)
     yield from _last_requests(observed, server, crash.time, since=(faults[-1].stop or 0) if faults else 0)
@@ -235,4 +247,4 @@ def _invocations(observed: ExternalTimeline, selected: dict[Ref, KeyEventReason]
             invocation = refs.invocation(observed.operations[ref.subject])
             is_concurrent = any(invocation.time < other.time < ref.time for other in selected)
             reason = "counterexample" if ref == observed.failure_ref else ranked.reason
-            yield invocation, KeyEventReason(reason, RELEVANT if is_concurrent else CONTEXT)
+            yield invocation, KeyEventReason(reason, max(RELEVANT, ranked.rank) if is_concurrent else CONTEXT)

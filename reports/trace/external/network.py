@@ -7,6 +7,7 @@ that event also shows the response.
 `refs` lists cheap references to all events, and `event` builds one that was selected. Events get their ids later.
 """
 
+import re
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
@@ -25,10 +26,10 @@ from ...formatting.text import duration, encodable, printable, truncate_text
 from ...traffic.exchanges import Exchange
 from ...traffic.formatting import reply_text, request_text
 from ...traffic.observations import FileCall, Traffic
-from ...traffic.payloads import as_integers, format_payload
+from ...traffic.payloads import as_integers, format_payload, is_text
 from ...traffic.reassembly import Messages
 from ...traffic.rpc.decoder import Decoded
-from ...traffic.transfer import LATE_NS, Transfer
+from ...traffic.transfer import LATE_NS, Disconnect, Transfer
 from . import refs
 from .refs import Ref
 
@@ -37,6 +38,9 @@ MAX_PAYLOAD_CHARS: Final = 600
 MAX_ELEMENTS: Final = 8
 MAX_FIELDS: Final = 40
 """The limits for each list and each struct or map of a decoded message."""
+
+_SERIALIZED: Final = re.compile(rb"\trO0AB[A-Za-z0-9+/=]*")
+"""A serialized Java object in base64, after a message's text and a tab. It would crowd out the readable part."""
 
 
 class Network:
@@ -60,6 +64,37 @@ class Network:
         """Return whether the transfer has an event. Control frames and the earlier pieces of a message have none."""
         return transfer not in self.messages.control and self.messages.last_piece(transfer) == transfer
 
+    @cached_property
+    def in_send_order(self) -> list[Transfer]:
+        """All messages, whether or not they were delivered."""
+        messages = filter(self.is_message, (*self._traffic.transfers, *self._traffic.undelivered))
+        return sorted(messages, key=lambda message: message.sent)
+
+    def has_arrived(self, message: Transfer, time: int) -> bool:
+        return message.arrived <= time and message not in self._undelivered
+
+    def content(self, transfer: Transfer) -> str:
+        """Return the text of a message, without the sequence number of its RPC."""
+        message = self._message(transfer, 0, ())
+        return f"{message.type.partition('#')[0]} {message_text(message)}".strip()
+
+    def pattern(self, transfer: Transfer) -> str:
+        """Return a readable message without its numbers, which may be request ids. A leading status is kept."""
+        is_readable = transfer in self.messages.decoded or is_text(transfer.data)
+        content = self.content(transfer)
+        return re.sub(r"(?<=\D)\d+", "", content) if is_readable else content
+
+    def interruptions(self) -> list[Disconnect]:
+        """Return the first end of each connection, unless it was closed after the response to its last request."""
+        awaits_response = {}
+        for message in self.in_send_order:
+            awaits_response[message.connection] = message.src == message.dialler or message in self._undelivered
+        first_ends: dict[int, Disconnect] = {}
+        for end in sorted(self._traffic.disconnects, key=lambda end: end.time):
+            first_ends.setdefault(end.connection, end)
+        ends = first_ends.values()
+        return [end for end in ends if end.never_connected or end.how == "reset" or awaits_response.get(end.connection)]
+
     def refs(self) -> Iterator[Ref]:
         for transfer in (*self._traffic.transfers, *self._traffic.undelivered):
             if self.is_message(transfer):
@@ -82,6 +117,11 @@ class Network:
         if is_overtaken or transfer.arrived - transfer.sent >= LATE_NS:
             return [refs.send(transfer), refs.delivery(transfer)]
         return [refs.delivery(transfer)]
+
+    def last_ref(self, message: Transfer, until: int) -> Ref:
+        """Return the message's delivery or drop, or its send if it was still on its way at that time."""
+        events = self.refs_of(message)
+        return events[-1] if events[-1].time <= until else events[0]
 
     def immediate_response(self, request: Transfer) -> Transfer | None:
         """Return the response to a decoded request, if it was the server's next message and was not delayed."""
@@ -181,6 +221,11 @@ class Network:
         return {node: sorted(node_times) for node, node_times in times.items()}
 
 
+def disconnect_event(end: Disconnect) -> Event:
+    text = f"connection to {end.listener} {end.how}"
+    return Event(id=0, time=end.time, kind="disconnect", node=end.dialler, text=text)
+
+
 def file_event(call: FileCall, offset: int) -> Event:
     start = call.start if call.start >= 0 else None  # A write's offset, or the size after a truncation.
     is_write = call.call == "write"
@@ -236,7 +281,8 @@ def _shortened(value: Any) -> Any:
 
 def _payload(carrier: Transfer | FileCall, offset: int) -> str:
     integers = as_integers(carrier.data, MAX_PAYLOAD_CHARS, offset)
-    text = integers or format_payload(carrier.data, MAX_PAYLOAD_CHARS, offset)
+    offset = len(_SERIALIZED.sub(b"", carrier.data[:offset]))
+    text = integers or format_payload(_SERIALIZED.sub(b"", carrier.data), MAX_PAYLOAD_CHARS, offset)
     return f"{text} …" if len(carrier.data) < carrier.size else text
 
 

@@ -14,15 +14,17 @@ from typing import Final, get_args
 
 from splitbrain.histories.operation import Operation
 
+from ...formatting.operation_values import mentions, written
 from ...model.checked_run import CheckedRun
 from ...model.failure import Failure, failure_of
 from ...model.record import Crash, Finding
-from ...model.server_record import RoleSpan, ServerRecord
+from ...model.server_record import LogLine, RoleSpan, ServerRecord
+from ...model.suspect_writes import duplicated_write, is_acknowledged_write, missed_write
 from ...traffic.contacts import Contacts
 from ...traffic.execution import Execution
 from ...traffic.observations import Traffic
 from ...traffic.reassembly import Messages
-from ...traffic.transfer import Transfer
+from ...traffic.transfer import Disconnect, Transfer
 from . import refs
 from .code.attribution import Attribution
 from .faults import FaultEnd, InjectedFault, fault_ends
@@ -60,6 +62,11 @@ class ExternalTimeline:
     def operations(self) -> dict[int, Operation]:
         return {operation.index: operation for operation in self.run.history.operations}
 
+    @cached_property
+    def logs(self) -> list[LogLine]:
+        """The servers' log lines, except for those without a word or number, such as separators."""
+        return [line for line in self.servers.logs if any(map(str.isalnum, line.text))]
+
     def server_of(self, operation: Operation) -> str:
         return self.servers.asked.get(operation.index, "")
 
@@ -76,6 +83,15 @@ class ExternalTimeline:
     def contacts(self) -> Contacts:
         """Finds the nodes that communicated during an operation."""
         return Contacts(self.servers.names, self.traffic.transfers)
+
+    @cached_property
+    def disconnects(self) -> list[Disconnect]:
+        """The interrupted connections of clients, and those of servers during a missed or duplicated write."""
+        servers = self.servers.names
+        write = self.duplicated_write or self.missed_write
+        during_write = range(write.invoked, refs.outcome(write).time) if write else ()
+        ends = (end for end in self.network.interruptions() if end.time >= 0 and end.listener in servers)
+        return [end for end in ends if end.dialler not in servers or end.time in during_write]
 
     @cached_property
     def databases(self) -> set[str]:
@@ -104,6 +120,28 @@ class ExternalTimeline:
     @cached_property
     def failure(self) -> Failure | None:
         return failure_of(self.run)
+
+    @cached_property
+    def contradicted(self) -> Operation | None:
+        """The operation of the counterexample that the invalid result contradicts."""
+        index = self.run.violation.contradicts if self.run.violation else None
+        return None if index is None else self.operations.get(index)
+
+    @cached_property
+    def duplicated_write(self) -> Operation | None:
+        culprit = self.run.culprit
+        return None if culprit is None else duplicated_write(culprit, self.operations.values())
+
+    @cached_property
+    def missed_write(self) -> Operation | None:
+        """The acknowledged write that the invalid result lacks: that of the expected value, or the contradicted one."""
+        culprit, evidence = self.run.culprit, self.failure.evidence if self.failure else None
+        if culprit is None or evidence is None or self.duplicated_write:
+            return None
+        write = missed_write(evidence, self.operations.values()) or self.contradicted
+        if write is None or not is_acknowledged_write(write) or not write.precedes(culprit):
+            return None
+        return None if mentions(culprit.output, written(write)) else write
 
     @cached_property
     def failure_ref(self) -> Ref | None:
@@ -145,9 +183,10 @@ class ExternalTimeline:
         yield from dict.fromkeys(end for ends in self.fault_ends.values() for end in ends)
         yield from self.attribution.wake_ups() if self.attribution else ()
         yield from map(refs.role, self.servers.roles)
-        yield from map(refs.log, self.servers.logs)
+        yield from map(refs.log, self.logs)
         yield from map(refs.report, self.servers.events)
         yield from (ref for ref in self.network.refs() if ref.time >= 0)
+        yield from map(refs.disconnect, self.disconnects)
         # Only for a run that was stored without a trace.
         yield from (Ref(entry.time, "file", entry) for entry in self.servers.excerpt)
         yield from (Ref(finding.time, "other", finding) for finding in record.findings)

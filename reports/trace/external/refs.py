@@ -8,11 +8,12 @@ from splitbrain.histories.operation import Operation
 from ...events.schema import KeyEventReason
 from ...model.server_record import LogLine, RoleSpan
 from ...traffic.observations import FileCall
-from ...traffic.transfer import Transfer
+from ...traffic.transfer import Disconnect, Transfer
 
 Stage = Literal[
     "fault end",
     "deliver",
+    "disconnect",
     "complete",
     "network fault",
     "disk stall",
@@ -64,6 +65,10 @@ def delivery(transfer: Transfer) -> Ref:
 
 def drop(transfer: Transfer) -> Ref:
     return Ref(transfer.sent, "drop", transfer)
+
+
+def disconnect(end: Disconnect) -> Ref:
+    return Ref(end.time, "disconnect", end)
 
 
 def file_call(call: FileCall) -> Ref:

@@ -19,7 +19,7 @@ from splitbrain.nemesis.family import KILLS
 
 from ...events.schema import CONTEXT, IMPORTANT, RELEVANT, Field, KeyEventReason
 from ...formatting.fault_spans import active
-from ...formatting.operation_values import denied, mentions, written
+from ...formatting.operation_values import written
 from ...formatting.text import format_value, sanitize_text
 from ...model.trace_summary import ValueFlow
 from ...traffic.transfer import LATE_NS
@@ -58,16 +58,13 @@ class WrittenValues:
         killed_at = {
             name: [kill.start for kill in self._kills if name in kill.targets] for name in observed.servers.names
         }
-        self._follower = ValueTracker(
+        self.tracker = ValueTracker(
             observed.traffic,
             killed_at,
             observed.failed_at,
             observed.run.record.started_at,
             observed.network.messages.searchable(),
         )
-        violation = observed.run.violation
-        contradicts = violation.contradicts if violation else None
-        self._contradicted = None if contradicts is None else observed.operations.get(contradicts)
 
     @cached_property
     def followed(self) -> list[tuple[ValueFlow, list[Sighting]]]:
@@ -79,9 +76,11 @@ class WrittenValues:
         writer_of_seen = [op for op in earlier if written(op) == seen_value][-1:]
         counterexample = observed.failure.operations if observed.failure else ()
         others = (observed.operations.get(op.index) for op in reversed(counterexample))
-        candidates = filter(None, (self._contradicted, *writer_of_seen, *others))
+        candidates = filter(
+            None, (observed.duplicated_write, observed.missed_write, observed.contradicted, *writer_of_seen, *others)
+        )
         writes = {op.index: op for op in candidates if written(op) is not None and op != culprit}
-        flows = (self._follower.follow(op, op.node or "") for op in list(writes.values())[:MAX_FOLLOWED])
+        flows = (self.tracker.follow(op, op.node or "") for op in list(writes.values())[:MAX_FOLLOWED])
         return list(filter(None, flows))
 
     def blocking_faults(self) -> Iterator[InjectedFault]:
@@ -135,20 +134,20 @@ class WrittenValues:
     @cached_property
     def _missed(self) -> ValueLocations | None:
         """The missed write's locations. None if no write was missed, or if the traffic lacks its acknowledgement."""
-        observed, write = self._observed, self._contradicted
-        if write is None or write.outcome != "ok" or denied(write) or not write.precedes(self._culprit):
+        observed, write = self._observed, self._observed.missed_write
+        if write is None:
             return None
         server = observed.server_of(write)
         acknowledged = observed.contacts.responded_at(server, write)
-        if acknowledged is None or written(write) is None or mentions(self._culprit.output, written(write)):
+        if acknowledged is None:
             return None
-        matches = self._follower.find_matches(write, write.node or "")
+        matches = self.tracker.find_matches(write, write.node or "")
         return ValueLocations(observed.traffic, matches, write, server, observed.servers.names, acknowledged)
 
     @cached_property
     def _earlier_read(self) -> _Read | None:
         """The read that the culprit contradicts. It may have returned a write that was never acknowledged."""
-        read = self._contradicted
+        read = self._observed.contradicted
         if read is None or read.outcome != "ok" or written(read) is not None or not read.precedes(self._culprit):
             return None
         server = self._observed.server_of(read)
@@ -162,7 +161,7 @@ class WrittenValues:
         if len(writes) != 1:
             return
         [write] = writes
-        transfers = self._follower.find_matches(write, write.node or "").sent
+        transfers = self.tracker.find_matches(write, write.node or "").sent
         if not any(transfer.src in observed.servers.names for transfer in transfers):
             return  # The servers may encode the value in another way.
         delivered = transfers.keys() - observed.traffic.undelivered

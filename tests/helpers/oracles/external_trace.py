@@ -45,6 +45,7 @@ def _recorded(run: FinishedRun) -> Iterator[tuple[object, ...]]:
     for each in runtime.trace.transfers:
         yield from (("deliver", each.arrived, each.src, each.dst, each.sent), ("send", each.sent, each.src, each.dst))
     yield from (("drop", each.sent, each.src, each.dst, each.sent) for each in runtime.trace.undelivered)
+    yield from (("disconnect", each.time, each.dialler, "") for each in runtime.trace.disconnects)
     yield from (("file", each.time, each.server, each.call, each.path) for each in runtime.trace.file_calls)
     for each in run.history.nemesis:
         yield from (("fault", each.time, each.unit), ("nemesis", each.time))

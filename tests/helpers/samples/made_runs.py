@@ -24,6 +24,7 @@ class MadeRun:
         self.servers = ServerRecord(names=servers, asked={}, roles=(), logs=())
         self.events, self.transfers, self.calls, self.effects, self.units = [], [], [], [], []
         self.undelivered = []
+        self.disconnects = []
 
     def send(self, src: str, dst: str, at: float, data: bytes, takes: float = 0.1, connection: int = 0) -> None:
         dialler = next((each.src for each in self.transfers if each.connection == connection), src)
@@ -60,6 +61,7 @@ class MadeRun:
         trace = RuntimeLog(
             transfers=sorted(self.transfers, key=lambda each: each.arrived),
             undelivered=self.undelivered,
+            disconnects=self.disconnects,
             file_calls=self.calls,
         )
         world = RuntimeRecord(effects=made.effects, servers=self.servers, trace=trace)

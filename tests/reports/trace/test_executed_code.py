@@ -89,6 +89,14 @@ def test_a_file_call_shows_the_lines_up_to_it_unless_it_was_not_recorded() -> No
     assert found == [("timer", [2, 3]), ("file", [2]), ("file", [])]
 
 
+@pytest.mark.parametrize("incidental", ["} else if isPut {", "done := make(chan int)", "kv.mu.Unlock()", "}"])
+def test_a_row_names_a_statement_that_did_something(incidental: str) -> None:
+    file = SourceFile("kv.go", f"func get() {{ {{ {{\n{incidental}\nreply.Value = data[key]\n{incidental}\n}} }} }}\n")
+    steps = read(1, 1), Step("lines", 10 * MS, 1, [Line(file, number) for number in (2, 3, 4)])
+    trace = trace_of([transfer(1, "n1", "n2", 8, b"m")], steps)
+    assert [event.code[0].entry for event in trace.events if event.code] == [3]
+
+
 def test_the_source_of_a_large_program_is_limited() -> None:
     random = Random(1)
     files = [SourceFile(f"{n}.c", f'void f() {{\nputs("{random.randbytes(500).hex()}");\n}}') for n in range(3000)]

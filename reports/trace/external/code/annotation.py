@@ -8,6 +8,7 @@ An *activity* is a server's work from a wake-up until it is idle. `Executed` has
 the server read several messages at once, they share these lines, and `burst` is their number.
 """
 
+import re
 import zlib
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -34,6 +35,16 @@ MAX_SOURCE_BYTES: Final = 18_000
 UNFOLDED_CALLS: Final = 4  # The viewer collapses an event's other functions.
 SMALL_FUNCTION_LINES: Final = 3
 LOOK_AT_EVENTS: Final = 3
+
+_INCIDENTAL: Final = re.compile(
+    r"""
+      \W*$                                                                             # only brackets
+    | [\s}]* (if|elif|else|for|while|switch|select|match|case|try|with|func)\b .* [:{)] \s*$  # the head of a block
+    | \s* (defer|var)\b | .* ( \bmake\( | (\b|_)r?(un)?lock\( )                         # declarations and locking
+    """,
+    re.VERBOSE | re.IGNORECASE,
+)
+"""Matches a line that does not tell what an event did. A condition, for example, is executed even if it is false."""
 
 
 def with_code(trace: Trace, timeline: Sequence[Ref], attribution: Attribution) -> Trace:
@@ -86,7 +97,7 @@ class _Annotator:
             ranked.sort(key=lambda function: function is not last_function)
             highlighted_line = executed.lines[-1]
         else:
-            highlighted_line = max(lines[ranked[0]], key=self._rarity.__getitem__)
+            highlighted_line = self._most_telling(lines[ranked[0]])
 
         # Number the new functions. The numbers are kept only if the calls fit within the size limit.
         unnumbered = [function for function in ranked[:MAX_CALLS] if function not in self._numbers]
@@ -135,6 +146,11 @@ class _Annotator:
             if function := self._index.function_at(line):
                 lines[function].append(line)
         return lines
+
+    def _most_telling(self, lines: Sequence[Line]) -> Line:
+        """Return the rarest statement. Among equals, prefer the last one, which is nearest to the outcome."""
+        statements = [line for line in lines if not _INCIDENTAL.match(line.file.lines[line.number - 1])]
+        return max(reversed(statements or lines), key=self._rarity.__getitem__)
 
     def _relevance(self, function: SourceFunction, lines: Sequence[Line]) -> tuple[bool, float]:
         """Return a sort key. Top-level code and very short functions rank lowest, however rare their lines are."""

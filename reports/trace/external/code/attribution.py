@@ -217,7 +217,7 @@ class Attribution:
         return Executed(activity, lines, self._message_count(activity.server, reads), scope)
 
     def _of_operation(self, index: int, *, is_request: bool) -> Executed | None:
-        """Return the lines for the operation's last request message or last response message."""
+        """Return the lines for the operation's request or last response. With several requests, each has its own."""
         operation = self._observed.operations[index]
         client = operation.node or ""
         server = self._observed.server_of(operation)
@@ -227,6 +227,8 @@ class Attribution:
         during = link[bisect_left(link, start, key=_arrival) : bisect_right(link, end, key=_arrival)]
         messages = list(dict.fromkeys(self._messages.last_piece(piece) for piece in during if piece.sent >= start))
         if not messages or (operation.outcome == "info" and not is_request):
+            return None
+        if is_request and len(messages) > 1:
             return None
         executed = self._after_read(messages[-1]) if is_request else self._before_send(messages[-1])
         if executed and len(messages) > 1:

@@ -1,0 +1,120 @@
+"""Selects the messages that may explain a lost or duplicated write: its client's attempts, and its replication."""
+
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Iterator
+from itertools import islice
+from typing import Final
+
+from splitbrain.histories.operation import Operation
+
+from ...events.schema import ESSENTIAL, IMPORTANT, RELEVANT, KeyEventReason
+from ...formatting.implied_values import observed_value
+from ...formatting.operation_values import denied, mentions, written
+from ...formatting.text import format_value
+from ...traffic.transfer import Transfer
+from ...traffic.value_flow import ValueTracker
+from . import refs
+from .attempts import Attempts
+from .observed import ExternalTimeline
+from .refs import Ref
+
+MAX_LINKS: Final = 3
+MAX_OTHER_WRITES: Final = 4
+"""The number of other writes that are examined for retries. Each needs a search of the traffic."""
+
+
+class WriteMessages:
+    """The `selected` rows for the invalid result of `culprit`, and the `notes` that some of these rows get."""
+
+    def __init__(self, observed: ExternalTimeline, culprit: Operation, tracker: ValueTracker) -> None:
+        self.selected: list[tuple[Ref, KeyEventReason]] = []
+        self.notes: dict[Ref, str] = {}
+        self._observed = observed
+        self._network = observed.network
+        self._culprit = culprit
+        self._tracker = tracker
+
+        if write := observed.duplicated_write:
+            carriers = self._carriers(write)
+            self._add_attempts(Attempts(observed, write, carriers))
+            self._add_repeated_copies(write, carriers)
+            return
+        if write := observed.missed_write:
+            carriers = self._carriers(write)
+            self._add_attempts(Attempts(observed, write, carriers))
+            self._add_undelivered_copies(write, carriers)
+        if retried := next(self._other_suspects(), None):
+            self._add_attempts(retried)
+        self.selected += Attempts(observed, culprit).final_response(IMPORTANT)
+
+    def _carriers(self, write: Operation) -> set[Transfer]:
+        """Return the messages to servers that contain the written value."""
+        pieces = self._tracker.find_matches(write, write.node or "").sent
+        return set(map(self._network.messages.last_piece, pieces))
+
+    def _other_suspects(self) -> Iterator[Attempts]:
+        """Yield the attempts of writes that may have been applied twice, or although they were refused.
+
+        A register shows no duplicates. Instead, a write's second copy overwrites a newer value, or a compare-and-set
+        fails because of its own first copy.
+        """
+        observed, culprit = self._observed, self._culprit
+        seen = observed_value(culprit)
+        on_key = [op for op in observed.operations.values() if op.key == culprit.key and not culprit.precedes(op)]
+        visible = [op for op in reversed(on_key) if seen and mentions(seen.value, written(op))]
+        writes = (op for op in (culprit, *visible) if written(op) is not None and op != observed.missed_write)
+        for write in islice(writes, MAX_OTHER_WRITES):
+            if write.f == "append" and not denied(write):  # A second copy would be visible.
+                continue
+            attempts = Attempts(observed, write, self._carriers(write))
+            if denied(write) or attempts.has_ambiguous_retry:
+                yield attempts
+
+    def _add_attempts(self, attempts: Attempts) -> None:
+        self.selected += attempts.selected(ESSENTIAL)
+        self.notes.update(attempts.notes())
+        outcome = refs.outcome(attempts.operation)
+        if outcome.time <= self._observed.failed_at:
+            self.selected.append((outcome, KeyEventReason("suspect write", ESSENTIAL)))
+
+    def _add_undelivered_copies(self, write: Operation, carriers: set[Transfer]) -> None:
+        """Select the first message on each link between servers that had not arrived when the culprit began."""
+        reason = KeyEventReason(f"undelivered message with the bytes of {format_value(written(write), 40)}", ESSENTIAL)
+        began = self._culprit.invoked
+        by_link: defaultdict[Hashable, list[Transfer]] = defaultdict(list)
+        reached = {self._observed.server_of(write)}
+        for copy in self._between_servers(carriers):
+            if self._network.has_arrived(copy, began):
+                reached.add(copy.dst)
+            elif copy.sent < began and copy.dst not in reached:
+                by_link[copy.src, copy.dst].append(copy)
+
+        for first, *others in islice(by_link.values(), MAX_LINKS):
+            ref = self._network.refs_of(first)[0]
+            self.selected.append((ref, reason))
+            if others:
+                self.notes[ref] = f"({len(others)} more with this value)"
+
+        # Without a connection, a server could not even send the value.
+        ends = (end for end in reversed(self._observed.disconnects) if end.dialler in reached)
+        first_ends = {end.listener: end for end in ends if end.listener not in reached}
+        reason = KeyEventReason("connection to a replica during the write", IMPORTANT)
+        self.selected += ((refs.disconnect(end), reason) for end in islice(first_ends.values(), MAX_LINKS))
+
+    def _add_repeated_copies(self, write: Operation, carriers: set[Transfer]) -> None:
+        """Select the first two deliveries on a link between servers, because a server may retry too."""
+        has_client_retried = sum(message.src == write.node for message in carriers) > 1
+        rank = RELEVANT if has_client_retried else IMPORTANT
+        reason = KeyEventReason(f"contains the bytes of {format_value(written(write), 40)}", rank)
+        by_link: defaultdict[Hashable, list[Transfer]] = defaultdict(list)
+        for copy in self._between_servers(carriers):
+            if self._network.has_arrived(copy, self._observed.failed_at):
+                by_link[copy.src, copy.dst].append(copy)
+        for copies in islice(by_link.values(), MAX_LINKS):
+            self.selected += ((refs.delivery(copy), reason) for copy in copies[:2])
+            ends = (end for end in self._observed.disconnects if end.connection == copies[0].connection)
+            self.selected += ((refs.disconnect(end), reason) for end in ends)
+
+    def _between_servers(self, carriers: Iterable[Transfer]) -> list[Transfer]:
+        copies = (message for message in carriers if message.src in self._observed.servers.names)
+        return sorted(copies, key=lambda copy: (copy.sent, copy.dst, copy.connection, copy.arrived))
