@@ -139,7 +139,8 @@ def _has_quick_linearization(model: Model, history: History, budget: Budget) -> 
             last_successes[operation.process] = operation
     # Keep ties as listed. Reordering them for each key separately need not give one order of all keys.
     listed = History().with_operations(history)
-    quick = replace(budget, seconds=budget.seconds and budget.seconds / 10, configurations=_QUICK_CONFIGURATIONS)
+    configurations = min(_QUICK_CONFIGURATIONS, budget.configurations or _QUICK_CONFIGURATIONS)
+    quick = replace(budget, seconds=budget.seconds and budget.seconds / 10, configurations=configurations)
     return bool(next(stages(linearizable(model), listed, quick)))
 
 
