@@ -8,7 +8,7 @@ The *culprit* is the operation whose response is reported as wrong. `info` is an
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain, count
 from math import ceil, floor, log10
 from typing import Final, TypeVar
@@ -178,13 +178,13 @@ def _latency_plot(
 ) -> Plot:
     step = 1 if len(operations) <= MAX_EXACT_POINTS else 2
     points: defaultdict[str, set[tuple[int, int]]] = defaultdict(set)
+    pixels = replace(intervals, number=SPAN)
+    for x, column in enumerate(pixels.by_invocation(operations)):
+        for outcome, y in {(op.outcome, scale.y(_latency(op))) for op in column}:
+            points[outcome].add((x + x % step, y))
     ring = None
-    for operation in operations:
-        x = _x(axis, operation.invoked)
-        y = scale.y(_latency(operation))
-        points[operation.outcome].add((x + x % step, y))
-        if operation is culprit:
-            ring = x, y
+    if culprit is not None and any(operation is culprit for operation in operations):
+        ring = _x(axis, culprit.invoked), scale.y(_latency(culprit))
     # Failures are drawn over successes, and the small squares of `fail` over the large dots of `info`.
     outcomes = [outcome for outcome in ("ok", "info", "fail") if outcome in points]
     is_sparse = len(operations) <= MAX_SPARSE_POINTS

@@ -112,12 +112,12 @@ def timeline(
     # `bars` has the x ranges to merge, by row and CSS class. `by_row` has the operations that get separate bars.
     bars: defaultdict[tuple[int, str], set[tuple[int, int]]] = defaultdict(set)
     by_row: defaultdict[int, list[Operation]] = defaultdict(list)
-    for op in operations:
-        row = rows[names[op.process]]
-        if len(operations) > MAX_LABELLED:
-            bars[row, op.outcome].add((axis.x(op.invoked), axis.x(op.completed)))
-        else:
-            by_row[row].append(op)
+    if len(operations) > MAX_LABELLED:
+        for (process, outcome), periods in _busy_periods(axis, operations).items():
+            bars[rows[names[process]], outcome].update((axis.x(start), axis.x(stop)) for start, stop in periods)
+    else:
+        for op in operations:
+            by_row[rows[names[op.process]]].append(op)
 
     # Below the clients, add rows for servers, then faults, then events.
     backdrop = sorted(_backdrop(axis, faults, servers), key=lambda bar: (bar.css_class == "fault", bar.title))
@@ -145,6 +145,20 @@ def timeline(
         for row, row_operations in sorted(by_row.items()):
             parts += _labels(axis, row_operations, row, shows_keys, indexes)
     return axis.svg(parts, len(titles) * ROW, "Timeline of operations, leaders and faults")
+
+
+def _busy_periods(axis: Axis, operations: Iterable[Operation]) -> dict[tuple[int, str], list[list[int]]]:
+    """Return [start, stop] times by process and outcome. Operations that are less than a pixel apart share a period."""
+    pixel = (axis.last - axis.first) // (WIDTH - LEFT - RIGHT)
+    busy: defaultdict[tuple[int, str], list[list[int]]] = defaultdict(list)
+    for op in operations:
+        periods = busy[op.process, op.outcome]
+        stop = axis.last if op.completed is None else op.completed
+        if periods and 0 <= op.invoked - periods[-1][1] <= pixel:
+            periods[-1][1] = stop
+        else:
+            periods.append([op.invoked, stop])
+    return busy
 
 
 def _event_markers(axis: Axis, servers: ServerRecord | None, titles: list[str]) -> list[str]:

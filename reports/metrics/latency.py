@@ -1,9 +1,12 @@
 """Counts operations, and computes their latencies and their rate over time."""
 
-from collections import Counter, defaultdict
+from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from math import ceil
+from operator import attrgetter
 from typing import Final
 
 from splitbrain.histories.operation import Operation
@@ -44,25 +47,26 @@ class Intervals:
     def width(self) -> float:
         return (self.last - self.first) / self.number
 
-    def index(self, time: int) -> int:
-        """Return the index of the interval that contains `time`, clamped to the valid range."""
-        position = (time - self.first) * self.number // (self.last - self.first)
-        if position < 0:
-            return 0
-        return position if position < self.number else self.number - 1
+    def by_invocation(self, operations: Iterable[Operation]) -> list[list[Operation]]:
+        """Return the operations that were invoked in each interval."""
+        ordered = sorted(operations, key=attrgetter("invoked"))
+        return [ordered[part] for part in self.slices([operation.invoked for operation in ordered])]
+
+    def slices(self, times: Sequence[int]) -> list[slice]:
+        """Return each interval's part of the sorted `times`. Times outside the range go to the first or last one."""
+        length = self.last - self.first
+        starts = (self.first + (length * index + self.number - 1) // self.number for index in range(1, self.number))
+        edges = [0, *(bisect_left(times, start) for start in starts), len(times)]
+        return [slice(begin, end) for begin, end in pairwise(edges)]
 
 
 def counts(operations: Iterable[Operation]) -> tuple[LatencyStats, ...]:
     """Return a row for each operation type and outcome, sorted by type, then in the order ok, fail, info."""
-    latencies: defaultdict[tuple[str, str], list[int]] = defaultdict(list)
-    totals: Counter[tuple[str, str]] = Counter()
+    groups: defaultdict[tuple[str, str], list[Operation]] = defaultdict(list)
     for operation in operations:
-        kind = operation.f, operation.outcome
-        totals[kind] += 1
-        if operation.outcome != "info" and operation.completed is not None:
-            latencies[kind].append(operation.completed - operation.invoked)
-    rows = sorted(totals, key=lambda kind: (kind[0], OUTCOMES.index(kind[1])))
-    return tuple(_count(f, outcome, totals[f, outcome], sorted(latencies[f, outcome])) for f, outcome in rows)
+        groups[operation.f, operation.outcome].append(operation)
+    rows = sorted(groups, key=lambda kind: (kind[0], OUTCOMES.index(kind[1])))
+    return tuple(_count(f, outcome, groups[f, outcome]) for f, outcome in rows)
 
 
 def quantile(ordered: Sequence[int], fraction: float) -> int | None:
@@ -78,12 +82,7 @@ def quantiles(operations: Iterable[Operation], intervals: Intervals) -> dict[flo
 
     As in Jepsen, all outcomes count: the latency of an operation without a response is the time that its client waited.
     """
-    by_interval: list[list[int]] = [[] for _ in range(intervals.number)]
-    for operation in operations:
-        if operation.completed is not None:
-            by_interval[intervals.index(operation.invoked)].append(operation.completed - operation.invoked)
-    for latencies in by_interval:
-        latencies.sort()
+    by_interval = [_sorted_latencies(part) for part in intervals.by_invocation(operations)]
     return {fraction: [quantile(latencies, fraction) for latencies in by_interval] for fraction in QUANTILES}
 
 
@@ -92,19 +91,27 @@ def rates(operations: Iterable[Operation], intervals: Intervals) -> dict[str, li
 
     An operation without a completion counts at its invocation.
     """
-    ended: defaultdict[str, list[int]] = defaultdict(lambda: [0] * intervals.number)
+    ended: defaultdict[str, list[int]] = defaultdict(list)
     for operation in operations:
-        time = operation.invoked if operation.completed is None else operation.completed
-        ended[operation.outcome][intervals.index(time)] += 1
+        ended[operation.outcome].append(operation.invoked if operation.completed is None else operation.completed)
     seconds = intervals.width / SECOND
-    return {outcome: [count / seconds for count in ended[outcome]] for outcome in OUTCOMES if outcome in ended}
+    return {
+        outcome: [(part.stop - part.start) / seconds for part in intervals.slices(sorted(ended[outcome]))]
+        for outcome in OUTCOMES
+        if outcome in ended
+    }
 
 
-def _count(f: str, outcome: str, number: int, ordered: Sequence[int]) -> LatencyStats:
+def _sorted_latencies(operations: Iterable[Operation]) -> list[int]:
+    return sorted([op.completed - op.invoked for op in operations if op.completed is not None])
+
+
+def _count(f: str, outcome: str, operations: Sequence[Operation]) -> LatencyStats:
+    ordered = [] if outcome == "info" else _sorted_latencies(operations)
     return LatencyStats(
         f=f,
         outcome=outcome,
-        count=number,
+        count=len(operations),
         median=quantile(ordered, 0.5),
         p95=quantile(ordered, 0.95),
         p99=quantile(ordered, 0.99),

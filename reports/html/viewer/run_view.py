@@ -1,6 +1,6 @@
 """The view model of one run for the report's templates. Its values are computed on demand."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final, Literal
@@ -143,7 +143,7 @@ class RunView:
         history = self.run.history
         return charts(self.run, self.axis) if len(history) and has_durations(history) else None
 
-    @property
+    @cached_property
     def latencies(self) -> Sequence[LatencyStats]:
         return counts(self.run.history.operations)
 
@@ -169,15 +169,18 @@ class RunView:
     def warnings(self) -> tuple[str, ...]:
         return (*self.run.record.warnings, *self.run.history.warnings)
 
+    @cached_property
+    def _client_names(self) -> Mapping[int, str]:
+        return client_names(self.run.history.operations, self.run.history.labels)
+
     def _timeline(self, axis: Axis, operations: Sequence[Operation], *, cycle: bool) -> Markup:
         """Draw the operations and faults. With `cycle`, also draw the counterexample's dependency cycle."""
         history = self.run.history
-        names = client_names(history.operations, history.labels)
         faults = spans(history.nemesis, self.run.record.effects)
         return timeline(
             axis,
             operations,
-            names,
+            self._client_names,
             faults,
             self.run.servers,
             self.counterexample,

@@ -45,4 +45,4 @@ def test_quantiles_count_the_wait_for_an_answer_that_never_came() -> None:
 
 
 def test_an_instant_has_intervals_too() -> None:
-    assert Intervals.for_operations(5, 5, 1).index(5) == 0
+    assert Intervals.for_operations(5, 5, 1).slices([5])[0] == slice(0, 1)
