@@ -55,12 +55,16 @@ class PossibleState:
 
 @dataclass(frozen=True)
 class StuckPoint:
-    """The end of the longest partial linearization: its length, some possible states, and the operations to show."""
+    """The end of the longest partial linearization: its length, some possible states, and the operations to show.
+
+    Unless it `is_confirmed`, no order of the earlier responses was found in time, so it has neither length nor states.
+    """
 
     linearized: int
     states: tuple[PossibleState, ...]
     operations: tuple[Operation, ...]
     order: InitVar[Sequence[int]] = ()
+    is_confirmed: bool = True
 
     def __post_init__(self, order: Sequence[int]) -> None:
         object.__setattr__(self, "_order", order)  # Not a field, because it is too long for JSON results.
@@ -88,6 +92,7 @@ class Evidence:
         formerly: The anomaly's less specific name in earlier releases, or "".
         stuck: Where the search got stuck, if no short proof was found.
         is_proof: False if `operations` only illustrate the violation, and the verdict depends on the full history.
+        line: The line of the culprit's response in a history file, if known.
         sentences: For transactions, a summary followed by details. The operations are called T1, T2, … in order.
         cycle: For transactions, why each precedes the next, and the last precedes the first.
     """
@@ -108,6 +113,7 @@ class Evidence:
     formerly: str = ""
     stuck: StuckPoint | None = None
     is_proof: bool = True
+    line: int | None = field(default=None, compare=False)
 
     def __repr__(self) -> str:
         indexes = ", ".join(str(operation.index) for operation in self.operations[:MAX_REPR_OPERATIONS])

@@ -1,44 +1,57 @@
-"""Finds an operation's line number for error messages. The fast readers do not record lines, so the file is reread."""
+"""Finds an operation's line number. Some fast readers do not record lines, so the file is reread."""
 
 import os
-from contextlib import suppress
+from collections.abc import Sequence
+from functools import cached_property
 from typing import Final
 
 from splitbrain.errors import HistoryError
 
 from . import files
 from .field_mapping import Options
-from .formats import jsonl
-from .formats.detect import detect, records_in
-from .formats.inference.infer import infer
-from .formats.mapping.apply import apply
 from .history import History
 
 MAX_REREAD_BYTES: Final = 20_000_000
 """The largest file to reread, in bytes. A larger file would delay the message too much."""
 
+_NO_LINES: Final = (), ()
 
-def line_of(
-    history: History, index: int, completion: bool, path: str, format: str | None, options: Options
-) -> int | None:
-    """Return the line of an operation's invocation, or of its `completion`, or None if unknown.
 
-    `history` must have been loaded from `path` with this format and these options.
-    """
-    lines = history.columns.lines
-    if lines is None and os.path.isfile(path):
-        with suppress(HistoryError):
-            data = files.read(path, MAX_REREAD_BYTES)
-            if len(data) < MAX_REREAD_BYTES:
-                format = format or detect(path, data)
-                if format == "splitbrain":
-                    return jsonl.line_of(path, data, index, completion)
-                records = records_in(path, data, format, options, native=False)
-                lines = apply(infer(records, options), records).columns.lines
-    if lines is None:
-        return None
-    invocation_lines, completion_lines = lines
-    column = completion_lines if completion else invocation_lines
-    if len(column) != len(history):
-        return None
-    return column[index] or None
+class LineNumbers:
+    """The lines of a `history` that was loaded from `path` with this format and these options."""
+
+    def __init__(self, history: History, path: str, format: str | None, options: Options) -> None:
+        self.history = history
+        self._path = path
+        self._format = format
+        self._options = options
+
+    def of(self, index: int, *, completion: bool) -> int | None:
+        """Return the line of an operation's invocation, or of its `completion`, or None if unknown."""
+        invocation_lines, completion_lines = self.history.columns.lines or self._reread
+        column = completion_lines if completion else invocation_lines
+        if len(column) != len(self.history):
+            return None
+        return column[index] or None
+
+    @cached_property
+    def _reread(self) -> tuple[Sequence[int], Sequence[int]]:
+        # Most checks need none of these modules.
+        from .formats import jsonl
+        from .formats.detect import detect, records_in
+        from .formats.inference.infer import infer
+        from .formats.mapping.apply import apply
+
+        if not os.path.isfile(self._path):
+            return _NO_LINES
+        try:
+            data = files.read(self._path, MAX_REREAD_BYTES)
+            if len(data) >= MAX_REREAD_BYTES:
+                return _NO_LINES
+            format = self._format or detect(self._path, data)
+            if format == "splitbrain":
+                return jsonl.operation_lines(self._path, data)
+            records = records_in(self._path, data, format, self._options, native=False)
+            return apply(infer(records, self._options), records).columns.lines or _NO_LINES
+        except HistoryError:
+            return _NO_LINES

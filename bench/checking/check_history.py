@@ -40,6 +40,7 @@ from splitbrain.histories.field_mapping import (
 )
 from splitbrain.histories.history import History
 from splitbrain.histories.jepsen_store import file_of, store_of
+from splitbrain.histories.line_numbers import LineNumbers
 from splitbrain.histories.store import load_with
 from splitbrain.histories.time_limit import RECORDS_PER_CHECK, OutOfTimeError, time_limit
 
@@ -58,6 +59,7 @@ from .checker_choice import (
     with_initial_values,
     with_recorded_initial_values,
 )
+from .culprit_lines import with_culprit_lines
 from .options import CheckOptions as CheckOptions
 from .rereading import reread_for
 from .stages import Verdicts, check_in_stages
@@ -110,10 +112,13 @@ def check_history(
     if history.reading and not (_may_be_ambiguous(history.reading) or options.own_model):
         history = history.with_source(file=None)  # Nothing is ambiguous, so the file's bytes need not be kept.
     check = _Check(replace(options, store=store_of(file, history.reading)), budget, name or source, run_of(file))
+    lines = LineNumbers(history, file, options.format, options.read_options)
     try:
-        yield from check.results(history)
+        for result in check.results(history):
+            yield result if check.run_dir else with_culprit_lines(result, lines)
     except OperationError as error:
-        raise _with_line(error, history, file, options) from None
+        line = lines.of(error.operation, completion=isinstance(error, InvalidResponseError))
+        raise (error if line is None else error.at(file, line)) from None
 
 
 def unknown_result(history: History, options: CheckOptions, budget: Budget, name: str, reason: str) -> CheckResult:
@@ -363,16 +368,6 @@ class _Check(Struct, frozen=True):
         """Return `unknown`. A run's recorded violations still count, unless the user named a model or level."""
         choice = CheckerChoice(history, (), is_inferred=self.options.chosen is None and self.options.level is None)
         return CheckResult(self.name, history, choice, _unknown(reason), self.budget, field_mapping=mapping)
-
-
-def _with_line(error: OperationError, history: History, file: str, options: CheckOptions) -> HistoryError:
-    """Add the operation's line number to the error, if it can be found."""
-    from splitbrain.histories.line_numbers import line_of
-
-    line = line_of(
-        history, error.operation, isinstance(error, InvalidResponseError), file, options.format, options.read_options
-    )
-    return error if line is None else error.at(file, line)
 
 
 def _without_excluded(history: History) -> History:

@@ -59,6 +59,9 @@ EXPLAIN_BUDGET_DIVISOR = 30
 fraction of the time budget.
 """
 
+LOCATE_BUDGET_DIVISOR = 6
+"""Without a short proof, finding the first invalid response gets at least this fraction of the time budget."""
+
 MAX_LISTED_KEYS = 1_000
 """Maximum number of keys listed in a verdict's details."""
 
@@ -329,7 +332,8 @@ def _add_counterexamples(
 
     seconds = _explain_seconds(clock.budget, sum(map(len, relevant_by_key.values())))
     # `clock` limits the search for a short proof. `overall` also covers the fallback: where the search got stuck.
-    overall, clock = clock.share(2 * (seconds + verdict_seconds)), clock.share(seconds)
+    overall = clock.share(max(2 * (seconds + verdict_seconds), (clock.budget.seconds or 0) / LOCATE_BUDGET_DIVISOR))
+    clock = clock.share(seconds)
     invalid = [key for key, result in results.items() if result.validity is Validity.INVALID and key not in evidence]
     culprits = {
         key: _culprit(model, relevant_by_key[key], results[key], clock) for key in invalid[:MAX_LOCATED_VIOLATIONS]
@@ -376,13 +380,18 @@ def _culprit(
 
     if result.conflict is not None:
         return max(result.conflict.operations, key=_return_position)
-    if result.partial:  # The longest order that the search found. It got stuck at the first return outside it.
+    # The longest order that the search found got stuck at the first return outside it. But the search of a register
+    # looks ahead, and may stop early.
+    if result.partial and model.access is None:
         linearized = set(result.partial)
         return min((operation for operation in operations if operation.index not in linearized), key=_return_position)
     model = model.specialised(operations) if model.specialised else model
-    return culprit_of(
-        model, operations, clock.limits(BASE_CONFIGURATIONS + CONFIGURATIONS_PER_OPERATION * len(operations))
-    )
+    limits = clock.limits(BASE_CONFIGURATIONS + CONFIGURATIONS_PER_OPERATION * len(operations))
+    # Both searches can stop before the culprit: the verdict's if it looked ahead, and this one at its limit.
+    candidates = [operation for operation in operations if operation.index == result.reached]
+    if located := culprit_of(model, operations, limits):
+        candidates.append(located)
+    return max(candidates, key=_return_position, default=None)
 
 
 def _return_position(operation: Operation | None) -> float:
@@ -538,6 +547,8 @@ def _summary(verdicts: Sequence[KeyVerdict], evidence: Sequence[Evidence] | None
 
 def _anomaly_title(evidence: Evidence) -> str:
     """Return the anomaly's name, or identify the culprit if the anomaly is unnamed."""
+    if evidence.stuck and not evidence.stuck.is_confirmed:
+        return f"the search got stuck at operation {evidence.culprit}"
     if evidence.anomaly == UNNAMED:
         return f"impossible result of operation {evidence.culprit}"
     return anomaly_name(evidence.anomaly)

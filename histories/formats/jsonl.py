@@ -107,20 +107,17 @@ def read(path: str, data: bytes) -> History:
     return replace(history, initial=to_value(header.initial), coarse=header.coarse)
 
 
-def line_of(path: str, data: bytes, index: int, completion: bool) -> int | None:
-    """Return the line of an operation's invocation, or of its `completion`. Raises `HistoryError`."""
+def operation_lines(path: str, data: bytes) -> tuple[list[int], list[int]]:
+    """Return the lines of the invocations, and of their `ok` completions (0 if none). Raises `HistoryError`."""
     source = Source(path, data)
-    invoked = []
+    invocations, completions = {}, {}
     for line in source.lines(_decode, first_line(data)[0] + 1):
+        operation_number = astuple(line)[0]
         if isinstance(line, _Invoke):
-            invoked.append(astuple(line)[0])  # the `operation` number
-        if (
-            len(invoked) > index
-            and isinstance(line, _Ok if completion else _Invoke)
-            and astuple(line)[0] == invoked[index]
-        ):
-            return source.number
-    return None
+            invocations[operation_number] = source.number
+        elif isinstance(line, _Ok):
+            completions[operation_number] = source.number
+    return list(invocations.values()), [completions.get(number, 0) for number in invocations]
 
 
 def _to_event(line: _Line) -> Event:

@@ -348,6 +348,8 @@ def _row(
         remarks.append(f"only {only} matters here" if only else "only the state after it matters here")
     if operation.error:
         remarks.append(error_of(operation, 80))
+    if evidence.line and operation.index == evidence.culprit:
+        remarks.append(f"line {evidence.line}")
     return OperationRow(
         index=operation.index,
         client=f"process {operation.process}",

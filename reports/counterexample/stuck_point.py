@@ -25,6 +25,8 @@ def stuck_headline(evidence: Evidence, stuck: StuckPoint, culprit: Operation, wh
     """
     output = elided(value_text(culprit.output))
     result = f"process {culprit.process}'s {keyed_request(culprit, WIDTH)} returned {output}{when}"
+    if not stuck.is_confirmed:
+        return f"{result}, where the search got stuck"
     if evidence.answers:
         return f"{result}; expected {either([*map(elided, evidence.answers)])}"
     examples = [*dict.fromkeys(elided(candidate.expected) for candidate in stuck.states if candidate.expected)]
@@ -35,6 +37,9 @@ def stuck_headline(evidence: Evidence, stuck: StuckPoint, culprit: Operation, wh
 
 def state_lines(stuck: StuckPoint, culprit: Operation) -> Iterator[str]:
     """Yield a line that says where the search stopped, then a line for each possible state."""
+    if not stuck.is_confirmed:
+        yield "The search could not confirm that this is the first invalid response. Concurrent operations include:"
+        return
     progress = (
         f"The search linearized {pluralize(stuck.linearized, 'operation')} and got stuck at operation {culprit.index}."
     )

@@ -32,6 +32,7 @@ from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.linearizability.ties import overlap_ties, resolve_ties
 from splitbrain.checkers.models import values
 from splitbrain.checkers.models.model import Model, State
+from splitbrain.checkers.models.values import same
 from splitbrain.checkers.ties import first_processes
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
@@ -217,7 +218,7 @@ class _DrawingBuilder:
             if writer.outcome != "ok":
                 origin += ", which got no response"
         else:
-            origin = "the initial state" if refusal.state == self._model.initial else "an earlier operation"
+            origin = "the initial state" if same(refusal.state, self._model.initial) else "an earlier operation"
         return StateRow(
             sanitize_text(self._states([refusal.state]), MAX_TEXT_CHARS), origin, self._reason(refusal, culprit)
         )

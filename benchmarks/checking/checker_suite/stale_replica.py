@@ -39,9 +39,9 @@ def measured(folder: Path, limits: Limits) -> Iterator[tuple[str, bool]]:
     yield f"{decided} of {len(seeds)} decided within {MAX_SECONDS} s", decided < MIN_DECIDED
 
 
-def history(random: Random, clients: int, timeouts: float) -> Iterator[Record]:
+def history(random: Random, clients: int, timeouts: float, operations: int = OPERATIONS) -> Iterator[Record]:
     """Every other client reads from the replica. The share `timeouts` of updates time out, and half of those apply."""
-    schedule = _schedule(random, clients)
+    schedule = _schedule(random, clients, operations)
     lags_from = random.uniform(0.2, 0.8) * schedule[-1][0]
     write_times, values = [-LAG_NS], list[int | None]([None])
     for effect_time, client, call, end in schedule:
@@ -60,10 +60,10 @@ def history(random: Random, clients: int, timeouts: float) -> Iterator[Record]:
             values.append(new)
 
 
-def _schedule(random: Random, clients: int) -> list[tuple[int, int, int, int]]:
+def _schedule(random: Random, clients: int, operations: int) -> list[tuple[int, int, int, int]]:
     """The moment of effect, the client, the start and the end of each operation."""
     free_at, schedule = [0] * clients, []
-    for _ in range(OPERATIONS):
+    for _ in range(operations):
         client = free_at.index(min(free_at))
         call = free_at[client] + random.randrange(1, LATENCY_NS // 2)
         end = free_at[client] = call + int(LATENCY_NS * (0.1 + random.expovariate(1)))

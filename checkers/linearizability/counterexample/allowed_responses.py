@@ -144,7 +144,7 @@ def _responses(model: Model, state: State, operation: Operation) -> Iterator[tup
     transitions = model.step(state, operation)
     for output, next_state in transitions:
         may_omit_output = not model.is_read(operation) and any(
-            other_output is not None and other_state == next_state for other_output, other_state in transitions
+            other_output is not None and same(other_state, next_state) for other_output, other_state in transitions
         )
         if output is None and operation.output is not None and may_omit_output:
             continue  # The model allows a system to omit this output, but this system reports it.
@@ -154,4 +154,4 @@ def _responses(model: Model, state: State, operation: Operation) -> Iterator[tup
             yield dumps(output, ensure_ascii=False, default=repr), next_state
         else:
             # With a custom `agrees`, an output need not be a plain value. It can be shown only if it is the state.
-            yield model.describe_state(state) if output == state else None, next_state
+            yield model.describe_state(state) if same(output, state) else None, next_state

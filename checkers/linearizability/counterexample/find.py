@@ -23,11 +23,12 @@ from typing import Final
 from splitbrain.histories.operation import Operation, Value
 
 from ...checker import Budget
-from ...models.model import Model
+from ...models.model import ANY, Model
 from ...models.values import canonical
 from ...verdict import Evidence, Validity
 from ..engines import choose
 from ..engines.engine import Conflict, EngineResult
+from ..partial_linearization.dead_end import return_of
 from ..prepare import relevant
 from ..remaining_budget import UNLIMITED, Deadline
 from .confirm import CONFIRMATION_BUDGET, is_counterexample, violation_position
@@ -78,6 +79,11 @@ def evidence_for(
     elif len(present) <= LARGE_OBJECT_OPERATIONS:
         evidence = from_conflicts(model, operations, clock)
 
+    # Zone conflicts miss violations among repeated values, so a later one serves only if the first has no proof.
+    later = None
+    if evidence and culprit and violation_position(evidence) > return_of(culprit) and _repeats_values(model, present):
+        later, evidence = evidence, None
+
     # Look near the culprit: at single elements of a collection, and then at the last operations before it.
     if evidence is None and culprit is not None and model.narrowed is not None:
         evidence = from_elements(model, operations, present, culprit, clock)
@@ -89,7 +95,15 @@ def evidence_for(
         evidence = from_stale_read(model, operations, clock) or from_conflicts(model, operations, clock)
     if evidence is None and len(present) <= MAX_PART_OPERATIONS and not clock.spent():
         evidence = from_failing_prefix(model, operations, clock)
-    return evidence
+    return evidence or later
+
+
+def _repeats_values(model: Model, operations: Sequence[Operation]) -> bool:
+    """Return whether the object is a register to which some value was written twice."""
+    if model.access is None:
+        return False
+    written = [access.writes for access in map(model.access, operations) if access.writes is not ANY]
+    return len(set(written)) < len(written)
 
 
 def from_conflicts(model: Model, operations: Sequence[Operation], clock: Deadline = UNLIMITED) -> Evidence | None:

@@ -12,6 +12,7 @@ from typing import Final
 from splitbrain.histories.operation import Operation
 
 from ...models.model import UNNAMED, Model
+from ...models.values import same
 from ...verdict import Evidence, PossibleState, StuckPoint
 from ..engines.engine import EngineResult
 from ..partial_linearization.dead_end import DeadEnd, Refusal, return_of
@@ -27,7 +28,8 @@ MAX_UNNAMED_PROOF_OPERATIONS, MAX_NAMED_PROOF_OPERATIONS = 14, 40
 
 MAX_DISPLAYED_STATES: Final = 4
 MAX_DISPLAYED_OPERATIONS: Final = 8
-"""The number of states and operations to show."""
+"""The number of states to show, and of operations besides the concurrent ones."""
+MAX_CONCURRENT_OPERATIONS: Final = 30
 
 
 def counterexample(
@@ -56,7 +58,37 @@ def counterexample(
         conflicting = tuple(sorted(result.conflict.operations, key=lambda operation: operation.index))
         last = max(conflicting, key=lambda operation: operation.return_ or 0)
         return Evidence(last.key, conflicting, result.conflict.anomaly, last.index, is_proof=False)
-    return _from_dead_end(model, operations, result, culprit, proof, overall)
+    evidence = _from_dead_end(model, operations, result, culprit, proof, overall)
+    if evidence is None and culprit is not None:
+        return _unconfirmed(operations, culprit)
+    return evidence
+
+
+def _unconfirmed(operations: Sequence[Operation], culprit: Operation) -> Evidence:
+    """Show where the search got stuck, without a further search.
+
+    Confirming that this is the first invalid response takes a linearization of all earlier ones. With many timeouts,
+    that can be far harder to find than the verdict.
+    """
+    nearby = sorted((culprit, *_concurrent(operations, culprit)), key=lambda operation: operation.index)
+    stuck = StuckPoint(linearized=0, states=(), operations=tuple(nearby), is_confirmed=False)
+    return Evidence(culprit.key, stuck.operations, UNNAMED, culprit.index, stuck=stuck, is_proof=False)
+
+
+def _concurrent(operations: Sequence[Operation], culprit: Operation) -> list[Operation]:
+    """Return the last operations whose clients were waiting while the culprit ran.
+
+    This omits earlier timeouts, which may still take effect, because there can be hundreds.
+    """
+
+    def overlaps(operation: Operation) -> bool:
+        if operation.return_ is not None:
+            return not operation.precedes(culprit)
+        return (operation.completed or operation.invoked) > culprit.invoked or operation.call > culprit.call
+
+    begun = (each for each in operations if each.call < return_of(culprit) and each.outcome != "fail")
+    overlapping = (each for each in begun if each.index != culprit.index and overlaps(each))
+    return sorted(overlapping, key=return_of)[-MAX_CONCURRENT_OPERATIONS:]
 
 
 def _from_dead_end(
@@ -80,7 +112,7 @@ def _from_dead_end(
     if order is None or order.dead_end is None:
         return proof
     rejected = order.dead_end.operation
-    stuck = _stuck_point(model, order, order.dead_end)
+    stuck = _stuck_point(model, operations, order, order.dead_end)
     if (
         proof
         and (proof.anomaly != UNNAMED or len(proof.operations) <= MAX_NAMED_PROOF_OPERATIONS)
@@ -102,7 +134,7 @@ def _from_dead_end(
     )
 
 
-def _stuck_point(model: Model, order: Order, end: DeadEnd) -> StuckPoint:
+def _stuck_point(model: Model, operations: Sequence[Operation], order: Order, end: DeadEnd) -> StuckPoint:
     refusals = end.refusals[:MAX_DISPLAYED_STATES]
     involved = [
         end.operation,
@@ -110,8 +142,10 @@ def _stuck_point(model: Model, order: Order, end: DeadEnd) -> StuckPoint:
     ]
     selected = {operation.index: operation for operation in involved}
     for point in reversed(order.points):  # Fill up with the last operations that changed the state.
-        if len(selected) < MAX_DISPLAYED_OPERATIONS and point.before != point.after:
+        if len(selected) < MAX_DISPLAYED_OPERATIONS and not same(point.before, point.after):
             selected.setdefault(point.operation.index, point.operation)
+    for operation in _concurrent(operations, end.operation):
+        selected.setdefault(operation.index, operation)
     return StuckPoint(
         linearized=len(order.operations),
         states=tuple(_possible_state(model, each, end.operation) for each in refusals),

@@ -17,7 +17,7 @@ from typing import Final, NamedTuple
 from splitbrain.histories.operation import Operation
 
 from ...models.model import Model, State
-from ...models.values import canonical
+from ...models.values import canonical, same
 from ...verdict import weakened
 from ..remaining_budget import Deadline
 
@@ -170,7 +170,7 @@ class DeadEndSearch:
             # After a rejection, continue both with and without the operation's effect.
             states = states or (*self._model.after(path.state, weakened(operation)), path.state)
         for state in states:
-            left_by = path.left_by if state == path.state else operation
+            left_by = path.left_by if same(state, path.state) else operation
             yield _Path((*path.operations, operation), path.done | self._bits[operation.index], state, left_by, attempt)
 
     def _add(self, path: _Path, pending_count: int) -> None:

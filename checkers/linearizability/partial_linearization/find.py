@@ -63,12 +63,10 @@ def longest_order(
     search got stuck; only its end is searched again.
     """
     operations = relevant(model, operations)
+    # The beginning of a register's `partial` may have used up a timed-out write, without which a valid read gets stuck.
+    can_resume = len(partial) > 2 * WINDOW_OPERATIONS and not before and model.access is None
     try:
-        if (
-            len(partial) > 2 * WINDOW_OPERATIONS
-            and not before
-            and (resumed := _resumed(model, operations, partial, clock))
-        ):
+        if can_resume and (resumed := _resumed(model, operations, partial, clock)):
             return resumed
         proposed, stuck = _until_first_failure(model, operations, before, clock, suspect)
         model = model.specialised(operations) if model.specialised else model

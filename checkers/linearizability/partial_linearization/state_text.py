@@ -24,7 +24,7 @@ def expected_outputs(model: Model, state: State, operation: Operation) -> list[H
 def expected_text(model: Model, state: State, operation: Operation) -> str:
     """Format the allowed responses, as in `1 or 2`. Return "" if there are none, or only `agrees` can read them."""
     outputs = expected_outputs(model, state, operation)
-    if outputs == [state]:
+    if values.same(tuple(outputs), (state,)):
         return state_text(model, state)
     # `agrees` compares a response with an output. If a model has its own, its outputs need not be plain values.
     if model.agrees is values.same or all(isinstance(output, int | str | None) for output in outputs):

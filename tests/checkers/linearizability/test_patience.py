@@ -41,8 +41,8 @@ def test_no_step_of_the_search_for_evidence_goes_on_when_the_time_is_up(monkeypa
     assert next(judged).validity is Validity.INVALID
     monkeypatch.setattr(remaining_budget, "thread_time", count(0, 10).__next__)
     verdict = next(judged)
-    assert (verdict.validity, verdict.evidence) == (Validity.INVALID, ())
-    assert "no counterexample was found within its time limit" in verdict.reason
+    (evidence,) = verdict.evidence
+    assert (verdict.validity, evidence.is_proof, evidence.stuck.is_confirmed) == (Validity.INVALID, False, False)
 
 
 def test_a_larger_budget_is_more_patience() -> None:
