@@ -42,6 +42,7 @@ nav:
   - Plug in a system:
       - Key-value stores: how-to/own-store.md
       - Client libraries: how-to/client-library.md
+      - Course labs: how-to/course-labs.md
       - Other servers: how-to/own-server.md
       - Leader-based protocols: how-to/leaders.md
       - Asyncio services: how-to/own-service.md

@@ -1,6 +1,8 @@
 """`splitbrain new`"""
 
 import os
+import posixpath
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from importlib.util import find_spec
@@ -18,6 +20,7 @@ from ..kits.kit import Hook
 
 TEMPLATES: Final = Path(__file__).parents[1] / "templates"
 PYTEST: Final = "pytest"
+MAX_LISTED_PER_FOLDER: Final = 4
 
 
 @dataclass(frozen=True)
@@ -137,7 +140,7 @@ def _has_content(path: Path, content: bytes) -> bool:
 
 
 def _print_summary(directory: Path, written: list[str], commands: Sequence[str], hooks: Sequence[Hook] = ()) -> None:
-    lines = [f"Written to {directory}: {', '.join(written)}" if written else "The kit's files are up to date."]
+    lines = [f"Written to {directory}: {_file_list(written)}" if written else "The kit's files are up to date."]
     for hook in hooks:
         lines += ["", f"Add this line to {directory / hook.file}, {hook.where}:", f"  {hook.line}"]
     steps = list(commands)
@@ -148,6 +151,17 @@ def _print_summary(directory: Path, written: list[str], commands: Sequence[str],
     lines += ["", "Next:", *(f"  {step}" for step in steps)]
     for line in lines:
         click.echo(printable(line))
+
+
+def _file_list(names: list[str]) -> str:
+    """Join the names, abbreviating a large subfolder as `src/host/ (12 files)`."""
+    counts = Counter(map(posixpath.dirname, names))
+    entries = []
+    for name in names:
+        folder = posixpath.dirname(name)
+        is_large = folder and counts[folder] > MAX_LISTED_PER_FOLDER
+        entries.append(f"{folder}/ ({counts[folder]} files)" if is_large else name)
+    return ", ".join(dict.fromkeys(entries))
 
 
 def _create_files(directory: Path, contents: Mapping[str, bytes], advice: str) -> None:

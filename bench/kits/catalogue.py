@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
+from . import dslabs
 from .kit import Kit
 
-KITS: Final[Mapping[str, Kit]] = {}
+KITS: Final[Mapping[str, Kit]] = {"dslabs": dslabs.KIT}

@@ -1,0 +1,47 @@
+"""The kit for dslabs, whose labs are Java classes with message and timer handlers.
+
+Courses number the labs' folders differently, so the labs are recognized by their packages.
+"""
+
+from pathlib import Path
+from typing import Final
+
+from splitbrain.support import shell
+
+from .kit import TEMPLATES, Installation, Kit, find_files, render
+
+KEY_VALUE_STORE: Final = "dslabs/kvstore/KVStore.java"
+SETTINGS: Final = "splitbrain_dslabs.py"
+DECLARATIONS: Final = {
+    "splitbrain_primary_backup.py": "dslabs/primarybackup/PBServer.java",
+    "splitbrain_paxos.py": "dslabs/paxos/PaxosServer.java",
+    "splitbrain_sharded.py": "dslabs/shardkv/ShardStoreServer.java",
+}
+"""Each lab's declaration, and the file that shows that a project has the lab."""
+
+
+def detect(project: Path) -> Installation | None:
+    stores = find_files(project, KEY_VALUE_STORE)
+    declarations = [name for name, server in DECLARATIONS.items() if find_files(project, server)]
+    if not stores or not declarations:
+        return None
+    # All labs depend on the key-value store, so every build compiles its source folder.
+    store = next((path for path in stores if "labs" in path.parts), stores[0])
+    sources = store.parents[2]
+    # The handout may be a subfolder of the user's repository. The declarations belong next to its build output.
+    root = next((folder.parent for folder in sources.parents if folder.name == "labs"), Path())
+
+    host = [sources / "splitbrain" / file.name for file in sorted((TEMPLATES / "dslabs").glob("*.java"))]
+    paths = [*host, *(root / name for name in (SETTINGS, *declarations))]
+    build = "make" if root == Path() else f"cd {shell.quote(str(root))} && make"
+    return Installation(
+        files={path: render(f"dslabs/{path.name}") for path in paths},
+        commands=[build, *(f"splitbrain run {name} --until-failure" for name in declarations)],
+    )
+
+
+KIT: Final = Kit(
+    about="the course kit for dslabs, in Java",
+    expected=f"labs/*/src/{KEY_VALUE_STORE} and the primary-backup, Paxos or sharded lab",
+    detect=detect,
+)

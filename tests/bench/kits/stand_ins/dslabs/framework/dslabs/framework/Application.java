@@ -1,0 +1,7 @@
+package dslabs.framework;
+
+import java.io.Serializable;
+
+public interface Application extends Serializable {
+  Result execute(Command command);
+}

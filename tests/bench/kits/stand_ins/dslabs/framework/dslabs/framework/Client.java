@@ -1,0 +1,9 @@
+package dslabs.framework;
+
+public interface Client {
+  void sendCommand(Command command);
+
+  boolean hasResult();
+
+  Result getResult() throws InterruptedException;
+}

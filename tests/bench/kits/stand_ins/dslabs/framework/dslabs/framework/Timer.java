@@ -1,0 +1,5 @@
+package dslabs.framework;
+
+import java.io.Serializable;
+
+public interface Timer extends Serializable {}

@@ -1,0 +1,11 @@
+package dslabs.common;
+
+/** A test plants a bug by creating a file of that name among the compiled classes. */
+public class Bug {
+  public static final boolean NO_DEDUPLICATION = isPlanted("no-deduplication");
+  public static final boolean EMPTY_SHARD = isPlanted("empty-shard");
+
+  private static boolean isPlanted(String name) {
+    return ClassLoader.getSystemResource(name) != null;
+  }
+}

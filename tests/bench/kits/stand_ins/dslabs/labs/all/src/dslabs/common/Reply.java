@@ -1,0 +1,6 @@
+package dslabs.common;
+
+import dslabs.framework.Message;
+import dslabs.framework.Result;
+
+public record Reply(int number, Result result) implements Message {}
