@@ -150,11 +150,13 @@ def _message_cells(message: Message, sender: str, receiver: str, event: Event, c
     name = f"#{message.connection}" if message.is_decoded else message.type  # Transactions interleave by connection.
     size = pluralize(message.size, "byte") if message.size and not message.fields else ""
     fields = tuple(message_fields(message, sender, receiver, event, context))
+    # For external programs, a long field may be the only clue, as a request id that changes in a retry is.
+    for_clients = len(fields) if message.connection else sum(map(is_short, fields))
     return Cells(
         _nodes_text(event),
         f"{fate} {name}".strip(),
         fields=fields,
-        required_fields=sum(map(is_short, fields)) if {sender, receiver} & context.clients else 0,
+        required_fields=for_clients if {sender, receiver} & context.clients else 0,
         payload=truncate_text(message.data, MAX_PAYLOAD_CHARS) or size,
         note=event.text,
     )

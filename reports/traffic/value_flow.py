@@ -64,21 +64,16 @@ class ValueTracker:
 
     def find_matches(self, write: Operation, client: str) -> ValueMatches:
         """Find the bytes of the value that a client wrote."""
-        value = written(write)
+        value = self._as_sent(write, client)
         since = write.invoked
-        messages = [
-            (time, self.decoded.get(transfer, data), transfer)
-            for time, data, transfer in _with_earlier_pieces(self._transfers)
-        ]
-        if isinstance(value, str):  # The client of a declared store sends "17 " as `17_`.
-            encoded = value.replace(" ", "_")
-            requests = (data for time, data, transfer in messages if transfer.src == client and time >= since)
-            if any(encoded.encode(errors="replace") in request for request in requests):
-                value = encoded
         patterns = list(_patterns(value))
-        sent = _search(patterns or _after_key(write.key, value), messages, since, self.until)
+        sent = _search(patterns or _after_key(write.key, value), self._messages, since, self.until)
         stored = _search(patterns, [(call.time, call.data, call) for call in self._writes], since, self.until)
         return ValueMatches(self._plausible_matches(sent, client, since), stored)
+
+    def transfers_with(self, write: Operation, client: str) -> set[Transfer]:
+        """Return every transfer that has the bytes of the value, without filtering coincidences."""
+        return set(_search(list(_patterns(self._as_sent(write, client))), self._messages, 0, self.until))
 
     def follow(self, write: Operation, client: str) -> tuple[ValueFlow, list[Sighting]] | None:
         """Describe the value's path, with a line per server. Return None unless a server forwarded or stored it."""
@@ -116,6 +111,20 @@ class ValueTracker:
         begun = self._at(write.invoked)
         heading = f"Search for the value {value} in messages and files ({client}'s {keyed_request(write)} at {begun})"
         return ValueFlow(heading, tuple(lines)), sightings
+
+    def _as_sent(self, write: Operation, client: str) -> Value:
+        """Return the written value in its client's notation. A declared store's client sends "17 " as `17_`."""
+        value = written(write)
+        if not isinstance(value, str):
+            return value
+        encoded = value.replace(" ", "_")
+        requests = (data for time, data, transfer in self._messages if transfer.src == client and time >= write.invoked)
+        return encoded if any(encoded.encode(errors="replace") in request for request in requests) else value
+
+    @cached_property
+    def _messages(self) -> list[tuple[int, bytes, Transfer]]:
+        pieces = _with_earlier_pieces(self._transfers)
+        return [(time, self.decoded.get(transfer, data), transfer) for time, data, transfer in pieces]
 
     def _has_truncated_data(self, since: int) -> bool:
         times = [transfer.sent for transfer in self._transfers if len(transfer.data) < transfer.size]
@@ -238,7 +247,7 @@ def _patterns(value: Value) -> Iterator[bytes]:
     text = str(value).encode(errors="replace")
     if type(value) not in (int, str) or len(text) < 2:
         return
-    ending = b"" if text.endswith(b"_") else rb"(?![0-9])"  # The next append may follow a separator.
+    ending = b"" if text.endswith((b"_", b" ")) else rb"(?![0-9])"  # The next append may follow a separator.
     yield rb"(?<![0-9])%b%b" % (re.escape(text), ending)
     yield rb'"%b"' % re.escape(b64encode(text))
     if isinstance(value, int) and 0 <= value < 1 << 64:

@@ -43,6 +43,7 @@ class WriteMessages:
             carriers = self._carriers(write)
             self._add_attempts(Attempts(observed, write, carriers))
             self._add_undelivered_copies(write, carriers)
+            self._add_outdated_copies(write)
         if retried := next(self._other_suspects(), None):
             self._add_attempts(retried)
         self.selected += Attempts(observed, culprit).final_response(IMPORTANT)
@@ -79,7 +80,7 @@ class WriteMessages:
 
     def _add_undelivered_copies(self, write: Operation, carriers: set[Transfer]) -> None:
         """Select the first message on each link between servers that had not arrived when the culprit began."""
-        reason = KeyEventReason(f"undelivered message with the bytes of {format_value(written(write), 40)}", ESSENTIAL)
+        reason = KeyEventReason(f"undelivered message with the bytes of {_value_text(write)}", ESSENTIAL)
         began = self._culprit.invoked
         by_link: defaultdict[Hashable, list[Transfer]] = defaultdict(list)
         reached = {self._observed.server_of(write)}
@@ -101,11 +102,31 @@ class WriteMessages:
         reason = KeyEventReason("connection to a replica during the write", IMPORTANT)
         self.selected += ((refs.disconnect(end), reason) for end in islice(first_ends.values(), MAX_LINKS))
 
+    def _add_outdated_copies(self, write: Operation) -> None:
+        """Select the last messages between servers that had the key's earlier string, such as an old snapshot."""
+        earlier = (op for op in self._observed.operations.values() if op.key == write.key and op.precedes(write))
+        visible = [op for op in earlier if isinstance(written(op), str) and mentions(self._culprit.output, written(op))]
+        if not visible:
+            return
+        previous = visible[-1]
+        with_previous, with_missed = (
+            set(map(self._network.messages.last_piece, self._tracker.transfers_with(op, op.node or "")))
+            for op in (previous, write)
+        )
+        last_by_link: dict[Hashable, Ref] = {}
+        for copy in reversed(self._between_servers(with_previous - with_missed)):
+            is_after_write = copy.arrived > write.invoked and self._network.has_arrived(copy, self._observed.failed_at)
+            if is_after_write and len(copy.data) == copy.size:
+                last_by_link.setdefault((copy.src, copy.dst), refs.delivery(copy))
+        for ref in islice(last_by_link.values(), MAX_LINKS):
+            self.selected.append((ref, KeyEventReason("contains an earlier value", IMPORTANT)))
+            self.notes[ref] = f"(has {_value_text(previous)}, but not {_value_text(write)})"
+
     def _add_repeated_copies(self, write: Operation, carriers: set[Transfer]) -> None:
         """Select the first two deliveries on a link between servers, because a server may retry too."""
         has_client_retried = sum(message.src == write.node for message in carriers) > 1
         rank = RELEVANT if has_client_retried else IMPORTANT
-        reason = KeyEventReason(f"contains the bytes of {format_value(written(write), 40)}", rank)
+        reason = KeyEventReason(f"contains the bytes of {_value_text(write)}", rank)
         by_link: defaultdict[Hashable, list[Transfer]] = defaultdict(list)
         for copy in self._between_servers(carriers):
             if self._network.has_arrived(copy, self._observed.failed_at):
@@ -116,5 +137,10 @@ class WriteMessages:
             self.selected += ((refs.disconnect(end), reason) for end in ends)
 
     def _between_servers(self, carriers: Iterable[Transfer]) -> list[Transfer]:
-        copies = (message for message in carriers if message.src in self._observed.servers.names)
+        servers = self._observed.servers.names
+        copies = (message for message in carriers if message.src in servers and message.dst in servers)
         return sorted(copies, key=lambda copy: (copy.sent, copy.dst, copy.connection, copy.arrived))
+
+
+def _value_text(write: Operation) -> str:
+    return format_value(written(write), 40)

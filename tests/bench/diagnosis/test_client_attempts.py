@@ -105,6 +105,16 @@ def test_a_lost_append_shows_the_failed_connection_to_a_replica() -> None:
     assert table(run) == ["n1: connection to n2 refused"]
 
 
+def test_a_lost_append_shows_the_snapshot_that_lacked_it() -> None:
+    run = MadeRun("n1", "n2")
+    run.operation("c0", "n1", "append", "11 ", 10, 20)
+    run.operation("c0", "n1", "append", "23 ", 100, 200)
+    run.operation("c1", "n2", "read", "11 ", 5000, 5010)
+    run.send("n1", "n2", 50, b"state 11 .", takes=900)
+    run.send("n1", "n2", 150, b"state 11 23 .")
+    assert table(run)[-1] == 'n1 → n2: state 11 . (sent 900 ms earlier) (has "11 ", but not "23 ")'
+
+
 def test_a_late_response_to_an_earlier_request_is_shown() -> None:
     run = appended("")
     run.send("c0", "n1", 100, b"add 17_ id=2")
