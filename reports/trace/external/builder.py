@@ -64,7 +64,7 @@ class TraceBuilder:
         self._highlights = highlights
         self._clients = client_names(observed.run.history.operations, observed.run.history.labels)
         self._keys = key_events(observed, highlights.selected)
-        key_ids = [id for id, ref in enumerate(observed.timeline) if ref in self._keys]
+        key_ids = [id for ref in self._keys for id in observed.timeline.ids_of(ref)]
         focus = highlights.focus or (observed.failed_at if observed.failure else 0)
         self._context = Context(observed, key_ids, focus, highlights.routine)
         self._events = {id: self._event(observed.timeline[id]) for id in sorted(self._context.included_ids())}
@@ -109,7 +109,7 @@ class TraceBuilder:
         """Yield the rows of the most relevant traffic, for `servers.json`."""
         ranks = {id: rank for rank, id in enumerate(self._context.traffic)}
         omitted = 0
-        for id, (time, _, subject) in enumerate(self._observed.timeline):
+        for id, (time, _, subject) in self._observed.timeline.others.items():
             if not isinstance(subject, Transfer | FileCall):
                 continue
             if id not in ranks:

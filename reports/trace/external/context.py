@@ -8,7 +8,7 @@ An event's id is its index in the timeline. All counts and weights are tuning ch
 against the chance that it has the event that the user needs.
 """
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_left
 from collections import defaultdict, deque
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain, islice, zip_longest
@@ -43,10 +43,7 @@ class Context:
         self._observed = observed
         self._timeline = observed.timeline
         self._key_ids = sorted(key_ids)
-        self._ids_by_stage: defaultdict[str, list[int]] = defaultdict(list)
-        for id, ref in enumerate(self._timeline):
-            self._ids_by_stage[ref.stage].append(id)
-        self._focus = bisect_right(self._timeline, focus, key=lambda ref: ref.time)  # The first id after that time.
+        self._focus = self._timeline.ids_at(focus).stop  # The first id after that time.
         # Seven eighths of the window precede the focus, unless the run begins or ends too close to it.
         first = max(0, min(self._focus - WINDOW_EVENTS * 7 // 8, len(self._timeline) - WINDOW_EVENTS))
         self.window = range(first, min(first + WINDOW_EVENTS, len(self._timeline)))
@@ -55,11 +52,13 @@ class Context:
 
     def included_ids(self) -> set[int]:
         all_ids = range(len(self._timeline))
+        culprit = self._observed.run.culprit
+        on_failing_key = self._timeline.ids_on(culprit.key) if culprit else []
         return {
             *self.window,
             *self.traffic,
             *(id for key_id in self._key_ids for id in all_ids[max(0, key_id - NEIGHBOURS) : key_id + NEIGHBOURS + 1]),
-            *self._nearest(self._on_failing_key(), MAX_PER_KIND),
+            *self._nearest(on_failing_key, MAX_PER_KIND),
             *self._nearest(self._faults(), MAX_PER_KIND),
             *self._nearest(self._ids("role"), MAX_PER_KIND),
             *self._log_lines(MAX_PER_KIND),
@@ -74,14 +73,7 @@ class Context:
         return ids
 
     def _ids(self, *stages: str) -> list[int]:
-        return sorted(chain.from_iterable(self._ids_by_stage[stage] for stage in stages))
-
-    def _on_failing_key(self) -> list[int]:
-        culprit = self._observed.run.culprit
-        if culprit is None:
-            return []
-        indexes = {op.index for op in self._observed.run.history.operations if op.key == culprit.key}
-        return [id for id in self._ids("invoke", "complete") if self._timeline[id].subject in indexes]
+        return [id for id, ref in self._timeline.others.items() if ref.stage in stages]
 
     def _faults(self) -> list[int]:
         return self._ids("network fault", "disk stall", "server fault", "fault end")
@@ -124,7 +116,7 @@ class Context:
         """Yield traffic ids. Skip heartbeats and retries, except for their first round after a fault or key event."""
         recent: defaultdict[object, deque[object]] = defaultdict(lambda: deque(maxlen=PERIOD))
         reset_ids = {*self._key_ids, *self._faults()}
-        for id in sorted({*reset_ids, *self._ids("send", "deliver", "drop", "file")}):
+        for id in sorted({*reset_ids, *self._timeline.others}):
             _, stage, subject = self._timeline[id]
             if id in reset_ids:
                 recent.clear()

@@ -4,13 +4,10 @@ Its entries are `Ref(time, stage, subject)`. The stage, such as `deliver` or `fa
 events, with `other` last. The selection rules and the trace builder share the indexes that are cached here.
 """
 
-from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from itertools import pairwise
-from operator import attrgetter
-from typing import Final, get_args
+from typing import Final
 
 from splitbrain.histories.operation import Operation
 
@@ -24,14 +21,14 @@ from ...traffic.contacts import Contacts
 from ...traffic.execution import Execution
 from ...traffic.observations import Traffic
 from ...traffic.reassembly import Messages
-from ...traffic.transfer import Disconnect, Transfer
+from ...traffic.transfer import Disconnect
 from . import refs
 from .code.attribution import Attribution
-from .faults import FaultEnd, InjectedFault, fault_ends
+from .event_order import EventOrder
+from .faults import InjectedFault, fault_ends
 from .network import Network
-from .refs import Ref, Stage
+from .refs import Ref
 
-_ORDER: Final = {stage: order for order, stage in enumerate(get_args(Stage))}
 _NO_TRAFFIC: Final = Traffic(())
 
 
@@ -161,21 +158,11 @@ class ExternalTimeline:
         return self.run.record.ended_at if time is None else time
 
     @cached_property
-    def timeline(self) -> list[Ref]:
-        """All events in order. The position of an event is its id."""
-        events = sorted(self._refs(), key=attrgetter("time"))
-        # `_order` is slow, and only simultaneous events need it.
-        times = [event.time for event in events]
-        shared_times = {time for time, following in pairwise(times) if time == following}
-        for time in shared_times:
-            simultaneous = slice(bisect_left(times, time), bisect_right(times, time))
-            events[simultaneous] = sorted(events[simultaneous], key=self._order)
-        return events
+    def timeline(self) -> EventOrder:
+        return EventOrder(self.run.history.operations, self._other_events())
 
-    def _refs(self) -> Iterator[Ref]:
+    def _other_events(self) -> Iterator[Ref]:
         history, record = self.run.history, self.run.record
-        yield from map(refs.invocation, history.operations)
-        yield from (refs.outcome(op) for op in history.operations if op.completed is not None)
         # `heal` ends all faults, and `lost` records a lost machine.
         yield from (Ref(event.time, "fault end", event) for event in history.nemesis if event.what in ("heal", "lost"))
         yield from (Ref(fault.injected, "disk stall", fault) for fault in self.faults if fault.disk_stall)
@@ -191,19 +178,6 @@ class ExternalTimeline:
         yield from (Ref(entry.time, "file", entry) for entry in self.servers.excerpt)
         yield from (Ref(finding.time, "other", finding) for finding in record.findings)
         yield from (Ref(crash.time, "other", crash) for crash in record.crashes)
-        # Any other failure is an operation, a finding or a crash, which was yielded above.
+        # Any other failure is an operation, a finding or a crash, which has an event already.
         if self.failure_ref and self.failure_ref.subject is self.run.violation:
             yield self.failure_ref
-
-    def _order(self, ref: Ref) -> int:
-        """Return the sort key among simultaneous events. An end must sort after its own start."""
-        match ref:
-            case (_, "complete", int(index)):
-                start = self.operations[index].invoked
-            case (_, "deliver", Transfer() as transfer):
-                start = transfer.sent
-            case (_, _, FaultEnd() as end):
-                start = end.fault.start
-            case _:
-                return _ORDER[ref.stage]
-        return _ORDER["other" if start == ref.time else ref.stage]

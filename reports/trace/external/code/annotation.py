@@ -23,7 +23,7 @@ from ....events.schema import CONTEXT, Call, Event, Function, Location, Trace
 from ....formatting.text import pluralize
 from ....traffic.execution import Line
 from ....traffic.transfer import Transfer
-from ..refs import Ref
+from ..event_order import EventOrder
 from .activities import Activity
 from .attribution import Attribution, Executed
 from .functions import TOP_LEVEL, FunctionIndex, SourceFunction
@@ -47,7 +47,7 @@ _INCIDENTAL: Final = re.compile(
 """Matches a line that does not tell what an event did. A condition, for example, is executed even if it is false."""
 
 
-def with_code(trace: Trace, timeline: Sequence[Ref], attribution: Attribution) -> Trace:
+def with_code(trace: Trace, timeline: EventOrder, attribution: Attribution) -> Trace:
     """Add the executed lines to a trace whose event ids are positions in the `timeline`."""
     annotator = _Annotator(attribution.activities)
     events = {event.id: event for event in trace.events}
@@ -198,7 +198,7 @@ def _labeled(event: Event, executed: Executed, omitted: int) -> Event:
 
 def _senders(
     events: Mapping[int, Event],
-    timeline: Sequence[Ref],
+    timeline: EventOrder,
     attribution: Attribution,
     activity_event_ids: Mapping[Activity, int],
 ) -> Iterator[tuple[int, int]]:
