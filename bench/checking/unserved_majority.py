@@ -10,6 +10,7 @@ from typing import Final
 
 from splitbrain.nemesis.fault import Unit
 from splitbrain.reports.formatting.text import duration, pluralize
+from splitbrain.support.lists import listed
 from splitbrain.support.units import SECOND
 
 from .run_metrics import RunMetrics, span_of
@@ -29,7 +30,7 @@ class UnservedMajority:
     @property
     def sentence(self) -> str:
         return (
-            f"{' and '.join(self.servers)} could reach each other, but served no client for {duration(self.length)} of "
+            f"{listed(self.servers)} could reach each other, but served no client for {duration(self.length)} of "
             f"a partition ({pluralize(self.operations, 'operation')} tried): see their logs, "
             "and check that clients try "
             "another server; if an election may take that long, set `failover`"

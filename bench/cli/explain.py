@@ -25,7 +25,7 @@ from splitbrain.reports.formatting.labels import display_facts, group_name, verd
 from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.model.record import EXACT_REPLAY, NO_PROMISE, RunRecord
 from splitbrain.reports.model.setup_codes import REFUSED_MOVE
-from splitbrain.reports.terminal.event_table import conclusion_lines
+from splitbrain.reports.terminal.event_table import conclusion_lines, state_lines, stuck_lines
 from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.terminal.verbose import (
     event_lines,
@@ -340,7 +340,7 @@ def _listing(trace: Trace, event_filter: Filter) -> list[Line]:
     names = [node.name for node in trace.nodes]
     if unknown := [node for node in event_filter.nodes if node not in names]:
         raise UsageError(f"--node: this run has no node {unknown[0]!r}; it has {', '.join(names)}")
-    return [Line(""), *listing(trace, event_filter, table_width())]
+    return [Line(""), *listing(trace, event_filter, table_width(), is_verbose=verbosity() == "verbose")]
 
 
 def _events(directory: Path, record: RunRecord, event_filter: Filter) -> Iterator[Line]:
@@ -351,7 +351,10 @@ def _events(directory: Path, record: RunRecord, event_filter: Filter) -> Iterato
         yield from (*key_event_lines(record, table_width()), *event_lines(record))
     else:
         yield from raw_response_lines(record)
-        yield from conclusion_lines(record.story) if record.story else ()
+        if record.story is not None:
+            yield from stuck_lines(record.story)
+            yield from conclusion_lines(record.story)
+            yield from state_lines(record.story, table_width()) if event_filter == KEY_EVENTS else ()
         yield from _listing(trace, event_filter)
     if event_filter == KEY_EVENTS:
         yield from value_flow_lines(record)

@@ -196,7 +196,7 @@ def _windows(focus: Focus, span: float) -> list[tuple[float, float]]:
 
     A violation gets a window around its first operation, and one up to its detection. A stall gets three: after the
     last success, around the stall's start, and at its end. `span` is the time that one window's events take on average.
-    Its fractions are tuning choices, which trade detail for CPU time.
+    Its fractions are tuning choices, which trade detail for CPU time. An invariant that broke earlier adds a window.
     """
     if focus.stalled_since is None:
         start = min((operation.invoked for operation in focus.operations), default=focus.time)
@@ -210,6 +210,9 @@ def _windows(focus: Focus, span: float) -> list[tuple[float, float]]:
             (focus.stalled_since - span / 2, focus.stalled_since + margin),
             (focus.time - margin, inf),
         ]
+
+    if focus.first_violation is not None and focus.first_violation < focus.time:
+        windows.insert(0, (focus.first_violation - span / 8, focus.first_violation))
 
     last_end = windows[-1][1]  # Merge overlapping windows, without extending one past this end.
     merged: list[tuple[float, float]] = []

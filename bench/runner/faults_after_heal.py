@@ -13,6 +13,7 @@ from functools import partial
 from typing import TypeAlias
 
 from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.support.lists import listed
 from splitbrain.systems.system import System
 
 from ..definition.generators import After, Each, Request, TimeLimit
@@ -48,7 +49,7 @@ class Absence:
     def describe_failure(self, away: Sequence[str]) -> str:
         """Describe the first missed probe. `away` lists the servers that the fault hit."""
         missed = self.probes.missed[0]
-        names = " and ".join(away)
+        names = listed(away)
         if not away:
             return missed
         if not self.fault.until_served:

@@ -24,6 +24,7 @@ from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.operation import Value
 from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.reports.model.record import Liveness
+from splitbrain.support.lists import listed
 from splitbrain.support.units import SECOND
 from splitbrain.systems.system import System
 
@@ -186,7 +187,7 @@ class Recovery:
             return _not_checked("the run ended before liveness was checked")
         # `first_failure` ignored these missed probes, because every client was stranded.
         if missed := next((absence for absence in self._absences if absence.probes.missed), None):
-            gone = " and ".join(self._units[missed.fault.unit].nodes)
+            gone = listed(self._units[missed.fault.unit].nodes)
             return _not_checked(f"not checked: all clients depend on {gone}, which was unavailable; use more --clients")
         away = [" ".join(unit.nodes) for unit in self._units.values() if unit.fault.until_served and unit.nodes]
         also = f"; the system also stayed available without {', then without '.join(away)}" if away else ""
@@ -230,8 +231,10 @@ class Recovery:
 
     def _hints(self, probes: Probes) -> Iterator[str]:
         """Yield facts that help to explain the missed probes."""
-        unserved = [] if self._test.requests else sorted(probes.kinds - self.succeeded_functions)
-        if not self.succeeded_functions:
+        # A shrunk run has too few operations to show that any kind never works.
+        is_shrunk = bool(self._test.requests)
+        unserved = [] if is_shrunk else sorted(probes.kinds - self.succeeded_functions)
+        if not self.succeeded_functions and not is_shrunk:
             yield "no operation ever succeeded"
         elif unserved:
             yield f"no {' or '.join(unserved)} ever succeeded (if that is unsupported, choose another --workload)"

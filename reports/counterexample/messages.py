@@ -22,6 +22,7 @@ from typing import Final
 from splitbrain.checkers.models.values import same
 from splitbrain.histories.operation import Operation, Value
 
+from ..formatting.clients import client_names
 from ..formatting.implied_values import (
     WRITERS,
     attempted_value,
@@ -199,8 +200,11 @@ def _swapped_twice(case: AnomalyContext) -> Iterator[str]:
                 continue
             why = _only_one_writes(case, old.value) if writers else f"no operation writes {format_value(old.value, 40)}"
             requests = ", ".join(request(op, 40) + _time_text(case, op) for op in (first, second))
+            names = client_names((first, second, *case.scope))
+            is_one_client = names[first.process] == names[second.process]
+            outcome = "succeeded twice" if is_one_client else f"and process {second.process} both succeeded"
             yield (
-                f"process {first.process} and process {second.process} both succeeded in replacing"
+                f"process {first.process} {outcome} in replacing"
                 f"{_key_text(case, ' ', ' =')} {format_value(old.value, 40)} ({requests}), but {why}"
             )
 

@@ -14,6 +14,7 @@ import msgspec
 from msgspec import UNSET
 
 from ..formatting.text import pluralize, printable, truncate_text
+from .applied_commands import applying_line
 from .effects import effects_of, file_text, role_change, shows_disk
 from .message_fields import is_short, message_fields
 from .row_context import RowContext
@@ -139,10 +140,18 @@ def _event_cells(event: Event, context: RowContext) -> Cells:
     if event.kind == "role":
         return Cells(nodes, "role", note=role_change(event) + (" (polled)" if event.approximate_time else ""))
     if event.kind == "timer":
-        return Cells(nodes, "timer", note=event.text)
+        return _timer_cells(event, context)
     if event.kind in ("log", "event", "crash"):
         return Cells(nodes, event.kind, payload=truncate_text(event.text, MAX_PAYLOAD_CHARS))
     return Cells(nodes, truncate_text(event.text, 2 * MAX_PAYLOAD_CHARS) or event.kind)
+
+
+def _timer_cells(event: Event, context: RowContext) -> Cells:
+    """If a nested node's timer, such as `log/flush`, applies a command, name the function that it ran in the parent."""
+    nested_node = event.text.rpartition("/")[0]
+    if nested_node and (applied := applying_line(event, context.functions, context.keys)):
+        return Cells(event.node, context.functions[applied.function].name, note=f"(via {nested_node})")
+    return Cells(event.node, "timer", note=event.text)
 
 
 def _message_cells(message: Message, sender: str, receiver: str, event: Event, context: RowContext) -> Cells:
@@ -163,12 +172,15 @@ def _message_cells(message: Message, sender: str, receiver: str, event: Event, c
 
 
 def _code(event: Event, context: RowContext) -> str:
-    """Return the line of the disk write if the row shows exactly one, or else the handler."""
+    """Return the line that applied a nested node's command, or that of the row's only disk write, or the handler."""
     if not context.functions:
         return ""
     locations = [*(change.at for change in event.changes), *(file.at for file in event.files)]
     writes = set(filter(None, locations))
-    if len(writes) == 1 and shows_disk(event, context) and event.kind != "kill":
+    if applied := applying_line(event, context.functions, context.keys):
+        function = context.functions[applied.function]
+        line = applied.line
+    elif len(writes) == 1 and shows_disk(event, context) and event.kind != "kill":
         (write,) = writes
         function = context.functions[write.function]
         line = write.line

@@ -49,8 +49,9 @@ CONTEXT: Final = 3
 COMPLETES: Final = "completes"
 UNCAUGHT: Final = "uncaught"
 AFTER_SYNC: Final = "written after the sync"
-"""Labels in `Event.details`: the operation that a client's handler completed, an exception that ended a task, and the
-storage keys that a handler's sync does not cover."""
+PENDING_TIMERS: Final = "pending timers"
+"""Labels in `Event.details`: the operation that a client's handler completed, an exception that ended a task, the
+storage keys that a handler's sync does not cover, and the timers of a client whose operation is still open."""
 
 
 class _Record(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):

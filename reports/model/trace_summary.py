@@ -103,6 +103,7 @@ class TraceSummary(msgspec.Struct, frozen=True, kw_only=True):
             Only releases up to 0.7 fill `raised`.
         needs: The ids of the required faults.
         states: The servers' variables at the end of a liveness failure.
+        stuck_operation: Labelled facts about the first operation that was not served, and its client's timers.
     """
 
     sentences: tuple[KeyEventRow, ...]
@@ -118,6 +119,7 @@ class TraceSummary(msgspec.Struct, frozen=True, kw_only=True):
     needs_no_fault: bool = False
     table: tuple[TableRow, ...] = ()
     stalled_nodes: tuple[StalledNode, ...] = ()
+    stuck_operation: tuple[tuple[str, str], ...] = ()
 
     @property
     def rows(self) -> list[TableRow]:

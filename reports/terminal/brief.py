@@ -13,7 +13,7 @@ from ..formatting.text import pluralize, sanitize_text
 from ..model.record import COMMAND_LABELS, RunRecord, Size, short_command_label
 from ..model.trace_summary import TableRow, TraceSummary
 from ..model.violation import Violation
-from .event_table import conclusion_lines, state_lines, table_lines
+from .event_table import conclusion_lines, state_lines, stuck_lines, table_lines
 from .line import Line
 from .verbose import TONES, evidence_lines, finding_lines, headline, location_lines, raw_response_lines
 
@@ -64,6 +64,8 @@ def shrinking_line(small: Size, original: Size, violation: Violation, original_v
     text = f"  Shrunk from {pluralize(original.operations, 'operation')} to {small.operations:,}"
     if small.faults != original.faults:
         text += f", and from {pluralize(original.faults, 'fault')} to {small.faults:,}"
+    if small.servers < original.servers:
+        text += f"; {pluralize(original.servers - small.servers, 'server')} removed"
     original_key = original_violation.key if original_violation else None
     if None not in (original_key, violation.key) and original_key != violation.key:
         text += f"; the original run failed on key {original_key}"
@@ -101,7 +103,7 @@ def counterexample(record: RunRecord, violation: Violation, width: int) -> list[
     """Return the lines above the verdict: the key events, and a traceback or proof if they do not replace it."""
     summary = record.story or TraceSummary(sentences=())
     rows = [_without_message(row, violation) for row in summary.main_rows]
-    lines = [*table_lines(rows, record.started_at, width), *state_lines(summary, width)]
+    lines = [*stuck_lines(summary), *table_lines(rows, record.started_at, width), *state_lines(summary, width)]
     lines += _unlisted_finding(record, violation, rows)
     lines += raw_response_lines(record)
     # The table already shows such a violation. Others, such as a transaction cycle, also need their proof.

@@ -129,6 +129,11 @@ def table_lines(rows: Sequence[TableRow], origin: int, width: int = WIDTH) -> It
             yield from columns.lines(row)
 
 
+def stuck_lines(summary: TraceSummary) -> list[Line]:
+    """Return the lines above the table of a liveness failure."""
+    return [Line(truncate_text(f"{label}: {value}", 1_000), "strong") for label, value in summary.stuck_operation]
+
+
 def state_lines(summary: TraceSummary, width: int = WIDTH) -> Iterator[Line]:
     """Yield the state of the involved nodes at a liveness failure."""
     if not summary.stalled_nodes:
@@ -149,7 +154,8 @@ def conclusion_lines(summary: TraceSummary) -> list[Line]:
 
 def summary_text(summary: TraceSummary, origin: int, width: int = WIDTH) -> list[str]:
     """Return the table, any final state and the conclusions as plain text."""
-    lines = (*table_lines(summary.main_rows, origin, width), *state_lines(summary, width), *conclusion_lines(summary))
+    table = table_lines(summary.main_rows, origin, width)
+    lines = (*stuck_lines(summary), *table, *state_lines(summary, width), *conclusion_lines(summary))
     return [line.text for line in lines]
 
 

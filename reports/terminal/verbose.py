@@ -129,9 +129,9 @@ def finding_lines(record: "RunRecord") -> Iterator[Line]:
 def key_event_lines(record: "RunRecord", width: int) -> Iterator[Line]:
     """Yield the table of key events, and the conclusions."""
     if record.story is not None:
-        from .event_table import conclusion_lines, state_lines, table_lines
+        from .event_table import conclusion_lines, state_lines, stuck_lines, table_lines
 
-        yield from (Line(""), Line("Key events:", "strong"))
+        yield from (Line(""), *stuck_lines(record.story), Line("Key events:", "strong"))
         yield from table_lines(record.story.rows, record.started_at, width)
         yield from state_lines(record.story, width)
         yield from conclusion_lines(record.story)

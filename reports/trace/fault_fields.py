@@ -9,12 +9,13 @@ from ..events.schema import Field
 from ..formatting.fault_spans import fault_label
 from ..terminal.event_table import milliseconds
 
-MAX_LISTED: Final = 4
+MAX_LISTED: Final = 8
 
 
 def faults_field(effects: Iterable[Effect], origin: int, label: str = "Required faults") -> Field:
     """Return a field such as `Required faults: partition at 72.0 ms, kill at 130.5 ms`, listing the last faults."""
     in_order = sorted(effects, key=lambda effect: effect.started or 0)
     names = [f"{fault_label(effect)} at {milliseconds((effect.started or 0) - origin)} ms" for effect in in_order]
-    earlier = [f"{len(names) - MAX_LISTED} earlier"] if len(names) > MAX_LISTED else []
-    return Field(label, ", ".join([*earlier, *names[-MAX_LISTED:]]) or "none")
+    if len(names) > MAX_LISTED:
+        return Field(label, f"{len(names)} in total, ending with {', '.join(names[-MAX_LISTED // 2 :])}")
+    return Field(label, ", ".join(names) or "none")

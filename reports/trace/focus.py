@@ -46,6 +46,8 @@ class Focus:
     stalled_since: int | None = None
     last_success: int = 0
     """In a stall, when an operation on the same key last succeeded. The system may have been stuck since then."""
+    first_violation: int | None = None
+    """When an invariant first broke. That can be long before a client notices."""
     blocking_faults: frozenset[int] = frozenset()
     """The ids of the faults that had an effect, and can drop or hold a message."""
 
@@ -57,7 +59,8 @@ class Focus:
 def focus_of(run: CheckedRun) -> Focus:
     """Return the focus of a run, which must have failed."""
     blocking = frozenset(effect.unit for effect in run.record.effects if effect.count and effect.family in _BLOCKING)
-    return replace(_of_failure(run), blocking_faults=blocking)
+    first_violation = min((finding.time for finding in run.record.findings), default=None)
+    return replace(_of_failure(run), first_violation=first_violation, blocking_faults=blocking)
 
 
 def expected_writes(run: CheckedRun) -> tuple[Operation, ...]:

@@ -27,6 +27,7 @@ from ..events.schema import (
     AFTER_SYNC,
     COMPLETES,
     FORMAT,
+    PENDING_TIMERS,
     UNCAUGHT,
     Change,
     Event,
@@ -296,6 +297,8 @@ def _details(step: Step) -> dict[str, str]:
         "sync covers": _file_names(step.syncs),
         "sync not finished": _file_names([file for file in step.files if file.syncing]),
     }
+    if step.timers is not None:
+        details[PENDING_TIMERS] = ", ".join(step.timers) or "none"
     return {label: value for label, value in details.items() if value}
 
 

@@ -32,6 +32,11 @@ class Index:
         events = self._at[node]
         return events[bisect_left(events, first, key=_id) : bisect_right(events, last, key=_id)]
 
+    def is_complete(self, first: int, last: int) -> bool:
+        """Return whether the trace has every event with an id from `first` to `last`."""
+        events = self.trace.events
+        return bisect_right(events, last, key=_id) - bisect_left(events, first, key=_id) > last - first
+
     def handler_before(self, event: Event) -> Event | None:
         """Return the last event that the same node handled before this one."""
         return next((other for other in reversed(self.at(event.node, 0, event.id - 1)) if other.kind in HANDLED), None)

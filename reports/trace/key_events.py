@@ -39,7 +39,7 @@ from ..formatting.operation_values import written
 from ..model.record import Crash
 from .focus import Focus
 from .index import Index, has_content
-from .liveness_events import stall_events
+from .liveness_events import stall_events, suspected_servers
 
 RECENT_COUNT: Final = 3
 """The number of recent events to select per category, such as the writers of the key on one server."""
@@ -92,8 +92,10 @@ class _Selection:
 
         # The operations, violations and exceptions behind the failure.
         stall_start = self._stall_start()
+        suspects = set(self._index.servers)
         if stall_start is not None:
-            self._select_stall(stall_start)
+            suspects = suspected_servers(self._index, stall_start, self._failure, focus.keys)
+            self._select_stall(stall_start, suspects)
         elif focus.culprit is not None:
             self._handler = self._select_operation(focus.culprit, ESSENTIAL)
         # The contradicted operation comes first, and is essential.
@@ -114,17 +116,19 @@ class _Selection:
         for server in self._index.servers:
             rank = IMPORTANT if server in involved else RELEVANT
             self._select_writers(server, rank if stall_start is None else CONTEXT)
-            if server in involved or focus.stalled_since is not None:
+            if server in (involved if stall_start is None else suspects):
                 self._select_last_changes(server)
                 self._select_disk_losses(server)
 
         # Replication, elections and faults.
         for operation in (*focus.conflicting, *focus.expected_writes):
             self._select_carriers(operation)
-        self._select_leader_changes(involved)
+        self._select_leader_changes(involved & suspects)
         self._select_rival_elections()
         for path in self._shard_paths:
             self._select_handoffs(path)
+        if stall_start is not None:
+            self._promote_other_functions()
         self._select_faults(involved)
 
         trace = with_key_reasons(self._index.trace, self._reasons)
@@ -241,13 +245,26 @@ class _Selection:
             return self._index.invocations[culprit.index]
         return next((event for event in self._events if event.time >= since), self._failure)
 
-    def _select_stall(self, start: Event) -> None:
-        for events, rank, reason in stall_events(self._index, start, self._failure):
+    def _select_stall(self, start: Event, suspects: set[str]) -> None:
+        for events, rank, reason in stall_events(self._index, start, self._failure, suspects):
             self._add(events, rank, reason)
         requests = [] if start.operation is None else self._index.requests(start.operation)
         for server in dict.fromkeys(request.node for request in requests):
             self._select_ignored_messages(server)
         self._handler = next((event for event in reversed(requests) if event.code and event.id <= self._last_id), None)
+
+    def _promote_other_functions(self) -> None:
+        """Promote the last relevant state changes that ran a function which no better-ranked event shows."""
+        ranked = [(self._index.by_id[id], key) for id, key in sorted(self._reasons.items(), reverse=True)]
+        shown = {call.function for event, key in ranked if key.rank <= IMPORTANT for call in event.code}
+        promoted = []
+        for event, key in ranked:
+            functions = {call.function for call in event.code}
+            if key.rank == RELEVANT and event.changes and not functions <= shown:
+                promoted.append((event, key.reason))
+                shown |= functions
+        for event, reason in promoted[:RECENT_COUNT]:
+            self._add([event], IMPORTANT, reason)
 
     def _select_violations(self) -> None:
         """Select the failure and the first broken invariant, the handlers before them, and the handlers' causes."""
@@ -258,7 +275,7 @@ class _Selection:
         for violation in main_violations:
             handler = index.handler_before(violation)
             rank = IMPORTANT if violation is self._failure else RELEVANT
-            self._add([violation, handler], rank - 1, "violation, or the handler before it")
+            self._add([violation, handler], ESSENTIAL, "violation, or the handler before it")
             if handler is None:
                 continue
             self._violator = self._violator or handler
@@ -266,7 +283,8 @@ class _Selection:
                 self._handler = handler
                 self._select_ignored_messages(handler.node)
             causes = (cause for cause in index.causes(handler) if cause.message is None or has_content(cause))
-            self._add(islice(causes, RECENT_COUNT), rank, "led to the violation")
+            self._add(islice(causes, 1), ESSENTIAL, "led to the violation")
+            self._add(islice(causes, RECENT_COUNT - 1), rank, "led to the violation")
 
             # Each server's last earlier change of a variable that the handler changed.
             fields = {change.variable for change in handler.changes}

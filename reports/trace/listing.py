@@ -1,21 +1,17 @@
-"""The events that `splitbrain explain` prints: one changed field per line, with locations and source excerpts.
+"""The events that `splitbrain explain` prints: one changed field per line, and then the source that they ran."""
 
-`look_at` has the events whose code to read first. A `Call` is one path through a function: the lines that an event
-executed there.
-"""
-
-from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from textwrap import dedent, wrap
+from textwrap import wrap
 from typing import Final
 
 from msgspec.structs import replace
 
+from ..events.applied_commands import applying_line
 from ..events.effects import file_text, ordered_changes
 from ..events.row_context import RowContext
 from ..events.rows import MAX_PAYLOAD_CHARS, cells_of, change_text, field_texts, message_text
-from ..events.schema import Call, Change, Event, FinalState, Json, Location, Trace
+from ..events.schema import Change, Event, FinalState, Json, Location, Trace
 from ..events.state import field_changes, state_after
 from ..events.values import has_key, path_text, text
 from ..formatting.text import pluralize, printable, truncate_text
@@ -23,15 +19,15 @@ from ..model.trace_summary import TableRow
 from ..terminal.event_table import Columns, milliseconds
 from ..terminal.line import Line
 from .index import Index
+from .liveness_events import repetitions
+from .source_listing import source_lines
+from .table_rows import main_events
 
 MAX_LINES: Final = 6
 """The number of an event's changes, file calls or messages that are shown in a long listing."""
 
 FEW_EVENTS: Final = 3
 """Up to this many events are shown with all their changes, and with the source of every function."""
-
-MAX_CALLEES: Final = 4
-"""The number of callees whose source is shown per event. Up to the same number of others are listed by name."""
 
 MAX_VARIABLES: Final = 16
 MAX_VALUE_CHARS: Final = 120
@@ -60,36 +56,53 @@ class Filter:
         return not self.keys or has_key(_contents(event), self.keys)
 
 
-def listing(trace: Trace, event_filter: Filter, width: int) -> Iterator[Line]:
-    """Yield the matching events, the source of the `look_at` events, and the final state in a liveness failure."""
+def listing(trace: Trace, event_filter: Filter, width: int, *, is_verbose: bool = False) -> Iterator[Line]:
+    """Yield the events of the table's main rows, and the source that they ran.
+
+    A filter, or `is_verbose`, also considers the other key events, and adds the final state of a liveness failure.
+    """
+    context = RowContext.of(trace)
+    main = {event.id for event in main_events(trace, context)}
+    is_default = event_filter == Filter() and not is_verbose
     matching = [event for event in trace.events if event_filter.matches(event, trace.origin)]
-    events = [event for event in matching if event_filter.all or event.key is not None or event.nearby]
-    more = f" (use --all for {len(matching) - len(events):,} more)" if len(matching) > len(events) else ""
+    related = [event for event in matching if event_filter.all or event.key is not None or event.nearby]
+    events = [event for event in related if event.id in main] if is_default else related
+
+    more = _more_events(len(events), len(related), len(matching))
     yield Line(f"Showing {len(events):,} of {pluralize(trace.total, 'event')}{more}:", "strong")
     if not matching and (event_filter.since or event_filter.until):
         yield Line("Times without a unit are seconds. For the times in the table, add ms, as in --since 120ms.", "dim")
     if event_filter.all and len(trace.events) < trace.total:
         yield Line(f"The trace is complete only in {_window_times(trace)}.", "dim")
-    printer = _Printer(trace, width, is_complete=event_filter.all or len(events) <= FEW_EVENTS)
+    are_few = len(events) <= FEW_EVENTS
+    printer = _Printer(trace, context, width, is_complete=event_filter.all or are_few)
     yield from printer.events(events)
-    for event in events:
-        if len(events) <= FEW_EVENTS or event.id in trace.conclusions.look_at:
-            yield from printer.source(event)
+    with_source = [event for event in events if are_few or event.key is not None]
+    yield from source_lines(trace, with_source, width, is_complete=are_few)
+    if is_default:
+        return
     state = state_after(trace, trace.failure or 0) if trace.final_states else {}
     for final in trace.final_states:
         if not event_filter.nodes or final.node in event_filter.nodes:
             yield from printer.final_state(final, state.get(final.node, {}).get("memory"))
 
 
+def _more_events(shown: int, related: int, matching: int) -> str:
+    options = []
+    if related > shown:
+        options.append(f"-v for {related - shown:,} related")
+    if matching > related:
+        options.append(f"--all for {matching - shown:,} more")
+    return f" (use {', or '.join(options)})" if options else ""
+
+
 class _Printer:
-    def __init__(self, trace: Trace, width: int, *, is_complete: bool) -> None:
+    def __init__(self, trace: Trace, context: RowContext, width: int, *, is_complete: bool) -> None:
         self._trace = trace
         self._width = width
-        self._is_complete = is_complete  # Whether to show all changes and callees, instead of the first few.
+        self._is_complete = is_complete  # Whether to show all changes, instead of the first few.
         self._index = Index(trace)
-        self._frequency = Counter(call for event in trace.events for call in event.code)  # Executions per path.
-        self._runs = Counter(call.function for event in trace.events for call in event.code)  # Per function.
-        self._printed: set[Call] = set()
+        self._repetitions = repetitions(self._index, context)
 
     def events(self, events: Sequence[Event]) -> Iterator[Line]:
         rows = list(map(self._row, events))
@@ -99,27 +112,6 @@ class _Printer:
         for event, row in zip(events, rows, strict=True):
             yield from columns.lines(row)
             yield from self._wrapped(self._details(event))
-
-    def source(self, event: Event) -> Iterator[Line]:
-        """Yield the source of the handler, and of the callees that are rarest in the trace or took the rarest paths."""
-        rarest = self._rarest_first([call for call in event.code[1:] if call not in self._printed])
-        omitted = [] if self._is_complete else rarest[MAX_CALLEES:]
-        for call in event.code:
-            function = self._trace.functions[call.function]
-            if call in self._printed or not function.source or call in omitted:
-                continue
-            self._printed.add(call)
-            yield Line("")
-            yield Line(self._function(call), "strong")
-            time = milliseconds(event.time - self._trace.origin)
-            yield Line(f"  * executed by {event.executed_by or event.node} at {time} ms", "dim")
-            yield from self._excerpt(call)
-        if omitted:
-            time = f"{milliseconds(event.time - self._trace.origin)}ms"
-            yield from (Line(""), Line(f"Also executed (for the source, pass --since {time} --until {time}):", "dim"))
-            yield from (Line(f"  {self._function(call)}", "dim") for call in omitted[:MAX_CALLEES])
-            if more := len(omitted[MAX_CALLEES:]):
-                yield Line(f"  … {pluralize(more, 'more function')}", "dim")
 
     def final_state(self, final: FinalState, memory: Json) -> Iterator[Line]:
         yield Line("")
@@ -135,38 +127,24 @@ class _Printer:
         lines = [self._labelled("state", f"{path_text(field.path)} = {text(field.after)}") for field in in_order]
         yield from self._wrapped(self._truncated(lines, MAX_VARIABLES))
 
-    def _excerpt(self, call: Call) -> Iterator[Line]:
-        """Yield the function's first line and the lines near the executed ones, with an ellipsis for each gap."""
-        function = self._trace.functions[call.function]
-        shown = {function.first_line, *(number for ran in call.lines for number in range(ran - 2, ran + 3))}
-        for number, line in enumerate(dedent("\n".join(function.source)).split("\n"), function.first_line):
-            if number in shown:
-                has_run = number in call.lines
-                numbered = f"  {'*' if has_run else ' '} {number:4}  {line.expandtabs(4)}".rstrip()
-                yield Line(truncate_text(numbered, self._width), "plain" if has_run else "dim")
-            elif number - 1 in shown:
-                yield Line(f"{_INDENT} …", "dim")
-
     def _row(self, event: Event) -> TableRow:
         """Return a row with every field of the message. The effects follow on separate lines."""
         message = event.sends[0].message if event.kind == "send" and event.sends else event.message
         fields = tuple(field_texts(message)) if message else ()
-        cells = replace(cells_of(event, RowContext()), fields=fields, required_fields=len(fields), effects=())
-        cells = replace(cells, payload="", note=f"{cells.payload} {cells.note}".strip())  # A note is never truncated.
+        cells = cells_of(event, RowContext(keys=self._trace.keys, functions=self._trace.functions))
+        # Unlike a payload, a note is never truncated.
+        note = " ".join(filter(None, (cells.payload, cells.note, self._repetitions.get(event.id))))
+        cells = replace(cells, fields=fields, required_fields=len(fields), payload="", note=note, effects=(), code="")
         return TableRow(time=event.time, cells=cells, is_failure=event.id == self._trace.failure)
-
-    def _rarest_first(self, calls: Sequence[Call]) -> list[Call]:
-        """Interleave the rarest paths through a function with the most rarely called functions."""
-        by_path = sorted(calls, key=lambda call: (self._frequency[call], -len(call.lines)))
-        by_function = sorted(calls, key=lambda call: (self._runs[call.function], call.depth))
-        return list(dict.fromkeys(call for pair in zip(by_path, by_function, strict=True) for call in pair))
 
     def _details(self, event: Event) -> Iterator[Line]:
         if event.message is not None and len(event.message.data) > MAX_PAYLOAD_CHARS:  # The row has only its start.
             parts = wrap(printable(event.message.data), self._width - len(self._labelled("data", ".").text))
             yield from self._truncated([self._labelled("data", part) for part in parts])
         if event.code:
-            yield self._labelled("code", self._function(event.code[0]))
+            yield self._labelled("code", self._function(Location(event.code[0].function, event.code[0].entry)))
+        if applied := applying_line(event, self._trace.functions, self._trace.keys):
+            yield self._labelled("calls", self._function(applied))
         if event.previous_role is not None and event.kind not in ("role", "kill"):
             yield self._labelled("role", f"{event.previous_role or 'none'} → {event.role or 'none'}")
         # Disk changes would only repeat the event's file calls.
@@ -208,9 +186,9 @@ class _Printer:
             parts = wrap(line.text, self._width, subsequent_indent=_INDENT + " " * 10, break_on_hyphens=False)
             yield from (Line(part, line.tone) for part in parts)
 
-    def _function(self, call: Call) -> str:
-        function = self._trace.functions[call.function]
-        return f"{function.file}:{call.entry or function.first_line} {function.name}"
+    def _function(self, location: Location) -> str:
+        function = self._trace.functions[location.function]
+        return f"{function.file}:{location.line or function.first_line} {function.name}"
 
     def _truncated(self, lines: list[Line], limit: int = MAX_LINES) -> list[Line]:
         if self._is_complete or len(lines) <= limit + 1:  # The note takes a line itself.

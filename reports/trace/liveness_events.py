@@ -12,10 +12,15 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
+from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+
+from ..events.applied_commands import applying_line
 from ..events.row_context import RowContext
-from ..events.schema import ESSENTIAL, IMPORTANT, RELEVANT, Event
+from ..events.schema import ESSENTIAL, IMPORTANT, PENDING_TIMERS, RELEVANT, Event
 from ..events.state import field_changes
+from ..events.values import has_key
 from .index import Index, has_content
+from .stalled_nodes import STOPPED, status_after
 
 MAX_PER_RULE: Final = 4
 MIN_REPETITIONS: Final = 3  # From this count on, an event or a change is considered recurring.
@@ -30,30 +35,65 @@ class Choice(NamedTuple):
     reason: str
 
 
-def repetition_key(event: Event) -> Hashable:
-    """Return a key that is equal for events on the same link, with the same message type and executed lines."""
-    return event.sender, event.node, _behavior(event)
+def repetitions(index: Index, context: RowContext) -> dict[int, str]:
+    """Return a count such as `×20` for the id of each key event that recurs during the stall.
+
+    A client's messages and timers count per operation, so that three operations do not look like two retries.
+    """
+    first, last = index.trace.stall_start, index.trace.failure
+    if first is None or last is None:
+        return {}
+
+    def operation_of(event: Event) -> int | None:
+        if event.sender in context.clients and event.cause is not None:  # The operation may end before it arrives.
+            return context.open_operations.get((event.cause, event.sender))
+        return context.open_operations.get((event.id, event.sender if event.sender in context.clients else event.node))
+
+    repeatable = (event for event in index.trace.events if event.kind in ("deliver", "drop", "timer"))
+    keys = {
+        event.id: (operation_of(event), _repetition_key(event), frozenset(change.variable for change in event.changes))
+        for event in repeatable
+        if first <= event.id <= last
+    }
+    counts = Counter(keys.values())
+    suffix = "" if index.is_complete(first, last) else "+"  # With gaps, the counts are lower bounds.
+    return {id: f"×{counts[key]}{suffix}" for id, key in keys.items() if index.by_id[id].key and counts[key] > 1}
 
 
-def stall_events(index: Index, start: Event, failure: Event) -> Iterator[Choice]:
+def suspected_servers(index: Index, start: Event, failure: Event, keys: Sequence[str]) -> set[str]:
+    """Return the servers of the groups that the stuck operation was sent to, and of the groups without a leader.
+
+    The elections and heartbeats inside other groups are background traffic.
+    """
+    groups = {node.name: node.group for node in index.trace.nodes if node.kind == "server"}
+    requests = [] if start.operation is None else index.requests(start.operation)
+    with_key = [request for request in requests if has_key(request.message, keys)]
+    addressed = {groups.get(request.node) for request in with_key or requests}
+    with_leader = {
+        groups[server] for server in groups if status_after(index.at(server, 0, failure.id)) in PRIMARY_ROLES
+    }
+    suspects = {server for server, group in groups.items() if group in addressed or group not in with_leader}
+    return suspects or set(groups)
+
+
+def stall_events(index: Index, start: Event, failure: Event, suspects: set[str]) -> Iterator[Choice]:
     """Yield the key events of a stall. `start` is the invocation of the stuck operation, if there is one."""
     stall = [event for event in index.trace.events if start.id <= event.id < failure.id] + [failure]
     requests: list[Event] = []
-    responses: list[Event] = []
+    at_client: list[Event] = []
     if start.kind == "invoke" and start.operation is not None:
         yield Choice([start], ESSENTIAL, "first operation that was not served")
-        requests = [event for event in index.requests(start.operation) if event.id <= failure.id]
         at_client = [event for event in index.during(start.operation) if event.id <= failure.id]
-        responses = list(filter(has_content, at_client))
-        timers = [event for event in at_client if event.kind == "timer" and event.code]
-        yield Choice(timers[-1:], RELEVANT, "last timer of the waiting client")
+        yield from _client_events(at_client)
+        requests = [event for event in index.requests(start.operation) if event.id <= failure.id]
+    last_requests = _last_of_each_type(requests)
     if not any(request.kind == "deliver" for request in requests):  # Its retries may be outside the recorded windows.
         at_servers = (event for event in stall if event.node in index.servers and has_content(event))
-        requests += (event for event in at_servers if event.sender not in index.servers)
-    requests.sort(key=lambda event: event.id)
-    last_requests = _last_of_each_type(requests)
+        from_clients = [event for event in at_servers if event.sender not in index.servers]
+        others = [event for event in from_clients if event.kind == "deliver" or not requests]
+        last_requests += _last_of_each_type(others)
+        requests = sorted([*requests, *others], key=lambda event: event.id)
     yield Choice(last_requests, ESSENTIAL, "last request of a waiting client")
-    yield Choice(_last_of_each_type(responses), ESSENTIAL, "last response to the waiting client")
     other_requests = _distinct(requests)[-MAX_PER_RULE:]
     yield Choice(other_requests, IMPORTANT, "request of a waiting client")
 
@@ -65,10 +105,30 @@ def stall_events(index: Index, start: Event, failure: Event) -> Iterator[Choice]
 
     deliveries = [event for event in (*last_requests, *other_requests, *progress) if event.kind == "deliver"]
     contacted = {event.node for event in deliveries}.intersection(index.servers) or set(index.servers)
-    yield from _server_events(index, start, stall, contacted)
+    demotion = 2 if _has_stopped_retrying(at_client) else 0
+    for events, rank, reason in _server_events(index, start, stall, contacted & suspects or suspects, suspects):
+        yield Choice(events, rank + demotion, reason)
 
 
-def _server_events(index: Index, start: Event, stall: Sequence[Event], contacted: set[str]) -> Iterator[Choice]:
+def _has_stopped_retrying(at_client: Sequence[Event]) -> bool:
+    """Return whether the client had a timer, but then waited without one. That stalls even with healthy servers."""
+    has_timers = [event.details[PENDING_TIMERS] != "none" for event in at_client if PENDING_TIMERS in event.details]
+    return any(has_timers) and not has_timers[-1]
+
+
+def _client_events(events: Sequence[Event]) -> Iterator[Choice]:
+    """Select from the events of the waiting client."""
+    timers = {event.text: event for event in events if event.kind == "timer" and event.code}
+    yield Choice([*timers.values()][-2:], ESSENTIAL, "last timer of the waiting client")
+    responses = list(filter(has_content, events))
+    yield Choice(_last_of_each_type(responses), ESSENTIAL, "last response to the waiting client")
+    effective = [event for event in responses if event.changes]
+    yield Choice(_distinct(effective)[-2:], IMPORTANT, "changed the client's state")
+
+
+def _server_events(
+    index: Index, start: Event, stall: Sequence[Event], contacted: set[str], suspects: set[str]
+) -> Iterator[Choice]:
     """Select what the contacted servers and their peers did. The last event of `stall` is the failure."""
     failure = stall[-1]
     repeated = _repeated(stall, contacted, index.servers)
@@ -82,15 +142,42 @@ def _server_events(index: Index, start: Event, stall: Sequence[Event], contacted
             [drop, *islice(index.causes(drop), 1)], IMPORTANT, "last dropped message of its type, or its cause"
         )
 
-    # The last state changes of the contacted servers, and of the peers in those repeating messages.
+    yield Choice(_distinct(_idle_server_events(index, suspects, stall)), IMPORTANT, "last event of an idle server")
+
     peers = {node for event in messages for node in (event.sender, event.node)}
+    involved = [*sorted(contacted), *sorted((peers - contacted) & suspects)]
+    yield from _last_state_changes(index, start, failure, involved)
+
+
+def _last_state_changes(index: Index, start: Event, failure: Event, involved: Sequence[str]) -> Iterator[Choice]:
+    """Select the last changes of the involved servers. Of the others, select only changes outside of nested nodes."""
     context = RowContext.of(index.trace)
-    involved = [*sorted(contacted), *sorted(peers - contacted)]
-    for position, server in enumerate(involved):
+    shown: set[Hashable] = set()  # Replicas often make the same change, which needs only one row.
+    for server in dict.fromkeys([*involved, *index.servers]):
         changes = _state_changes(index.at(server, 0, failure.id), start, context)
-        rank = ESSENTIAL if position <= MAX_PER_RULE else IMPORTANT
-        yield Choice(_last_change(changes), rank, "last state change of an involved server")
-        yield Choice(_distinct(changes)[-2:], RELEVANT, "state change of an involved server")
+        last = [event for event in changes if not all(change.is_in_subnode for change in event.changes)][-1:]
+        rank = IMPORTANT
+        if server in involved:
+            last += _last_change(changes)
+            rank = ESSENTIAL if len(shown) <= MAX_PER_RULE else IMPORTANT
+            yield Choice(_distinct(changes)[-2:], RELEVANT, "state change of an involved server")
+        for event in last:
+            kind = applying_line(event, context.functions, ()) or _behavior(event)
+            yield Choice([event], RELEVANT if kind in shown else rank, "last state change of a server")
+            shown.add(kind)
+
+
+def _idle_server_events(index: Index, servers: set[str], stall: Sequence[Event]) -> Iterator[Event]:
+    """Yield the last start and the last timer of each running server that is idle in the second half of the stall."""
+    halfway = (stall[0].time + stall[-1].time) // 2
+    for server in sorted(servers):
+        events = index.at(server, 0, stall[-1].id)
+        last = {event.kind: event for event in events}
+        is_stopped = status_after(events) in STOPPED.values()
+        late = (event for event in events if event.time >= halfway)
+        is_active = any(event.kind == "timer" or event.sender in index.servers for event in late)
+        if not is_stopped and not is_active:
+            yield from (event for event in last.values() if event.kind in ("start", "timer") and event.code)
 
 
 def _unrepaired_drops(index: Index, contacted: set[str], failure: Event) -> list[Event]:
@@ -140,13 +227,13 @@ def _repeated(stall: Sequence[Event], contacted: set[str], servers: Sequence[str
         is_timer = event.kind == "timer" and bool(event.code)
         if (is_peer_message or is_timer) and not contacted.isdisjoint((event.sender, event.node)):
             events.append(event)
-    counts = Counter(map(repetition_key, events))
+    counts = Counter(map(_repetition_key, events))
     halfway = (stall[0].time + stall[-1].time) // 2  # Skip repetitions that died out in the first half.
     late = (event for event in events if event.time >= halfway)
-    repeated = _distinct(event for event in late if counts[repetition_key(event)] >= MIN_REPETITIONS)
+    repeated = _distinct(event for event in late if counts[_repetition_key(event)] >= MIN_REPETITIONS)
 
     def order(event: Event) -> tuple[int, ...]:
-        return event.kind == "drop", bool(event.changes or event.sends), -counts[repetition_key(event)]
+        return event.kind == "drop", bool(event.changes or event.sends), -counts[_repetition_key(event)]
 
     return sorted(repeated, key=order)
 
@@ -176,6 +263,11 @@ def _last_of_each_type(events: Sequence[Event]) -> list[Event]:
 def _distinct(events: Iterable[Event]) -> list[Event]:
     """Return the last event with each behavior, in order."""
     return sorted({_behavior(event): event for event in events}.values(), key=lambda event: event.id)
+
+
+def _repetition_key(event: Event) -> Hashable:
+    """Return a key that is equal for events on the same link, with the same message type and executed lines."""
+    return event.sender, event.node, _behavior(event)
 
 
 def _behavior(event: Event) -> Hashable:

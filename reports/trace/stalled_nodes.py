@@ -22,7 +22,7 @@ from ..model.trace_summary import StalledNode
 MAX_NODES: Final = 6
 MAX_VARIABLES: Final = 8
 MAX_VALUE_CHARS: Final = 40
-_STOPPED: Final = {"kill": "down", "pause": "paused"}
+STOPPED: Final = {"kill": "down", "pause": "paused"}
 
 
 def stalled_nodes(trace: Trace, context: RowContext) -> Iterator[StalledNode]:
@@ -35,8 +35,8 @@ def stalled_nodes(trace: Trace, context: RowContext) -> Iterator[StalledNode]:
     state = state_after(trace, trace.failure)
     for node in _representatives(trace, events):
         own_events = [event for event in events if event.node == node.name]
-        status = _status(own_events)
-        if status in _STOPPED.values():
+        status = status_after(own_events)
+        if status in STOPPED.values():
             yield StalledNode(node.name, (status,))
             continue
         # The runner replaces a client whose operation times out, so take its state from before that.
@@ -51,6 +51,14 @@ def stalled_nodes(trace: Trace, context: RowContext) -> Iterator[StalledNode]:
             yield StalledNode(node.name, tuple(filter(None, facts)))
 
 
+def status_after(events: Sequence[Event]) -> str:
+    """Return `down`, `paused` or the role of a node after its events."""
+    lifecycle = [event.kind for event in events if event.kind in ("start", "kill", "pause", "resume")]
+    if lifecycle and lifecycle[-1] in STOPPED:
+        return STOPPED[lifecycle[-1]]
+    return next((event.role for event in reversed(events) if event.previous_role is not None), "")
+
+
 def _representatives(trace: Trace, events: Sequence[Event]) -> list[Node]:
     """Choose up to `MAX_NODES` of the servers and the involved clients.
 
@@ -61,20 +69,12 @@ def _representatives(trace: Trace, events: Sequence[Event]) -> list[Node]:
     represented: set[tuple[str, str, str]] = set()
     sort_keys: dict[Node, tuple[bool, ...]] = {}
     for node in sorted(candidates, key=lambda node: node.name not in involved):
-        status = _status([event for event in events if event.node == node.name])
+        status = status_after([event for event in events if event.node == node.name])
         is_central = node.kind == "client" or status in PRIMARY_ROLES
         sort_keys[node] = (node.kind, node.group, status) in represented, not is_central, node.name not in involved
         represented.add((node.kind, node.group, status))
     chosen = sorted(candidates, key=sort_keys.__getitem__)[:MAX_NODES]
     return [node for node in candidates if node in chosen]
-
-
-def _status(events: Sequence[Event]) -> str:
-    """Return `down`, `paused` or the role of a node after its events."""
-    lifecycle = [event.kind for event in events if event.kind in ("start", "kill", "pause", "resume")]
-    if lifecycle and lifecycle[-1] in _STOPPED:
-        return _STOPPED[lifecycle[-1]]
-    return next((event.role for event in reversed(events) if event.previous_role is not None), "")
 
 
 def _variables(memory: Json, events: Sequence[Event], trace: Trace) -> list[str]:

@@ -101,6 +101,8 @@ class Step(Struct, frozen=True):
     """The exceptions that arose in the system's own code, caught or not, each with its line."""
     uncaught: str = ""
     """The first of them that ended a task or a callback, with the name of the function that it ended."""
+    timers: tuple[str, ...] | None = None
+    """The pending timers after the handler of a client node, if its operation is still open."""
 
 
 class State(Struct, frozen=True):

@@ -19,6 +19,7 @@ from ..events.values import path_text, text
 from ..formatting.text import truncate_text
 from ..model import trace_summary as stored
 from .stalled_nodes import stalled_nodes
+from .stuck_operation import stuck_operation
 from .table_rows import table_rows
 
 MAX_STEPS: Final = 24
@@ -49,6 +50,7 @@ def summarize_trace(trace: Trace, types: Mapping[str, str] = NODE_EVENTS, max_ev
         states=_final_states(trace),
         table=table_rows(trace, context),
         stalled_nodes=tuple(stalled_nodes(trace, context)),
+        stuck_operation=tuple(stuck_operation(trace)),
     )
 
 

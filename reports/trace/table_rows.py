@@ -1,4 +1,4 @@
-"""Turns a trace's key events into the rows of the terminal's table.
+"""Turns a trace's key events into rows. The terminal's table, `explain` and the viewer all open with the main rows.
 
 1. Simultaneous events that look alike share a row. For example, a broadcast may become one row for `n1 → n2,n3`.
 2. The best-ranked rows are the *main* rows, which are always shown. The next ones are *minor*, and need `-v`.
@@ -8,7 +8,6 @@ Ranks run from ESSENTIAL (0) through IMPORTANT and RELEVANT to CONTEXT (3). A *s
 `context.has_state` says whether state changes were recorded, which they are not for external programs.
 """
 
-from collections import Counter
 from collections.abc import Hashable, Sequence
 from typing import Final
 
@@ -19,7 +18,8 @@ from ..events.row_context import RowContext
 from ..events.rows import Cells, cells_of
 from ..events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Event, Trace
 from ..model.trace_summary import MAX_MAIN_ROWS, TableRow
-from .liveness_events import repetition_key
+from .index import Index
+from .liveness_events import repetitions
 
 MIN_ROWS: Final = 8
 """A shorter table is filled up with less important events."""
@@ -36,13 +36,7 @@ Group = list[Event]
 
 def table_rows(trace: Trace, context: RowContext) -> tuple[TableRow, ...]:
     cells = _cells(trace, context)
-    groups: dict[Hashable, Group] = {}
-    for event in trace.key_events:
-        is_mergeable = event.kind in ("drop", "hold", "deliver", "kill", "start", "pause", "resume")
-        # Rows may be merged even if their nodes (`place`) and message fields differ.
-        merge_key = event.time, event.sender, replace(cells[event.id], place="", fields=())
-        groups.setdefault(merge_key if is_mergeable and event.id != trace.failure else event.id, []).append(event)
-    best_first = sorted(groups.values(), key=lambda group: (_rank(group, trace), -group[0].id))
+    best_first = _ranked_groups(trace, cells)
     main = _main_groups(best_first, trace, context)
     minor = [group for group in best_first[:MAX_VERBOSE_ROWS] if group not in main]
     return tuple(
@@ -57,21 +51,29 @@ def table_rows(trace: Trace, context: RowContext) -> tuple[TableRow, ...]:
     )
 
 
+def main_events(trace: Trace, context: RowContext) -> list[Event]:
+    """Return the events of the main rows, in trace order."""
+    groups = _main_groups(_ranked_groups(trace, _cells(trace, context)), trace, context)
+    return sorted((event for group in groups for event in group), key=lambda event: event.id)
+
+
 def _cells(trace: Trace, context: RowContext) -> dict[int, Cells]:
     """Return the cells of each key event. During a stall, they also say how often the event was repeated."""
     cells = {event.id: cells_of(event, context) for event in trace.key_events}
-    if trace.stall_start is None or trace.failure is None:
-        return cells
-    stall = [event for event in trace.events if trace.stall_start <= event.id <= trace.failure]
-    # If the range has fewer events than ids, the trace omits some, and the counts are lower bounds.
-    has_gaps = len(stall) <= trace.failure - trace.stall_start
-    repeatable = [event for event in stall if event.kind in ("deliver", "drop", "timer")]
-    counts = Counter(map(repetition_key, repeatable))
-    for event in repeatable:
-        if event.key is not None and (count := counts[repetition_key(event)]) > 1:
-            note = f"{cells[event.id].note} ×{count}{'+' if has_gaps else ''}"
-            cells[event.id] = replace(cells[event.id], note=note.strip())
+    for id, count in repetitions(Index(trace), context).items():
+        cells[id] = replace(cells[id], note=f"{cells[id].note} {count}".strip())
     return cells
+
+
+def _ranked_groups(trace: Trace, cells: dict[int, Cells]) -> list[Group]:
+    """Group the key events by row. The best rank comes first, and within a rank the latest row."""
+    groups: dict[Hashable, Group] = {}
+    for event in trace.key_events:
+        is_mergeable = event.kind in ("drop", "hold", "deliver", "kill", "start", "pause", "resume")
+        # Rows may be merged even if their nodes (`place`) and message fields differ.
+        merge_key = event.time, event.sender, replace(cells[event.id], place="", fields=())
+        groups.setdefault(merge_key if is_mergeable and event.id != trace.failure else event.id, []).append(event)
+    return sorted(groups.values(), key=lambda group: (_rank(group, trace), -group[0].id))
 
 
 def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext) -> list[Group]:

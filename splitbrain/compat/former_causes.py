@@ -1,7 +1,7 @@
 """Translates a failure description (`cause`) to earlier wordings, so that `known` entries in campaign files still
 match.
 
-If you reword the message of a bundled invariant, add a line to `SINCE_0_7`.
+If you reword the message of a bundled invariant, add a line to `SINCE_0_9`.
 """
 
 import re
@@ -11,6 +11,18 @@ from typing import Final
 _UNASKED: Final = ("which no client requested", "which nobody has asked for")
 
 _COMMANDS: Final = [(" … request …(?= but| which)", " ,"), (" … request …", ""), ("a no-op,?", "…")]
+
+_ONLY_REPLICA: Final = ("its earlier incarnation", "another replica")
+
+_SERVER_LIST: Final = re.compile(r"… and …(?= were unavailable| could reach each other|$)")
+MAX_LISTED_SERVERS: Final = 9
+
+SINCE_0_9: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
+    "one-owner": [("which nobody owns", "which owns")],
+    "one-value": [_ONLY_REPLICA],
+    "same-state": [_ONLY_REPLICA],
+}
+"""For each invariant, patterns of today's causes, each with its text in version 0.9."""
 
 VERDICTS_IN_0_7: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
     "liveness": [
@@ -170,7 +182,15 @@ BEFORE_0_6: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
 
 def former_causes(cause: str) -> Iterator[str]:
     """Yield the cause in each earlier wording, newest first. Unchanged wordings are yielded too."""
-    for table in (VERDICTS_IN_0_7, SINCE_0_7, SINCE_0_6, BEFORE_0_6):
+    yield from _reworded(cause)
+    if cause.startswith(("liveness:", "vacuous:")) and _SERVER_LIST.search(cause):
+        # Up to 0.9, a list of servers had `and` between all of its names.
+        for count in range(3, MAX_LISTED_SERVERS + 1):
+            yield from _reworded(_SERVER_LIST.sub(" and ".join("…" * count), cause))
+
+
+def _reworded(cause: str) -> Iterator[str]:
+    for table in (SINCE_0_9, VERDICTS_IN_0_7, SINCE_0_7, SINCE_0_6, BEFORE_0_6):
         for pattern, former in table.get(cause.partition(":")[0], ()):
             cause = re.sub(pattern, former, cause)
         yield cause

@@ -209,7 +209,7 @@ class OneValue:
             command = replica.chosen[slot]
             if commands.setdefault(slot, command) != command:
                 others = (name for name, upto in state.upto.items() if name != node_id and upto >= slot)
-                earlier = f"{next(others, 'another replica')} executed {command_in_words(commands[slot])}"
+                earlier = f"{next(others, _other_replica(replica))} executed {command_in_words(commands[slot])}"
                 return Broken(
                     f"in slot {slot}, {node_id} executes {command_in_words(command)}, but {earlier}", "commands-differ"
                 )
@@ -281,9 +281,8 @@ class SameState:
         if known == (store.data, store.replies):
             return state
         mismatch = difference(store, *known)
-        return Broken(
-            f"after slot {slot}, {node_id} and another replica have different states: {mismatch}", "states-differ"
-        )
+        other = _other_replica(node.replica)
+        return Broken(f"after slot {slot}, {node_id} and {other} have different states: {mismatch}", "states-differ")
 
 
 MONITORS: tuple[Monitor, ...] = (
@@ -294,6 +293,11 @@ MONITORS: tuple[Monitor, ...] = (
     ClearedLast(),
     SameState(),
 )
+
+
+def _other_replica(replica: PaxosReplica) -> str:
+    """Describe the replica that executed a slot first. Shrinking can leave a group with only one."""
+    return "another replica" if len(replica.peers) > 1 else "its earlier incarnation"
 
 
 def shown(ballot: Ballot) -> str:

@@ -72,7 +72,7 @@ class OneOwner:
         configuration = node.store.configuration
         for shard in sorted(now.serving):
             if configuration.owners[shard] != node.group:
-                owner = configuration.owners[shard]
+                owner = configuration.owners[shard] or "nobody"
                 return Broken(
                     f"{node.group} serves shard {shard}, which {owner} owns in {shown(configuration)}", "not-the-owner"
                 )

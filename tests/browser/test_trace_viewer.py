@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
+import msgspec
 import pytest
 from report_viewer import Viewer, report_viewer
 from samples.handmade import MS, record
@@ -23,7 +24,7 @@ from samples.traced_run import (
     traced_run,
 )
 
-from splitbrain.reports.events.schema import FinalState, Node, Ownership, Window
+from splitbrain.reports.events.schema import CONTEXT, FinalState, KeyEventReason, Node, Ownership, Window
 from splitbrain.reports.html.viewer.redaction import redacted
 
 pytestmark = pytest.mark.slow
@@ -254,6 +255,15 @@ def test_a_liveness_failure_opens_on_the_state_of_the_server_that_was_asked(blan
     blank.open(page_of(replace(traced_run(final_states=(FinalState("s2", True, ("retry",)),)), verdicts=[])))
     assert value(blank, "s2", "memory.ticks") == "200"
     assert "retry" in blank.find(".pending").inner_text()
+
+
+def test_related_events_are_hidden_at_first(blank: Viewer) -> None:
+    events = list(traced_run().trace.events)
+    events[100] = msgspec.structs.replace(events[100], key=KeyEventReason("test", CONTEXT))
+    blank.open(page_of(traced_run(events=tuple(events))))
+    assert blank.rows == KEY_EVENTS
+    blank.find("[data-level=related]").click()
+    assert blank.rows == sorted([*KEY_EVENTS, 100])
 
 
 def test_a_window_is_stated_and_starts_from_its_snapshot(blank: Viewer) -> None:

@@ -45,4 +45,5 @@ def test_both_keys_are_named_if_shrinking_changes_the_key() -> None:
     original = violation_in(MISSED_WRITES)
     sizes = Size(2, 1, 3), Size(9, 1, 3)
     assert shrinking_line(*sizes, original, original).text == "  Shrunk from 9 operations to 2"
+    assert shrinking_line(Size(2, 1, 1), Size(9, 1, 3), original, original).text.endswith("; 2 servers removed")
     assert shrinking_line(*sizes, replace(original, key="y"), original).text.endswith("original run failed on key x")

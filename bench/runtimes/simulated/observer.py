@@ -58,6 +58,7 @@ class Observation(msgspec.Struct, frozen=True, gc=False):
     output_lines: tuple[str, ...] = ()  # the source line of each output
     logged: tuple[str, ...] = ()
     code: TracedCode = TracedCode()
+    timers: tuple[str, ...] | None = None
 
 
 NOTHING: Final = Observation()
@@ -177,6 +178,7 @@ class ObservedSimulator(Simulator):
             if not self._is_mid_handler:
                 self._take_lines(host, position)
             super()._settle(host, event)
+        self._observe_client_timers(host, position)
         for report in self.reports:
             if isinstance(report, InvariantBroken):
                 self._positions.setdefault(("invariant", report.monitor), position + 1)  # just after this handler
@@ -236,6 +238,12 @@ class ObservedSimulator(Simulator):
             output_lines=so_far.output_lines + self._write_lines[host.name].take_outputs(len(host.outputs)),
             logged=so_far.logged + tuple(line.partition(" ")[2] for line in logged),  # without their times
         )
+
+    def _observe_client_timers(self, host: Host, position: int) -> None:
+        """Record a waiting client's timers now, because the runner replaces the client if its operation times out."""
+        is_waiting = host.is_client and host.open is not None
+        if is_waiting and self._programs is None and position in self.observations:
+            self.observations[position] = replace(self.observations[position], timers=tuple(host.timers))
 
     def _changes(self, host: Host, *, has_new_files: bool) -> tuple[Change, ...]:
         """Return the changes to memory and disk since the node's previous handler."""
@@ -356,6 +364,7 @@ def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]
                 uncaught=observation.code.uncaught,
                 files=observation.files,
                 logged=observation.logged,
+                timers=observation.timers,
             )
         )
     return tuple(steps)

@@ -12,6 +12,7 @@ from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import STOPS
 from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 
+from ...events.row_context import RowContext
 from ...events.rows import Row, rows_of
 from ...events.schema import Event, Trace
 from ...formatting.clients import client_names
@@ -21,6 +22,7 @@ from ...formatting.times import format_of
 from ...model.checked_run import CheckedRun
 from ...model.server_record import LogLine
 from ...trace.history_events import fault_text, response_text
+from ...trace.table_rows import main_events
 
 MAX_OPERATIONS: Final = 1_000
 MAX_UNRESOLVED: Final = 200
@@ -56,6 +58,7 @@ class RunData(msgspec.Struct, frozen=True, kw_only=True):
     trace: Trace
     """Without its events, which are in `rows`."""
     rows: list[tuple[Event, Row]]
+    main_events: list[int]  # The ids of the events in the terminal's table.
     span: tuple[int, int]
     origin: int  # The time that is shown as 0.
     time_labels: list[tuple[int, str]] | None
@@ -99,6 +102,7 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
     return RunData(
         trace=replace(trace, events=()),
         rows=rows_of(trace),
+        main_events=[event.id for event in main_events(trace, RowContext.of(trace))],
         span=(start, end),
         origin=clock.origin,
         time_labels=None if clock.is_in_seconds else [(time, clock.at(time)) for time in sorted(set(times))],

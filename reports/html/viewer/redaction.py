@@ -15,11 +15,13 @@ from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.fault import Effect
 
-from ...events.schema import Event, FileCall, KeyEventReason, Message, Send, Trace, Window
+from ...events.row_context import RowContext
+from ...events.schema import ESSENTIAL, Event, FileCall, KeyEventReason, Message, Send, Trace, Window
 from ...model.checked_run import CheckedRun
 from ...model.origin import CRASH, Origin
 from ...model.record import Crash, Finding, Liveness, RunRecord
 from ...model.server_record import ServerRecord
+from ...trace.table_rows import main_events
 
 S = TypeVar("S", bound=Struct)
 
@@ -33,10 +35,9 @@ SHARED_FIELDS: Final[dict[type, str]] = {
     Effect: "unit family started stopped targets count detail packets moot",
     Operation: "index process f key input output outcome call return_ invoked completed node",
     ServerRecord: "names asked roles unconfirmed",
-    Trace: "format nodes total origin failure keys ownership",
+    Trace: "format nodes total origin failure stall_start keys ownership",
     Window: "first last",
     Event: "id time kind node sender sent server cause operation fault targets role previous_role synced",
-    KeyEventReason: "rank",
     Send: "to receipts",
     Message: "size connection",
     FileCall: "call path new_path offset size lost interrupted",
@@ -116,18 +117,22 @@ def _counterexample(evidence: Evidence) -> Evidence:
 
 
 def _trace(trace: Trace, kinds_with_text: tuple[str, ...]) -> Trace:
-    events = tuple(_event(event, keeps_text=event.kind in kinds_with_text) for event in trace.events)
+    # The choice of rows depends on state and code, so make it before they are removed.
+    main = {event.id for event in main_events(trace, RowContext.of(trace))}
+    events = tuple(
+        _event(event, keeps_text=event.kind in kinds_with_text, is_key=event.id in main) for event in trace.events
+    )
     return _shared(trace, events=events, windows=tuple(map(_shared, trace.windows)))
 
 
-def _event(event: Event, *, keeps_text: bool) -> Event:
+def _event(event: Event, *, keeps_text: bool, is_key: bool) -> Event:
     return _shared(
         event,
         text=event.text if keeps_text or not event.text else REDACTED,
         message=event.message and _message(event.message),
         sends=tuple(_shared(send, message=_message(send.message)) for send in event.sends),
         files=tuple(map(_shared, event.files)),
-        key=event.key and _shared(event.key, reason=""),
+        key=KeyEventReason("", ESSENTIAL) if is_key else None,
         approximate_time=event.approximate_time,
     )
 

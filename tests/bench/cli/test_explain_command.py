@@ -118,7 +118,7 @@ def test_filters_narrow_the_events(ask: Ask, capsys: pytest.CaptureFixture[str])
     def rows(options: str) -> list[tuple[str, str]]:
         return re.findall(r"(?m)^[ >] +(\d+\.\d)  (.*)", printed(options))
 
-    assert (len(rows("")), len(rows("--all"))) == (len(trace.key_events), len(trace.events))
+    assert (len(rows("-v")), len(rows("--all"))) == (len(trace.key_events), len(trace.events))
     assert len(rows("--all --node c1")) == sum("c1" in (each.node, each.sender, *each.targets) for each in trace.events)
     assert {key for _, row in rows("--all --key y") for key in re.findall(r"key=(\w)", row)} == {"y"}
     time = f"{found['explanation']['events'][found['explanation']['look_at'][0] - 1]['t'] * 1000:.1f}"

@@ -1,18 +1,25 @@
 """The table of real failures: nothing is cut off, and the decisive rows are there."""
 
+import re
+
 import pytest
 from seed_search import first, seeds, seeds_and_workloads
 from stored_plans import ENTRIES, stored
-from traces import traced_run
+from traces import trace_of, traced_run
 
 from splitbrain import Test
 from splitbrain.bench.cli.demo import DEMO
 from splitbrain.bench.definition.catalogue import system
 from splitbrain.reports.formatting.operation_values import written
+from splitbrain.reports.html.viewer.data import run_data
+from splitbrain.reports.html.viewer.redaction import redacted
+from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.violation import violation_of
-from splitbrain.reports.terminal.event_table import table_lines
+from splitbrain.reports.terminal.event_table import milliseconds, summary_text, table_lines
+from splitbrain.reports.trace.listing import Filter, listing
 from splitbrain.systems.primary_backup.client import Client
 from splitbrain.systems.primary_backup.server import Refuse, Server
+from splitbrain.systems.primary_backup.store import Store
 
 pytestmark = pytest.mark.slow
 
@@ -40,6 +47,14 @@ def ignore(self, ctx, src, msg):
 def refuse(self, ctx, src, msg):
     if self.view.number <= msg.view:
         ctx.send(src, Refuse(self.view))
+
+
+def give_up(self, ctx):
+    """The body of a retry timer that does nothing."""
+
+
+def load_without_replies(self, transfer):
+    self.data = dict(transfer.data)
 
 
 def words(text):
@@ -105,3 +120,46 @@ def test_a_liveness_failure_does_not_warn_that_there_is_nothing_to_check(tmp_pat
     record = traced_run(NO_FAULTS, tmp_path).record
     assert "no operation ever succeeded" in record.liveness.notes
     assert not record.warnings
+
+
+def test_the_table_explain_and_the_viewer_open_with_the_same_events(tmp_path):
+    result = traced_run(DEMO, tmp_path)
+    trace = trace_of(result)
+    run = CheckedRun(result.record, result.history, result.verdicts, None, trace)
+    ids = run_data(run, trace, None).main_events
+    events = [event for event in trace.events if event.id in ids]
+    assert len(events) < len(trace.key_events)
+    assert {(event.time, event.kind) for event in events} == {
+        (row.time, row.kind) for row in run.record.story.main_rows
+    }
+    assert run_data(redacted(run), redacted(run).trace, None).main_events == ids
+
+    printed = "\n".join(line.text for line in listing(trace, Filter(), 120))
+    assert re.findall(r"(?m)^[ >] +(\d+\.\d)  ", printed) == [milliseconds(e.time - trace.origin) for e in events]
+    executed = {trace.functions[call.function].name for event in events for call in event.code}
+    assert sorted(re.findall(r"(\S+)  \(\* ran at", printed)) == sorted(executed)
+
+
+def test_a_liveness_failure_starts_with_the_stuck_operation_and_its_timers(tmp_path, monkeypatch):
+    monkeypatch.setattr(Client.on_Reply, "__code__", ignore.__code__)
+    monkeypatch.setattr(Client.on_timer_retry, "__code__", give_up.__code__)
+    story = traced_run(NO_FAULTS, tmp_path).record.story
+    operation, timers, *_ = summary_text(story, 0)
+    assert operation.startswith("Stuck operation: c0 ")
+    assert re.match(r"Client timers: retry fired once, at [\d.]+ ms; none pending", timers)
+    assert any(row.cells.place == "c0" and row.cells.note == "retry" for row in story.main_rows)
+
+
+def test_the_table_has_the_transfer_that_first_broke_an_invariant(tmp_path, monkeypatch):
+    monkeypatch.setattr(Store.load, "__code__", load_without_replies.__code__)
+    result = first(seeds("primary_backup"), lambda result: "backup-equal" in result.found_by)
+    rows = traced_run(result.test, tmp_path).record.story.main_rows
+    assert any(row.cells.label == "Transfer" and row.time <= result.record.findings[0].time for row in rows)
+
+
+def test_a_row_names_the_function_of_the_store_instead_of_the_timer_of_its_log(tmp_path):
+    tests = seeds("sharded", bug="serves-on", servers=1, faults="none", operations=40)
+    result = first(tests, lambda result: "linearizable" in result.found_by)
+    rows = [row.cells for row in traced_run(result.test, tmp_path).record.story.main_rows]
+    assert any(row.label == "Store.execute" and row.code.endswith(" execute") for row in rows)
+    assert not any("alone" in row.code + row.note for row in rows)

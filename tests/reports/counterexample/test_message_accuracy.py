@@ -172,14 +172,16 @@ def is_refused(history: History, text: str) -> bool:
 
 def is_swapped_twice(history: History, text: str) -> bool:
     said = re.fullmatch(
-        r"process (\d+) and process (\d+) both succeeded in replacing x = (\w+) \(compare-and-set .+ at ([\d.]+) s, "
+        r"process (\d+) (?:and process (\d+) both succeeded|succeeded twice) in replacing x = (\w+) "
+        r"\(compare-and-set .+ at ([\d.]+) s, "
         r"compare-and-set .+ at ([\d.]+) s\), but (only one|no) operation writes \3"
         r"( without failing)?",
         text,
     )
     if not said:
         return False
-    first, second = at(history, said[1], said[4]), at(history, said[2], said[5])
+    assert said[1] != said[2]
+    first, second = at(history, said[1], said[4]), at(history, said[2] or said[1], said[5])
     assert first.index != second.index
     assert first.f == second.f == "cas"
     assert saw(first) == saw(second) == said[3]

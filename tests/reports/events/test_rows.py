@@ -67,5 +67,7 @@ def test_required_faults_distinguish_rejecting_partitions():
 
 
 def test_of_many_faults_the_last_in_time_are_listed():
-    kills = [Effect(unit=unit, family="kill", started=(9 - unit) * 10**6) for unit in range(6)]
-    assert faults_field(kills, 0).value == "2 earlier, kill at 6.0 ms, kill at 7.0 ms, kill at 8.0 ms, kill at 9.0 ms"
+    kills = [Effect(unit=unit, family="kill", started=(9 - unit) * 10**6) for unit in range(9)]
+    assert faults_field(kills[:8], 0).value.count("kill at") == 8
+    last = "kill at 6.0 ms, kill at 7.0 ms, kill at 8.0 ms, kill at 9.0 ms"
+    assert faults_field(kills, 0).value == f"9 in total, ending with {last}"

@@ -125,3 +125,13 @@ def test_a_condition_is_true_if_its_body_ran(lines, outcomes):
 def test_a_condition_may_span_lines(lines, was_true):
     source = "  def f():", "    if (", "      a  # why", "      or b", "    ):", "      return"
     assert list(conditions_of(Call(0, lines), Function("f.py", "f", 10, source))) == [("a or b", was_true)]
+
+
+def test_the_requests_of_different_operations_do_not_count_as_retries():
+    request = event("drop", sender="c0", message=Message("Ask"))
+    first, second = (event("invoke", "c0", operation=number) for number in range(2))
+    events = first, request, request, second, request, event("violation")
+    numbered = tuple(replace(each, id=id, time=id) for id, each in enumerate(events))
+    nodes = Node("c0", "client"), Node("s1", "server")
+    summary = summarize_trace(Trace(format=1, nodes=nodes, events=numbered, total=6, stall_start=0, failure=5))
+    assert [row.cells.note for row in summary.main_rows if row.kind == "drop"] == ["×2", "×2", ""]

@@ -7,7 +7,8 @@ import { pathText, valueText } from "./values.js";
 
 /** @type {{ name: string, title: string, test: (event: TraceEvent) => unknown }[]} */
 export const LEVELS = [
-  { name: "key", title: "Key events", test: (event) => event.key },
+  { name: "key", title: "Key events", test: (event) => event.isMain },
+  { name: "related", title: "Related", test: (event) => event.key },
   { name: "changes", title: "Changes", test: (event) => event.key || event.changes || event.files },
   { name: "all", title: "All", test: () => true },
 ];

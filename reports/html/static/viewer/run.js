@@ -19,6 +19,8 @@ export async function loadRun(encoded) {
   }
   events.sort((a, b) => a.id - b.id);
   for (const [index, event] of events.entries()) event.index = index;
+  const main = new Set(data.main_events);
+  for (const event of events) event.isMain = main.has(event.id);
   return new Run(data, events);
 }
 

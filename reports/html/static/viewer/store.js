@@ -14,7 +14,7 @@ export class Store {
 
   /** @param {Run} run @param {string} tab */
   constructor(run, tab) {
-    const level = run.events.some((event) => event.key) ? "key" : "all";
+    const level = run.events.some((event) => event.isMain) ? "key" : "all";
     const filter = { level, search: "", node: "", type: "" };
     const event = openingEvent(run);
     const range = openingRange(run);
@@ -160,10 +160,11 @@ function openingRange(run) {
 
 /**
  * The server's handler at the point of no return or before the failure, so that the report opens with source code.
+ * A liveness failure opens at the stuck operation.
  * @param {Run} run
  */
 function openingEvent(run) {
-  if (run.data.is_stuck) return run.failure ?? run.events.at(-1);
+  if (run.data.is_stuck) return run.event(run.trace.stall_start) ?? run.failure ?? run.events.at(-1);
   const decisive = run.event(run.trace.conclusions?.point_of_no_return);
   if (decisive?.code && run.servers.includes(decisive.node ?? "")) return decisive;
   for (let event = run.failure; event; event = run.event(event.cause)) {

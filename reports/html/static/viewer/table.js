@@ -112,7 +112,7 @@ export class EventTable {
       event.effect && element(isServer ? "span.outcome" : "span.outcome.soft", { title: event.effect }, event.effect),
     );
     row.classList.toggle("failure", event === run.failure);
-    row.classList.toggle("key-event", Boolean(event.key));
+    row.classList.toggle("key-event", event.isMain);
     row.classList.toggle("raised", Boolean(event.errors));
     row.classList.toggle("new-role", event.previous_role !== undefined);
     return row;

@@ -60,6 +60,7 @@ export type TraceEvent = {
   details?: Record<string, string>;
   approximate_time?: boolean;
   key?: { reason: string; rank: number };
+  isMain: boolean;
   index: number;
   place: string;
   label: string;
@@ -71,6 +72,7 @@ export type Trace = {
   nodes: TraceNode[];
   total: number;
   failure?: number;
+  stall_start?: number;
   keys?: string[];
   windows?: TraceWindow[];
   functions?: SourceFunction[];
@@ -98,6 +100,7 @@ export type Range = [start: number, end: number];
 
 export type RunData = {
   trace: Trace;
+  main_events: number[];
   span: Range;
   origin: number;
   time_labels: [number, string][] | null;

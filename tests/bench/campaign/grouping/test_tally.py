@@ -12,6 +12,7 @@ from splitbrain.bench.campaign.grouping.inconclusive import inconclusive_reason_
 from splitbrain.bench.campaign.grouping.signature import FailureSignature
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.campaign.output.terminal import table, totals
+from splitbrain.compat.former_causes import former_causes
 
 
 def row(seed: int, grade: str = "invalid", cause: str = "a", operations: int = 10, system: str = "raft") -> ResultRow:
@@ -147,3 +148,8 @@ def test_unclear_responses_are_named_as_the_reason_for_no_verdict() -> None:
     tally = Tally()
     tally.add(replace(row(0, "unknown"), doubts=("unclear-response",)))
     assert inconclusive_reason_of(tally) == "no verdict in 1 run of raft: some responses need a declaration"
+
+
+def test_a_list_of_servers_has_its_former_wording():
+    former = "liveness: no get succeeded, while … and … and … were unavailable"
+    assert former in former_causes("liveness: no get succeeded, while … and … were unavailable")
