@@ -16,6 +16,7 @@ from . import etcd_report, files
 from ._native import NATIVE
 from .field_mapping import NO_OPTIONS, Options
 from .formats.detect import Spellings, detect, plain_history, records_in
+from .formats.framing import frame_of
 from .history import History
 from .jepsen_store import store_of
 
@@ -74,11 +75,11 @@ def _read_third_party(name: str, data: bytes, format: str, options: Options, spe
     from .formats.mapping.apply import apply  # slow to load
 
     # The fast readers see only `data`, so they cannot use separate spellings.
-    plain = None if spellings else plain_history(data, format, options)
-    if plain is None and not spellings and (sampled := _read_by_sample(name, data, format, options)):
-        return sampled.with_reader(partial(read, name, data, format, options))
+    fast = _read_fast(name, data, format, options) if NATIVE and not spellings else None
+    if fast and fast.reading and fast.reading.format == "records":  # The sampled reader has done all inference.
+        return fast.with_reader(partial(read, name, data, format, options))
     # This is a `History` if the format's fixed field mapping applies, and otherwise a table of records.
-    records = plain or records_in(name, data, format, options, native=False, spellings=spellings)
+    records = fast or records_in(name, data, format, options, native=False, spellings=spellings)
     if isinstance(records, History) and not options and store_of(name, None).workload:
         return records  # Maelstrom records responses exactly, so "4" is not 4, and no string is a status token.
     mapping = infer(records, options)
@@ -94,8 +95,17 @@ def _read_third_party(name: str, data: bytes, format: str, options: Options, spe
     return apply(mapping, records).with_reader(partial(read, name, data, format, options, spellings=spellings))
 
 
+def _read_fast(name: str, data: bytes, format: str, options: Options) -> History | None:
+    """Read the file with its format's fixed mapping, or by a sample. Return None if Python must parse all of it."""
+    if format in ("jepsen-log", "etcd"):
+        return None
+    frame = frame_of(name, data)
+    history = plain_history(frame.records, format, options) or _read_by_sample(name, frame.records, format, options)
+    return frame.applied_to(history) if history else None
+
+
 def _read_by_sample(name: str, data: bytes, format: str, options: Options) -> History | None:
-    if not NATIVE or len(data) < MIN_SAMPLED_BYTES or format not in ("records", "paired", "events", "elle"):
+    if len(data) < MIN_SAMPLED_BYTES:
         return None
     from .formats.sampled.reader import try_read
 

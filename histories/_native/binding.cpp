@@ -6,6 +6,7 @@
 #include <new>
 #include <vector>
 
+#include "edn_records.hpp"
 #include "foreign.hpp"
 #include "jepsen.hpp"
 #include "ours.hpp"
@@ -317,7 +318,9 @@ PyObject* scan_records(PyObject*, PyObject* arguments) {
     const char *bytes, *delimiter;
     Py_ssize_t size, max_records;
     PyObject* units;
-    if (!PyArg_ParseTuple(arguments, "y#sO!n", &bytes, &size, &delimiter, &PyDict_Type, &units, &max_records)) return nullptr;
+    int is_edn = false;
+    if (!PyArg_ParseTuple(arguments, "y#sO!n|p", &bytes, &size, &delimiter, &PyDict_Type, &units, &max_records, &is_edn))
+        return nullptr;
     return if_plain([&] {
         RecordColumns columns;
         columns.max_records = static_cast<size_t>(max_records);
@@ -329,6 +332,7 @@ PyObject* scan_records(PyObject*, PyObject* arguments) {
         }
         const Text data(bytes, static_cast<size_t>(size));
         without_gil([&](const auto& pause) {
+            if (is_edn) return EdnScanner(data, columns).scan(pause);
             *delimiter ? CsvScanner(data, *delimiter, columns).scan(pause) : JsonScanner(data, columns).scan(pause);
         });
         return result_of(columns, data, !*delimiter);
@@ -339,8 +343,9 @@ PyObject* cells_as_json(PyObject*, PyObject* arguments) {
     const char* bytes;
     Py_ssize_t size;
     PyObject* given[3];
-    int is_json;
-    if (!PyArg_ParseTuple(arguments, "y#OOOp", &bytes, &size, &given[0], &given[1], &given[2], &is_json)) return nullptr;
+    int is_json, is_edn = false;
+    if (!PyArg_ParseTuple(arguments, "y#OOOp|p", &bytes, &size, &given[0], &given[1], &given[2], &is_json, &is_edn))
+        return nullptr;
     return guarded([&] {
         const Column<std::array<uint64_t, 2>> spans(given[0]);
         const Column<CellType> types(given[1]);
@@ -353,7 +358,10 @@ PyObject* cells_as_json(PyObject*, PyObject* arguments) {
             const auto [offset, length] = spans.data()[cell];
             if (i) json += ',';
             const Text text = length ? Text(bytes, static_cast<size_t>(size)).substr(offset, length) : "null";
-            append_json(json, text, types.data()[cell], is_json);
+            if (!is_edn || !length)
+                append_json(json, text, types.data()[cell], is_json);
+            else if (!InJson::append(text, json))
+                json += "null";  // Python parses this form.
         }
         json += ']';
         return PyBytes_FromStringAndSize(json.data(), static_cast<Py_ssize_t>(json.size()));
@@ -389,7 +397,7 @@ PyObject* order_operations(PyObject*, PyObject* arguments) {
 }
 
 PyMethodDef methods[] = {
-    {"scan_records", scan_records, METH_VARARGS, "Split JSON or CSV records into one column per field."},
+    {"scan_records", scan_records, METH_VARARGS, "Split JSON, EDN or CSV records into one column per field."},
     {"cells_as_json", cells_as_json, METH_VARARGS, "Some scanned cells as a JSON list."},
     {"pair_events", pair_events, METH_VARARGS, "Pair invocations with their completions."},
     {"order_operations", order_operations, METH_VARARGS, "Order operations by their times, and assign their processes."},

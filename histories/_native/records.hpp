@@ -15,6 +15,9 @@ class RecordColumns {
 public:
     // Cells with a fixed number. The texts follow them.
     static constexpr int32_t absent = 0, object = 1, null = 2;
+    // Within these limits, formats/rows/table.py also gives each nested field a column.
+    static constexpr size_t max_fields = 60;
+    static constexpr int max_depth = 6;
 
     struct Field {
         std::string path;
@@ -65,8 +68,6 @@ public:
     bool is_full() const { return lines.size() == max_records; }
 
 private:
-    static constexpr size_t max_fields = 48;
-
     Field& next_cell_of(size_t index) {
         Field& field = fields[index];
         require(field.cells.size() < lines.size());  // Otherwise the record has this field twice.
@@ -117,8 +118,6 @@ public:
     }
 
 private:
-    static constexpr int max_depth = 4;
-
     // Node 0 is the record, and node n is the field n - 1. Most records have their fields in the same order, so
     // `first` and `next` remember which nodes followed the last time.
     struct Node {
@@ -127,7 +126,8 @@ private:
     };
 
     void read_object(size_t parent, int depth) {
-        require(depth < max_depth && take('{'));
+        require(depth < RecordColumns::max_depth && take('{'));
+        bool is_nemesis = false;
         for (size_t previous = 0; peek() != '}';) {
             require(!previous || take(','));
             const size_t node = read_name(parent, previous ? nodes_[previous].next : nodes_[parent].first);
@@ -135,11 +135,16 @@ private:
             previous = node;
             skip_space();
             require(take(':'));
-            if (peek() == '{') {
+            if (is_nemesis && (peek() == '{' || peek() == '[')) {
+                columns_.set_object(node - 1);
+                skip_collection();
+            } else if (peek() == '{') {
                 columns_.set_object(node - 1);
                 read_object(node, depth + 1);
             } else {
-                columns_.set(node - 1, read_value(), true);
+                const Text value = read_value();
+                columns_.set(node - 1, value, true);
+                is_nemesis |= value == "\"nemesis\"" && !depth && nodes_[node].quoted_name == "\"process\"";
             }
             skip_space();
         }
@@ -168,6 +173,21 @@ private:
         if (value[0] == '[') line_ += std::count(value.begin(), value.end(), '\n');
         at_ += value.size();
         return value;
+    }
+
+    // Skips an object or a list, without validating it.
+    void skip_collection() {
+        int depth = 0;
+        do {
+            const char next = peek();
+            if (next == '"') {
+                read_value();
+                continue;
+            }
+            depth += (next == '{' || next == '[') - (next == '}' || next == ']');
+            line_ += next == '\n';
+            ++at_;
+        } while (depth > 0);
     }
 
     char peek() const {

@@ -43,9 +43,13 @@ def plain_history(data: bytes, format: str, options: Options) -> History | None:
     """Read a known format natively. Return None if that is not possible, or if the options change its field mapping."""
     from .known_formats import read_natively
 
-    # Options are keyed by (flag, name). `OWN_MODEL` is present if the file is read for a custom model.
-    has_fixed_mapping = OWN_MODEL not in options and all(flag != "fields" for flag, _ in options)
-    return read_natively(data, format) if has_fixed_mapping else None
+    # `OWN_MODEL` is present if the file is read for a custom model.
+    return None if OWN_MODEL in options or maps_fields(options) else read_natively(data, format)
+
+
+def maps_fields(options: Options) -> bool:
+    """Whether `--fields` gives a field a meaning, which rules out a fixed mapping."""
+    return any(flag == "fields" for flag, _ in options)
 
 
 def records_in(
@@ -62,7 +66,7 @@ def records_in(
 
     With `allow_fixed_mapping`, return a `History` directly if the format's fixed field mapping applies.
     """
-    has_fixed_mapping = allow_fixed_mapping and all(flag != "fields" for flag, _ in options)
+    has_fixed_mapping = allow_fixed_mapping and not maps_fields(options)
     for_own_model = OWN_MODEL in options
     if native and allow_fixed_mapping and (plain := plain_history(data, format, options)):
         return plain
@@ -72,7 +76,7 @@ def records_in(
         from .jepsen import history, log
 
         if format == "jepsen":
-            return history.read(path, data, has_fixed_mapping, for_own_model=for_own_model)
+            return history.read(path, data, has_fixed_mapping, options)
         return log.read(path, data, for_own_model=for_own_model)
     from . import etcd
     from .parsers.records import Records

@@ -5,8 +5,8 @@
     jepsen    {:process 0, :type :invoke, :f :write, :value 5, :time 10}
 
 `read_natively` is the fast path for *plain* files, which use only the syntax that the C++ reader supports. `history_of`
-converts records that Python has parsed. `is_complete` decides whether the result can be used: an extra field such as
-`status` may change the verdict, so that file needs inference after all.
+converts records that Python has parsed. An extra field such as `status` may change the verdict, so a file with any
+extra field needs inference after all. So does a file with unusual values (`has_usual_values`).
 
 Columns hold indices into `columns.values`, where 0 is null, and outcome 0 is `ok`. `history.reading` is the field
 mapping, and its `fields["none"]` lists the extra fields.
@@ -15,7 +15,7 @@ mapping, and its `fields["none"]` lists the extra fields.
 from array import array
 from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress
-from itertools import compress
+from itertools import chain, compress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
@@ -25,7 +25,7 @@ from splitbrain.errors import HistoryError
 from splitbrain.support.units import SECOND
 
 from ..column_functions import distinct, rows_with, take_rows
-from ..columns import NO_TIME, OUTCOMES, Columns
+from ..columns import NO_TIME, Columns
 from ..field_mapping import OWN, FieldMapping
 from ..history import History
 from ..labels import Labels
@@ -36,7 +36,7 @@ from .error_texts import hints_at_missing, is_silent_on_key
 from .parsers.lines import Record, connect_error_warnings
 from .rows import plain
 from .rows.numbering import recoded
-from .vocabulary import READ_OPS, UNITS, operation
+from .vocabulary import NEMESIS, READ_OPS, UNITS, operation
 
 if TYPE_CHECKING:
     from .rows.table import Table
@@ -48,7 +48,7 @@ _FIELDS: Final = {
     "etcd": _PAIRED | {"unknown": "unknown"},
     "events": _JEPSEN | {"time": "t"},
 }
-_JEPSEN_CLIENT_FIELDS: Final = ("final?", "final", "exception", "poll-ms", "seek-to-beginning?", "rebalance-log")
+JEPSEN_CLIENT_FIELDS: Final = ("final?", "final", "exception", "poll-ms", "seek-to-beginning?", "rebalance-log")
 """Fields that only steer or describe Jepsen's clients. Its history.txt does not have them."""
 _NODE, _FIELD = 2, 8
 """Bit flags for a value that occurs as a node, or as the name of an extra field. They match `Place` in foreign.hpp."""
@@ -74,8 +74,13 @@ def history_of(table: "Table", unused: Iterable[str] = (), *, for_own_model: boo
     return (operations_of(mapping, table) if table.lines else History()).with_reading(reported_mapping)
 
 
-def is_complete(history: History, data: bytes) -> bool:
-    """Return whether the fixed mapping that produced `history` explains all of `data`, so no inference is needed."""
+def has_extra_fields(format: str, unused: Iterable[str]) -> bool:
+    """Return whether one of the fields that the fixed mapping does not use is foreign to the format."""
+    return any(format != "jepsen" or field not in JEPSEN_CLIENT_FIELDS for field in unused)
+
+
+def has_usual_values(history: History) -> bool:
+    """Return whether the inputs and errors have the forms that the history's fixed mapping expects."""
     columns = history.columns
     mapping = history.reading or FieldMapping()
     for kind, inputs in _inputs(columns, ("cas", "transfer")).items():
@@ -85,16 +90,7 @@ def is_complete(history: History, data: bytes) -> bool:
         return False
     if mapping.format != "paired" and _has_keys_in_maps(columns):
         return False
-    unused = [
-        field for field in mapping.fields["none"] if field not in _JEPSEN_CLIENT_FIELDS or mapping.format == "paired"
-    ]
-    read_inputs = {} if mapping.format == "jepsen" else _read_inputs(columns)
-    if not unused and not read_inputs:
-        return True
-    from .inference.guesses import needs_inference
-    from .inference.preview import FilePreview  # most files need none of the inference, which is slow to load
-
-    return not needs_inference(FilePreview(data, mapping.format, columns, unused, read_inputs), mapping.records)
+    return mapping.format == "jepsen" or not _has_read_inputs(columns)
 
 
 def _has_keys_in_maps(columns: Columns) -> bool:
@@ -126,11 +122,10 @@ def _inputs(columns: Columns, kinds: Container[str]) -> dict[str, list[Any]]:
     return inputs
 
 
-def _read_inputs(columns: Columns) -> dict[str, list[Any]]:
-    """For each kind of read that has inputs, the distinct ones. Go writes an empty text for none."""
+def _has_read_inputs(columns: Columns) -> bool:
+    """Whether a read has an input, which may be its key or its response. Go writes an empty text for none."""
     by_kind = _inputs(columns, ("read", "get", "dequeue", "pop"))
-    by_kind = {kind: [value for value in inputs if value is not None] for kind, inputs in by_kind.items()}
-    return {kind: inputs for kind, inputs in by_kind.items() if any(value != "" for value in inputs)}
+    return any(value not in (None, "") for inputs in by_kind.values() for value in inputs)
 
 
 def _are_parts(value: Any, kind: str) -> bool:
@@ -141,36 +136,35 @@ def _are_parts(value: Any, kind: str) -> bool:
     return type(value[0]) is not tuple or not all(type(v) is tuple and len(v) == 2 and type(v[0]) is str for v in value)
 
 
-def read_natively(data: bytes, format: str) -> History | None:
-    """Read the file with native code. Return None if it is not plain, has errors or needs inference."""
-    if format == "paired" and _begins_with_named_field(data):
+def read_natively(data: bytes, format: str, *, ignore_extra_fields: bool = False) -> History | None:
+    """Read the file with native code. Return None if it is not plain, has errors or needs inference.
+
+    Pass `ignore_extra_fields` once inference has shown that those of a Jepsen file do not matter.
+    """
+    if format not in ("paired", "events", "jepsen", "elle") or _begins_with_extra_field(data, format):
         return None
-    native_result = plain.read(format, data) if format in ("paired", "events", "jepsen", "elle") else ()
+    native_result = plain.read(format, data)
     if not native_result:
         return None
-    convert = _from_jepsen if format in ("jepsen", "elle") else _from_json_lines
+    is_jepsen = format in ("jepsen", "elle")
+    if is_jepsen and not ignore_extra_fields and has_extra_fields(format, _NativeJepsen(*native_result).unused):
+        return None
+    convert = _from_jepsen if is_jepsen else _from_json_lines
     with suppress(*plain.NOT_PLAIN):
         if converted := convert(native_result, data, format):
             history, mapping = converted
             history = history.with_reading(mapping)
-            return history if is_complete(history, data) else None
+            return history if has_usual_values(history) else None
     return None
 
 
-def _begins_with_named_field(data: bytes) -> bool:
-    """Whether the first record has a field such as `status`. Then `is_complete` would reject the file after a scan."""
-    names: set[str] = set()
+def _begins_with_extra_field(data: bytes, format: str) -> bool:
+    """Whether the first line is a client's JSON record with an extra field. This saves reading the file in vain."""
+    known = {*chain(*fixed_mapping(format, 0).fields.values()), "node", "index", "error"}
     with suppress(*plain.NOT_PLAIN):
-        first_record = msgspec.json.decode(data[: data.find(b"\n") + 1], type=dict)
-        names = first_record.keys() - {*_FIELDS["paired"].values(), "node"}
-    if not names:
-        return False
-    from .field_names import IGNORABLE_FIELDS, candidate_meanings, stem
-
-    return any(
-        stem(name) not in IGNORABLE_FIELDS and candidate_meanings(name).keys() - {"id", "index", "remark"}
-        for name in names
-    )
+        record = msgspec.json.decode(data[: data.find(b"\n") + 1], type=dict)
+        return record.get("process") != NEMESIS and not known.issuperset(record)
+    return False
 
 
 def _from_json_lines(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
@@ -195,18 +189,19 @@ def _from_json_lines(native_result: Any, data: bytes, format: str) -> tuple[Hist
         nemesis_text = b"".join(nemesis_lines)
         quoted = {name: f'"{name}"'.encode() for name in unused}
         unused = [name for name in unused if data.count(quoted[name]) != nemesis_text.count(quoted[name])]
+    if unused:
+        return None
     if format == "paired":
         history = History.from_columns(columns, (), warnings, coarse=bool(coarse))
         history = history.with_labels(labels).with_source(process_splits=splits)
-        is_all_pending = columns.outcomes == {OUTCOMES.index("info")} and unused  # another field may hold the returns
-        return None if is_all_pending else (history, fixed_mapping(format, len(columns), unused))
+        return history, fixed_mapping(format, len(columns))
     from .jepsen import nemesis, value_conventions
 
     lines = [_fault(line, line.get("t"), unit_ns) for line in map(msgspec.json.decode, nemesis_lines)]
     raw_history = History.from_columns(columns, nemesis.faults(lines, once=True), warnings)
     history = value_conventions.apply_conventions(raw_history, (), True)
     history = history.with_labels(labels).with_source(process_splits=splits)
-    return history, fixed_mapping(format, event_count + len(lines) + unconnected, unused)
+    return history, fixed_mapping(format, event_count + len(lines) + unconnected)
 
 
 def _continued_processes(column: bytes) -> tuple[tuple[int, int], ...]:
@@ -249,6 +244,10 @@ class _NativeJepsen(NamedTuple):
     """1 if all events have times, plus 2 if some have keys."""
     continued: bytes  # See `_continued_processes`.
 
+    @property
+    def unused(self) -> list[str]:
+        return [name.lstrip(":") for name in self.other_fields.split()]
+
 
 def _from_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
     """Convert the native result for a `jepsen` or `elle` file. Return None if Python must read it instead."""
@@ -277,11 +276,10 @@ def _from_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History,
     records = 2 * len(columns) - columns.completed.count(NO_TIME) + len(nemesis_lines)
     splits = ProcessSplits(result.after_unknown, result.while_open)
     raw_history = History.from_columns(columns, nemesis.faults(nemesis_lines), splits.warnings())
-    unused = (name.lstrip(":") for name in result.other_fields.split())
     labels = Labels("nanoseconds" if has_times else "positions", clients=_continued_processes(result.continued))
     history = value_conventions.apply_conventions(raw_history, result.stated, bool(has_keys))
     history = history.with_labels(labels).with_source(process_splits=splits)
-    return history, fixed_mapping(format, records, unused)
+    return history, fixed_mapping(format, records, result.unused)
 
 
 def _normalized(columns: Columns, after_unknown: Sequence[int]) -> Columns:

@@ -14,6 +14,7 @@ from ..columns import OUTCOMES, Columns
 from ..event import NemesisEvent
 from ..field_mapping import FieldMapping, Options
 from ..formats.detect import Spellings, first_object, is_edn
+from ..formats.framing import frame_of
 from ..history import ColumnarHistory, History
 from ..labels import Labels
 from ..operation import Operation, Outcome
@@ -91,12 +92,10 @@ def _may_have_transactions(begin: bytes) -> bool:
 
 def _read(name: str, data: bytes, options: Options, spellings: Spellings | None) -> History:
     """Try the native reader, the general one, and then the one for events that lack invocations or processes."""
-    from . import reader
     from .step_objects import with_steps
 
-    transactions = None if options else reader.read(data)
-    if transactions is not None:
-        return TransactionFile.of(name, data, transactions)
+    if not options and (history := _read_natively(name, data)):
+        return history
     try:
         if rewritten := with_steps(data):
             return general_reader.read(name, rewritten, None, options)
@@ -108,6 +107,18 @@ def _read(name: str, data: bytes, options: Options, spellings: Spellings | None)
             if not options and (history := read_events(name, data)):
                 return history
         raise
+
+
+def _read_natively(name: str, data: bytes) -> History | None:
+    from . import reader
+
+    if (transactions := reader.read(data)) is not None:
+        return TransactionFile.of(name, data, transactions)
+    if not is_edn(data) and "process" not in first_object(data[:HEAD_BYTES]):  # Only Jepsen's formats are framed.
+        return None
+    frame = frame_of(name, data)
+    transactions = reader.read(frame.records) if frame.warnings else None
+    return None if transactions is None else frame.applied_to(TransactionFile.of(name, frame.records, transactions))
 
 
 def _has_steps(begin: bytes) -> bool:

@@ -65,12 +65,29 @@ def json_array(records: Iterable[Record]) -> bytes:
     return b"[\n%s\n]\n" % b",\n".join(map(msgspec.json.encode, records))
 
 
+def edn_lines(records: Iterable[Record]) -> bytes:
+    return "".join(f"{_edn(record)}\n" for record in records).encode()
+
+
 def table(records: Iterable[Record]) -> bytes:
     rows, text = [*records], StringIO()
     writer = csv.DictWriter(text, [*{name: None for row in rows for name in row}])
     writer.writeheader()
     writer.writerows(rows)
     return text.getvalue().encode()
+
+
+def _edn(value: object) -> str:
+    """Strings that look like names become keywords."""
+    if type(value) is int:
+        return str(value)
+    if isinstance(value, str) and value.isidentifier():
+        return f":{value}"
+    if isinstance(value, dict):
+        return "{" + ", ".join(f"{_edn(name)} {_edn(item)}" for name, item in value.items()) + "}"
+    if isinstance(value, list | tuple):
+        return f"[{' '.join(map(_edn, value))}]"
+    return "nil" if value is None else msgspec.json.encode(value).decode()
 
 
 def _date(nanoseconds: int) -> str:

@@ -5,7 +5,7 @@ and `:value`; and the fields of a `NemesisEvent`.
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from typing import Any, Final
 
@@ -14,38 +14,60 @@ from msgspec.structs import asdict
 from splitbrain.errors import HistoryError
 
 from ...event import Completion, Event, Invocation
+from ...field_mapping import NO_OPTIONS, OWN_MODEL, Options
 from ...history import History
 from ...time_limit import with_deadline_checks
 from ...value import to_value
-from ..known_formats import history_of, is_complete
+from ..known_formats import has_extra_fields, has_usual_values, history_of
 from ..parsers import edn
 from ..parsers.forms import FIELDS, record_of, value_of
-from ..parsers.lines import Source
+from ..parsers.lines import Record, Source
 from ..rows.table import Table
 from ..vocabulary import NEMESIS
 
-_USED: Final = {*FIELDS, ":output"}
+_USED: Final = {*FIELDS.values(), "output"}
 _TYPES: Final = (":invoke", ":ok", ":fail", ":info")
 
 
-def read(path: str, data: bytes, allow_fixed_mapping: bool = True, *, for_own_model: bool = False) -> History | Table:
+def read(path: str, data: bytes, allow_fixed_mapping: bool = True, options: Options = NO_OPTIONS) -> History | Table:
     """Return the history under the fixed mapping, or a `Table` if it needs inference. Raises `HistoryError`."""
     source = Source(path, data)
     maps = [*with_deadline_checks(_maps(source))]
     client_maps = [fields for _, fields in maps if fields.get(":process") not in (f":{NEMESIS}", NEMESIS)]
-    unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(client_maps)) if name not in _USED]
-    if allow_fixed_mapping and all(map(_is_op, client_maps)):
-        try:
-            # The loop assigns `source.number`, from which `Table` takes each record's line.
-            table = Table(source, (record_of(fields) for source.number, fields in maps), "jepsen")
-            history = history_of(table, unused, for_own_model=for_own_model)
-            mapping_suffices = not unused if for_own_model else is_complete(history, data)
-            if mapping_suffices:
-                return history
-        except HistoryError as error:
-            if not unused:  # Otherwise, inference may find the missing data in the extra fields.
-                raise (error if error.path else source.error_here(error.reason)) from None
-    return Table(source, (_to_json_like(fields) for source.number, fields in maps), "jepsen")
+    unused = unused_fields(client_maps)
+    for_own_model = OWN_MODEL in options
+
+    def table_of(convert: Callable[[dict[str, Any]], Record]) -> Table:
+        # The loop assigns `source.number`, from which `Table` takes each record's line.
+        return Table(source, (convert(fields) for source.number, fields in maps), "jepsen")
+
+    if not allow_fixed_mapping or not all(map(_is_op, client_maps)) or (for_own_model and unused):
+        return table_of(_to_record)
+    if has_extra_fields("jepsen", unused):
+        from .extra_fields import are_ignored  # Inference is slow to load.
+
+        table = table_of(_to_record)
+        if not are_ignored(unused, table, options):
+            return table
+    try:
+        history = history_of(table_of(record_of), unused, for_own_model=for_own_model)
+        if for_own_model or has_usual_values(history):
+            return history
+    except HistoryError as error:
+        if not unused:  # Otherwise, inference may find the missing data in the extra fields.
+            raise (error if error.path else source.error_here(error.reason)) from None
+    return table_of(_to_record)
+
+
+def records(source: Source) -> Iterator[Record]:
+    """Yield the records for field inference, setting `source.number` to each one's line. Raises `HistoryError`."""
+    return (_to_record(fields) for source.number, fields in _maps(source))
+
+
+def unused_fields(events: Iterable[Record]) -> list[str]:
+    """Return the names of the events' fields that the fixed mapping does not use."""
+    names = (str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(events)))
+    return [name for name in names if name not in _USED]
 
 
 def _maps(source: Source) -> Iterator[tuple[int, dict[str, Any]]]:
@@ -66,9 +88,20 @@ def _maps(source: Source) -> Iterator[tuple[int, dict[str, Any]]]:
 
 
 def _is_op(fields: dict[str, Any]) -> bool:
-    """Whether the map has a process, and its type and time are as Jepsen writes them."""
+    """Whether the map has a process, and its keys, type and time are as Jepsen writes them."""
     has_type = fields.get(":type") in _TYPES and fields.get(":outcome", ":ok") in _TYPES
-    return has_type and ":process" in fields and isinstance(fields.get(":time"), int | None)
+    has_keywords = _USED.isdisjoint(fields)  # The fixed mapping would miss a field such as `"value"`.
+    return has_type and has_keywords and ":process" in fields and isinstance(fields.get(":time"), int | None)
+
+
+def _to_record(fields: dict[str, Any]) -> Record:
+    """Convert an event's map. A `:value` with numbered keys, such as the balances `{0 10, 1 5}`, has no fields."""
+    record: Record = _to_json_like(fields)
+    value = fields.get(":value")
+    first_key = next(iter(value), None) if isinstance(value, dict) else None
+    if type(first_key) is int and first_key >= 0:
+        record["value"] = value_of(value)
+    return record
 
 
 def _to_json_like(form: edn.Form) -> Any:

@@ -79,7 +79,7 @@ def _is_header(first: str, row: str) -> bool:
     return names is not None and row.count(names[1]) >= first.count(names[1]) and not _OBJECT.match(row)
 
 
-def records(source: Source, text: str, notation: re.Pattern[str]) -> Iterator[Record]:
+def records(source: Source, text: str, notation: re.Pattern[str], first_line: int = 1) -> Iterator[Record]:
     """Yield the records, setting `source.number` to each one's line. Other lines are skipped with a warning.
 
     Raises `HistoryError` for a malformed record, unless it is a truncated last line.
@@ -87,7 +87,7 @@ def records(source: Source, text: str, notation: re.Pattern[str]) -> Iterator[Re
     text = printed.with_literals(text.rstrip())
     skipped_lines = []
     offset = 0
-    source.number = 1
+    source.number = first_line
     while offset < len(text):
         try:
             parsed, end = parse_line(text, offset, notation)

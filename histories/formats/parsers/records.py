@@ -71,16 +71,11 @@ class Records(Source):
     def as_written(self) -> Iterator[Record]:
         """Return the records as written, without extracting nested records or flattening variants."""
         self.warnings.clear()
-        # A line of prose, a comment or a Markdown fence rules out the JSON parsers.
-        is_log = re.search(rb"\n[#/`A-Za-z][^{}\"\n]*\n", self.data) is not None
-        with suppress(*UNDECODABLE):
-            is_strict = b"NaN" not in self.data and b"Infinity" not in self.data  # only Python's decoder has these
-            first_of_several_lines = re.match(rb"\s*(\{.*)\n\s*\S", self.data) if is_strict and not is_log else None
-            if first_of_several_lines and _decode(first_of_several_lines[1]) is not None:
-                return self.lines(_decode)  # The fast path for JSON Lines.
+        if is_json_lines(self.data):
+            return self.lines(_decode)
 
         text = self.text()
-        if _JSON.match(text) and not is_log:
+        if _JSON.match(text) and not has_prose(self.data):
             return _json_records(self, text)
         if is_yaml(text):
             return _yaml_records(self, text)
@@ -89,6 +84,21 @@ class Records(Source):
                 return (record for record, self.number in numbered)  # The loop restores each record's line.
         notation = logs.notation_of(text)
         return logs.records(self, text, notation) if notation else rows(self, text)
+
+
+def is_json_lines(data: bytes) -> bool:
+    """Whether the data has several lines, and suits the fast parser for JSON Lines."""
+    if has_prose(data) or b"NaN" in data or b"Infinity" in data:  # Only Python's decoder has these numbers.
+        return False
+    with suppress(*UNDECODABLE):
+        first_of_several_lines = re.match(rb"\s*(\{.*)\n\s*\S", data)
+        return first_of_several_lines is not None and _decode(first_of_several_lines[1]) is not None
+    return False
+
+
+def has_prose(data: bytes) -> bool:
+    """Whether a line after the first is prose, a comment or a Markdown fence, which rules out the JSON parsers."""
+    return re.search(rb"\n[#/`A-Za-z][^{}\"\n]*\n", data) is not None
 
 
 def head_records(data: bytes) -> list[Record]:

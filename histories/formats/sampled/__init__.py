@@ -1,4 +1,4 @@
-"""Reads large JSON and CSV files natively, with a field mapping that is inferred from a representative sample.
+"""Reads large JSON, EDN and CSV files natively, with a field mapping that is inferred from a representative sample.
 
 `reader.py` runs the steps: scan the file (`scan.py`), pair its records (`timeline.py`), select a sample
 (`selection.py`), run the usual inference on it (`excerpt.py`, `coverage.py`), and apply the result to all records

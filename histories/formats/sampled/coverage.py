@@ -50,6 +50,7 @@ def require_same_layout(mapping: FieldMapping, excerpt: Excerpt, timeline: Timel
     layout = layout_of(mapping, excerpt)
     require(len(layout.invocation_rows) == len(indices), "other operations in the sample")
     require(layout.has_times or not (layout.faults or mapping.fields.get("time")), "faults without times")
+    require(layout.order or timeline.unsorted_rows or not mapping.invocations, "another order in the sample")
     sampled = zip(indices, layout.invocation_rows, layout.completion_rows, layout.invoked, strict=True)
     for index, invocation_row, completion_row, invoked in sampled:
         rows = excerpt.rows[invocation_row], excerpt.rows[invocation_row if completion_row is None else completion_row]

@@ -8,8 +8,9 @@ from array import array
 from collections.abc import Sequence
 
 from ...column_functions import GREATER, compare_columns, group_equal_rows, rows_with, take_rows
+from ..jepsen import history as jepsen
 from ..parsers.lines import Record
-from ..parsers.records import are_operations
+from ..parsers.records import Records, are_operations
 from ..rows.table import Table
 from .scan import ABSENT, Scan, TimeType, may_hold_record, require
 from .timeline import Timeline
@@ -23,25 +24,25 @@ class Excerpt(Table):
         self.rows = rows
         self.timeline = timeline
         source = scan.excerpt(path, rows)
-        numbered = [(source.number, record) for record in source.as_written()]
+        parsed = jepsen.records(source) if scan.is_edn else source.as_written()
+        numbered = [(source.number, record) for record in parsed]
         self.records: list[Record] = [record for _, record in numbered]
 
         # The general reader must see the same records and fields as the scan.
         require(len(numbered) == len(rows) and not source.warnings, "a row that is no record")
-        require([*source.rewritten(self.records)] == self.records, "a variant, or a record inside another")
-        # The general reader searches a record's strings for records, unless it is an operation. Like that reader, test
-        # only the first record with each set of fields.
-        with_messages = {tuple(record): record for record in reversed(self.records) if _has_message(record)}
-        require(all(are_operations([record]) for record in with_messages.values()), "a text may hold a record")
-
+        if not scan.is_edn:
+            _require_no_rewriting(self.records)
         super().__init__(source, self.records, format)
-        leaves = {field for field, types in self.types.items() if types != {dict}}
-        require(leaves <= scan.cells.keys(), "a renamed column")
-        require(not any(dict in self.types[field] for field in leaves), "a field with both objects and other values")
+        require(not scan.delimiter or self._has_scanned_columns(), "a renamed column")
 
         self.lines = [scan.lines[row] for row in rows]
         line_in_file = {number: line for (number, _), line in zip(numbered, self.lines, strict=True)}
         source.spellings = {line_in_file[number]: texts for number, texts in source.spellings.items()}
+
+    def _has_scanned_columns(self) -> bool:
+        """Whether the CSV parser kept the header's names, and found no objects in cells."""
+        leaves = {field for field, types in self.types.items() if types != {dict}}
+        return leaves <= self.scan.cells.keys() and not any(dict in self.types[field] for field in leaves)
 
     def with_rows(self, rows: Sequence[int]) -> "Excerpt":
         """An excerpt of other rows, with the warnings so far."""
@@ -69,6 +70,14 @@ class Excerpt(Table):
         ids = [take_rows(column, filled) for column in columns]
         is_unique = any(len(group_equal_rows(*scope)[1]) == len(filled) for scope in (ids[-1:], ids))
         require(is_unique, "a repeated request id")
+
+
+def _require_no_rewriting(records: list[Record]) -> None:
+    require([*Records.rewritten(records)] == records, "a variant, or a record inside another")
+    # The general reader searches a record's strings for records, unless it is an operation. Like that reader, test
+    # only the first record with each set of fields.
+    with_messages = {tuple(record): record for record in reversed(records) if _has_message(record)}
+    require(all(are_operations([record]) for record in with_messages.values()), "a text may hold a record")
 
 
 def _has_message(record: Record) -> bool:

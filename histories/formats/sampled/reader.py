@@ -8,9 +8,10 @@ because the native `Scan` needs it, and then inferred again from the sample: a `
 from contextlib import suppress
 from typing import Final
 
-from ...field_mapping import FieldMapping, Options
+from ...field_mapping import OWN_MODEL, FieldMapping, Options
 from ...history import History
 from ...time_limit import check_deadline
+from ..detect import is_edn, maps_fields
 from ..etcd import is_request
 from ..inference.builder import MappingBuilder
 from ..inference.fields import infer_fields
@@ -18,19 +19,22 @@ from ..inference.layout import infer_layout
 from ..inference.outcomes import infer_outcomes
 from ..inference.responses import infer_responses
 from ..inference.spellings import infer_spellings
+from ..jepsen.extra_fields import are_ignored
+from ..jepsen.history import unused_fields
+from ..known_formats import has_extra_fields, read_natively
 from ..mapping.apply import apply
 from ..mapping.cells import Cells
 from ..parsers import logs
 from ..parsers.records import HEAD_BYTES
 from ..parsers.tables import header_of
 from ..rows.plain import NOT_PLAIN
-from ..vocabulary import UNITS
+from ..vocabulary import NEMESIS, UNITS
 from . import coverage
 from .assembly import assembled
 from .excerpt import Excerpt
 from .scan import NeedsGeneralReaderError, Scan, require
 from .selection import Selection
-from .timeline import timeline_of
+from .timeline import Timeline, timeline_of
 
 HEAD_RECORDS: Final = 200
 """The number of records from which the timestamp fields are guessed, before the whole file is scanned."""
@@ -44,22 +48,45 @@ def try_read(path: str, data: bytes, format: str, options: Options) -> History |
 
 
 def read(path: str, data: bytes, format: str, options: Options) -> History:
-    """Return the history. Raises NeedsGeneralReaderError, or one of `NOT_PLAIN`."""
-    builder, history = _as_recorded(path, data, format, options)
-    check_deadline(len(history))
-    infer_responses(builder, history)
-    return apply(builder.build(), history)
+    """Return the history. Raises NeedsGeneralReaderError, or one of `NOT_PLAIN`.
 
-
-def _as_recorded(path: str, data: bytes, format: str, options: Options) -> tuple[MappingBuilder, History]:
-    """Follow the steps of `infer` up to the responses, which are then inferred from all operations."""
-    delimiter = _delimiter_of(data)
+    If the extra fields of a Jepsen file do not matter, the result is that of `read_natively`.
+    """
+    is_jepsen = format == "jepsen"
+    may_be_fixed = is_jepsen and not maps_fields(options)
+    require(is_jepsen == is_edn(data), "another syntax than that of the format")
+    require(not (may_be_fixed and OWN_MODEL in options), "EDN for a custom model")
+    delimiter = "" if is_jepsen else _delimiter_of(data)
     guess = _guess_layout(path, format, Scan(data, delimiter, {}, HEAD_RECORDS), options)
     scan = Scan(data, delimiter, _timestamp_units(guess))
     timeline = timeline_of(scan, guess, format)
     selection = Selection(scan, timeline, guess)
     excerpt = Excerpt(path, format, scan, selection.rows(), timeline)
 
+    if may_be_fixed and _ignores_extra_fields(excerpt, options):
+        del scan, timeline, selection, excerpt  # Free this memory first.
+        if history := read_natively(data, format, ignore_extra_fields=True):
+            return history
+        raise NeedsGeneralReaderError("unusual events or values")
+
+    builder, history = _as_recorded(guess, excerpt, timeline, selection, options)
+    del scan, timeline, selection, excerpt
+    check_deadline(len(history))
+    builder.is_jepsen = is_jepsen and builder.invocations == ("invoke",)
+    infer_responses(builder, history)
+    return apply(builder.build(), history)
+
+
+def _ignores_extra_fields(excerpt: Excerpt, options: Options) -> bool:
+    unused = unused_fields(record for record in excerpt.records if record.get("process") != NEMESIS)
+    return not has_extra_fields(excerpt.format, unused) or are_ignored(unused, excerpt, options)
+
+
+def _as_recorded(
+    guess: FieldMapping, excerpt: Excerpt, timeline: Timeline, selection: Selection, options: Options
+) -> tuple[MappingBuilder, History]:
+    """Follow the steps of `infer` up to the responses, which are then inferred from all operations."""
+    scan = excerpt.scan
     builder = MappingBuilder(options, FieldMapping(records=len(scan)))
     infer_layout(builder, excerpt)
     layout = builder.build()

@@ -6,7 +6,8 @@ A *cell* is the text of one value. Each distinct text gets a *cell number*, and 
     {"op": "read", "value": 7}        cells["value"] = [4, 4, ABSENT]
     {"op": "read"}
 
-Columns are compared and grouped by number. `Scan.values` decodes only the cells that are needed.
+Columns are compared and grouped by number. `Scan.values` decodes only the cells that are needed. Objects in the
+records of the process `nemesis` need not be split into fields, because the sample has all these records.
 """
 
 from array import array
@@ -18,6 +19,9 @@ from typing import Any, Final
 from ..._native import _reader
 from ...column_functions import group_equal_rows, rows_with, scatter, take_rows
 from ...value import to_value
+from ..detect import is_edn
+from ..parsers import edn
+from ..parsers.forms import value_of
 from ..parsers.records import Records
 from ..parsers.tables import cell_of
 from ..rows.plain import decoded_values
@@ -62,7 +66,7 @@ class TimeType(IntEnum):
 
 
 class Scan:
-    """The records of JSON Lines, of a JSON array, or of CSV if there is a `delimiter`.
+    """The records of JSON Lines, of a JSON array, of EDN, or of CSV if there is a `delimiter`.
 
     Attributes:
         cells: A column for each field, such as `args.value`. Equal texts have equal numbers in all columns.
@@ -74,7 +78,8 @@ class Scan:
 
     def __init__(self, data: bytes, delimiter: str, units: Mapping[str, int], max_records: int = -1) -> None:
         """`units` maps each timestamp field to its nanoseconds per unit."""
-        scanned = _reader.scan_records(data, delimiter, dict(units), max_records)
+        self.is_edn = is_edn(data)
+        scanned = _reader.scan_records(data, delimiter, dict(units), max_records, self.is_edn)
         if scanned is None:
             raise NeedsGeneralReaderError("a malformed record, or unusual syntax")
         fields, offsets, lines, spans, types = scanned
@@ -84,7 +89,8 @@ class Scan:
         self.types = array("B", types)
         self._offsets = memoryview(offsets).cast("q")  # Where each record starts in `data`, and where the last ends.
         self._spans = spans  # Where each cell's text is in `data`.
-        self._csv_values: dict[str, Any] = {}  # A cache of the irregular CSV cells that were decoded.
+        self._csv_values: dict[str, Any] = {}  # Caches of the cells that Python has parsed.
+        self._edn_values: dict[int, Any] = dict.fromkeys((ABSENT, OBJECT, NULL))
 
         self.cells: dict[str, array[int]] = {}
         self.times: dict[str, array[int]] = {}
@@ -104,6 +110,8 @@ class Scan:
         """A file in the same notation, with only these records."""
         offsets = self._offsets
         records = [self.data[offsets[row] : offsets[row + 1]] for row in rows]
+        if self.is_edn:
+            return Records(path, b"".join(records))
         header = self.data[: offsets[0]]
         is_json_array = not self.delimiter and b"[" in header
         if is_json_array:
@@ -123,7 +131,11 @@ class Scan:
     def values(self, cells: "array[int]") -> list[Any]:
         """Decode these cells. Raises one of `NOT_PLAIN` for a malformed one."""
         is_json = not self.delimiter
-        values = decoded_values(_reader.cells_as_json(self.data, self._spans, self.types, cells, is_json))
+        values = decoded_values(_reader.cells_as_json(self.data, self._spans, self.types, cells, is_json, self.is_edn))
+        if self.is_edn:  # Forms that JSON cannot express are still null.
+            return [
+                self._edn_value(cell) if value is None else value for cell, value in zip(cells, values, strict=True)
+            ]
         if not is_json:  # Irregular CSV cells are still unparsed strings.
             for index in rows_with(take_rows(self.types, cells), {CellType.IRREGULAR}):
                 text = values[index]
@@ -131,6 +143,14 @@ class Scan:
                     self._csv_values[text] = to_value(cell_of(text.strip(), self.delimiter))
                 values[index] = self._csv_values[text]
         return values
+
+    def _edn_value(self, cell: int) -> Any:
+        if cell not in self._edn_values:
+            offset, length = memoryview(self._spans).cast("q")[2 * cell : 2 * cell + 2]
+            forms = edn.read("", 1, self.data[offset : offset + length].decode())
+            require(len(forms) == 1, "a malformed form")
+            self._edn_values[cell] = to_value(value_of(forms[0]))
+        return self._edn_values[cell]
 
     def merge_equal_values(self, column: "array[int]") -> "array[int]":
         """Return the column with one cell number for equal values, such as `1` and `1.0`, and with ABSENT for null."""

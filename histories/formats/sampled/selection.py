@@ -13,12 +13,12 @@ from array import array
 from collections.abc import Iterable
 from typing import Final
 
-from ...column_functions import group_equal_rows, rows_with, scatter, sort_into_groups, take_rows
+from ...column_functions import distinct, group_equal_rows, rows_with, scatter, sort_into_groups, take_rows
 from ...field_mapping import FieldMapping
 from ..field_names import candidate_meanings
 from ..inference.events import SAMPLE_RECORDS
 from ..inference.sample import OPERATIONS_PER_KIND, VALUES_PER_FIELD
-from .scan import Scan, require, row_numbers
+from .scan import ABSENT, NULL, OBJECT, Scan, require, row_numbers
 from .timeline import Timeline
 
 MAX_RECORDS: Final = 5_000
@@ -125,7 +125,12 @@ class Selection:
 
     def _add_rare_values(self, field: str) -> None:
         """Add the first and the last operation with each of the field's first few distinct values."""
-        value_groups, first_uses = group_equal_rows(self._timeline.at_completion(self._scan.cells[field]))
+        scan = self._scan
+        nested = scan.nested_fields(field)
+        if nested and distinct(scan.cells[field]) <= {ABSENT, OBJECT, NULL}:
+            nested = []  # Inference samples objects as values only if the field also has other values.
+        columns = (self._timeline.at_completion(scan.cells[name]) for name in (field, *nested))
+        value_groups, first_uses = group_equal_rows(*columns)
         last_uses = first_uses[:]
         scatter(last_uses, value_groups, self._all_indices)  # Later occurrences overwrite earlier ones.
         count = VALUES_PER_FIELD + _SPARE_VALUES

@@ -123,7 +123,8 @@ class _Filler:
         if isinstance(template, _Placeholder):
             is_completion = isinstance(template, _CompletionPlaceholder)
             rows = self._timeline.completions if is_completion else self._timeline.invocations
-            return take_rows(self._scan.column(template), take_rows(rows, indices))
+            require(template in self._scan.cells.keys() - self._scan.times.keys(), "a timestamp with another use")
+            return take_rows(self._scan.cells[template], take_rows(rows, indices))
         combination, first = group_equal_rows(
             *(self._cells(placeholder, indices) for placeholder in _placeholders_in(template))
         )
@@ -142,12 +143,13 @@ class _Filler:
 def _with_placeholders(record: Record, kind: type[_Placeholder], literal: Container[str], prefix: str = "") -> Record:
     replaced: Record = {}
     for name, value in record.items():
+        field = f"{prefix}{name}"
         if type(value) is dict:
-            replaced[name] = _with_placeholders(value, kind, literal, f"{prefix}{name}.")
+            replaced[name] = _with_placeholders(value, kind, literal, f"{field}.")
         else:
             # The mapping interprets names, statuses, and special values such as null and 0, so it must see them.
-            stays = prefix + name in literal or is_special(to_value(value))
-            replaced[name] = value if stays else kind(prefix + name)
+            stays = field in literal or is_special(to_value(value))
+            replaced[name] = value if stays else kind(field)
     return replaced
 
 

@@ -13,6 +13,8 @@ If a `require` fails, the slower general reader (`mapping/layout.py`) takes over
 
 from array import array
 from collections.abc import Callable, Sequence
+from itertools import accumulate
+from operator import sub
 from typing import Any
 
 from msgspec import Struct
@@ -31,6 +33,7 @@ from ...column_functions import (
 )
 from ...columns import NO_TIME
 from ...field_mapping import FieldMapping, option_token
+from ..mapping.layout import JEPSEN_SLACK_DIVISOR
 from ..vocabulary import CONNECT_ERROR, NEMESIS
 from .scan import ABSENT, NULL, NeedsGeneralReaderError, Scan, TimeType, require, row_numbers
 
@@ -68,6 +71,10 @@ def timeline_of(scan: Scan, mapping: FieldMapping, format: str) -> Timeline:
         timeline = _event_timeline(scan, mapping, format, names, has_name)
     else:
         timeline = _operation_timeline(scan, mapping, has_name)
+    if "process" in scan.cells and not (mapping.invocations and mapping.fields["client"] == ("process",)):
+        is_nemesis = _flags(scan, scan.column("process"), lambda process: process == NEMESIS)
+        operation_rows = timeline.invocations + timeline.completions
+        require(not filter_rows(operation_rows, is_nemesis, {True}), "an operation whose objects were not scanned")
     # NO_TIME, a missing end, is less than any start.
     early_ends = take_rows(timeline.completed, rows_with(compare_columns(timeline.completed, timeline.invoked), {LESS}))
     require(early_ends.count(NO_TIME) == len(early_ends), "an operation ends before it begins")
@@ -100,7 +107,12 @@ def _event_timeline(
     rows = rows_with(is_event, {True})
     is_invocation = take_rows(_flags(scan, types, lambda value: option_token(value) in mapping.invocations), rows)
     times = _event_times(scan, fields.get("time", ()), rows)
-    sort_keys = _indices(scan, fields["index"], rows) if fields.get("index") else times
+    sort_keys = times
+    if fields.get("index"):
+        sort_keys = _indices(scan, fields["index"], rows)
+    elif format == "jepsen":
+        require(_are_nearly_sorted(times), "EDN events that need sorting")
+        sort_keys = positions(len(rows))
 
     pairs = _reader.pair_events(_owners(scan, fields.get("id") or fields["client"], rows), is_invocation, sort_keys)
     if pairs is None:
@@ -156,6 +168,14 @@ def _event_times(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "arra
         missing = filter_rows(missing, take_rows(scan.cells[field], rows), {TimeType.MISSING})
     require(not missing, "an event without a time")
     return times
+
+
+def _are_nearly_sorted(times: "array[int]") -> bool:
+    """Whether the times go back only as far as Jepsen's racing threads explain, so that line order applies."""
+    if GREATER not in compare_columns(times[:-1], times[1:]):
+        return True
+    longest_delay: int = max(map(sub, accumulate(times, max), times))
+    return longest_delay <= (max(times) - min(times)) // JEPSEN_SLACK_DIVISOR
 
 
 def _indices(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
