@@ -17,7 +17,6 @@ import pytest
 from splitbrain import HistoryError
 from splitbrain.histories.field_mapping import OWN_MODEL, command_line, parse
 from splitbrain.histories.formats import inference
-from splitbrain.histories.formats.rows.plain import NATIVE
 from splitbrain.histories.store import load_with
 
 EXAMPLES = Path(__file__).with_name("rules")
@@ -79,8 +78,6 @@ def reading_of(example: Path, name: str) -> list[str]:
 
 @pytest.mark.parametrize("rule", all_rules(), ids=lambda rule: rule.name)
 def test_the_example_needs_its_rule(rule: Rule) -> None:
-    if "/guess_" in rule.name and not NATIVE:
-        pytest.skip("only native code reads JSON by a constant reading")
     effect = rule.effect()
     assert effect, "the example is read in the same way without the rule"
     assert rule.name + effect in EFFECTS.read_text().strip().split("\n\n")

@@ -18,7 +18,6 @@ from ..mapping.cells import PARTS
 from ..vocabulary import COUNTER_OPS, READ_OPS, REDIS_HASH_COMMANDS, WRITE_OPS, stems
 from .builder import UNUSED_ARGUMENT
 from .hints import types
-from .preview import FilePreview
 from .sample import Field, Sample
 
 _ARGUMENT_COUNTS: Final = {
@@ -56,15 +55,6 @@ def list_of_arguments(sample: Sample) -> None:
             _assign_elements(sample, field, key_count)
             _ask_about_extra_arguments(sample, field, key_count)
             return
-
-
-def guess_keys_in_arguments(preview: FilePreview) -> bool:
-    """Mirrors `list_of_arguments`: a read with the input `["x"]` or `"x"` may name its key there."""
-
-    def is_key(value: Any) -> bool:
-        return len(value) <= 1 if type(value) is tuple else type(value) is str and value != ""
-
-    return any(all(map(is_key, inputs)) for inputs in preview.read_inputs.values())
 
 
 def _may_be_arguments(sample: Sample, field: Field) -> bool:

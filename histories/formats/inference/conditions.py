@@ -13,11 +13,10 @@ assigned one. `choose_fields` applies its first choice and records the others as
 from typing import Any, Final
 
 from ...field_mapping import option_token
-from ..field_names import TAGS, stem
+from ..field_names import TAGS
 from ..mapping.conditions import PUTS, is_set, tag_of
 from ..rows.table import values_at
 from ..vocabulary import CONDITIONAL, READ_OPS, known_meaning, stems
-from .preview import FilePreview
 from .sample import Field, Sample
 
 _UPDATES: Final = PUTS | CONDITIONAL | {"delete"}
@@ -173,11 +172,6 @@ def _reads_show_tags_of_writes(sample: Sample, field: Field) -> bool:
         return bool(written_tags and read_tags)
     is_constant = len(field.responses()) == 1  # it may be the version of the recorder
     return 2 * len(read_tags & written_tags) >= len(read_tags) > 0 and not is_constant
-
-
-def guess_tags(preview: FilePreview) -> bool:
-    """Mirrors `_tags_without_expected_tags`: an `etag` may be checked even without a condition."""
-    return any(stem(field) in _PER_OBJECT_TAGS for field in preview.unused)
 
 
 def _flag_for_a_met_condition(sample: Sample) -> None:

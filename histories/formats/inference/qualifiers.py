@@ -4,8 +4,7 @@
 - A transaction id: a client has `batch=a` on two operations in a row, and then `batch=b` on the next two.
 
 `unknown_fields.py` calls `unsupported_meaning` before it ignores a field. Such a suspicion cannot be checked
-automatically, so the result is advice for the user. The `guess_*` functions cheaply predict from a file's bytes whether
-a rule would apply.
+automatically, so the result is advice for the user.
 """
 
 import re
@@ -16,7 +15,6 @@ from typing import Any, Final
 from ...field_mapping import UnsupportedChoice
 from ..field_names import IGNORABLE_FIELDS, MACHINES, MAX_MEAN_TRANSACTION_SIZE, base_name, names_transaction
 from ..vocabulary import MUTATING_OPS, known_meaning, words
-from .preview import FilePreview
 from .rules import any_holds
 from .sample import Field, Sample
 
@@ -77,21 +75,6 @@ def _is_request_id(field: Field, update_kinds: set[str]) -> bool:
     is_named = field.suggests("id") or field.stem in ("traceid", "spanid", "idempotencykey", "msgid", "messageid")
     ids = [value for value in field.values_for(update_kinds) if value is not None]
     return is_named and field.stem != "id" and len({*ids}) == len(ids)
-
-
-def guess_condition(preview: FilePreview) -> bool:
-    """Mirrors `_only_writes_have`: a write has `revision=4`, and no read has that field."""
-    filled = filter(preview.first_invocation_values, preview.unused if preview.has_plain_updates else ())
-    return any(not any(preview.is_read(line) for _, line in preview.invocation_values(field)) for field in filled)
-
-
-def guess_argument_of_jepsen(preview: FilePreview) -> bool:
-    """Mirrors `unsupported_meaning`: `:guard 4` in Jepsen invocations may qualify them, even if reads have it too."""
-    return (
-        preview.format == "jepsen"
-        and preview.has_plain_updates
-        and any(map(preview.first_invocation_values, preview.unknown))
-    )
 
 
 def _may_identify_transactions(sample: Sample, field: Field) -> bool:
@@ -163,10 +146,3 @@ def _numbers_that_each_client_counts(runs: _Runs) -> bool:
 
 
 TRANSACTION_RULES: Final = (_named_like_transactions, _values_of_one_client_each, _numbers_that_each_client_counts)
-
-
-def guess_transaction(preview: FilePreview) -> bool:
-    """Mirrors `_may_identify_transactions`: two operations have `trace=a`, and then two have `trace=b`."""
-    samples = filter(None, map(preview.first_invocation_values, preview.unused if preview.has_plain_updates else ()))
-    # The ratio is the mean number of operations per value.
-    return any(1 < len(values) / len({*values}) <= MAX_MEAN_TRANSACTION_SIZE for values in samples)

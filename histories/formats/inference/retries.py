@@ -17,7 +17,6 @@ from ..field_names import candidate_meanings, names_transaction
 from ..mapping.retries import request_ids
 from ..rows.table import values_at
 from ..vocabulary import READ_ONLY_OPS, parts_of, words
-from .preview import FilePreview
 from .qualifiers import is_metadata
 from .sample import Sample
 
@@ -53,16 +52,6 @@ def ask_about_retries(sample: Sample) -> None:
         builder.ask(f"whether records with the same `{field}` are retries that the store applies once", choices)
         builder.assign("none", *ignored)
         return
-
-
-def guess_retries(preview: FilePreview) -> bool:
-    """Mirrors `ask_about_retries`: two invocations have `request_id=7`."""
-    ids = (
-        [value for value, _ in preview.invocation_values(field)]
-        for field in preview.unused
-        if _is_named_like_request_id(field)
-    )
-    return "txn" not in preview.kinds and any(len({*values}) < len(values) for values in ids)
 
 
 def _is_named_like_request_id(field: str) -> bool:

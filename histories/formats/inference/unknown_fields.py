@@ -6,11 +6,8 @@
 Each value is read in the *group* (the operations with one `shard`) that wrote it, so `shard` may be the key.
 `MEANING_RULES` collect such possibilities. Unless one of `CERTAINTY_RULES` applies, the field is ignored (`none`), and
 `--fields key=shard` is recorded as an alternative.
-
-The `guess_*` functions and `is_irrelevant` cheaply predict whether a file in a known format needs these rules.
 """
 
-import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import groupby
@@ -20,18 +17,13 @@ from ...field_mapping import field_option
 from ..field_names import (
     IGNORABLE_FIELDS,
     MAYBE_KEYS,
-    NAMESPACES,
-    NUMBERED_NAMESPACES,
     STANDARD_NAMES,
     base_name,
-    candidate_meanings,
-    names_transaction,
     stem,
 )
 from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS, known_meaning, parts_of
 from .hints import elements, types
 from .intervals import overlap
-from .preview import FilePreview
 from .qualifiers import unsupported_meaning
 from .response_index import TESTING_OPS
 from .rules import first_result
@@ -72,40 +64,6 @@ def _account(sample: Sample, field: Field) -> None:
 def _looks_like_nx(field: Field) -> bool:
     """Whether the only value is Redis's `NX`, or the `*` of HTTP's `If-None-Match`."""
     return {str(value).lower() for value in field.inputs()} in ({"nx"}, {"*"})
-
-
-def guess_unknown_field(preview: FilePreview) -> bool:
-    """Mirrors `_account`: in JSON, a field of unknown name such as `fine` may have any meaning."""
-    return preview.format != "jepsen" and bool(preview.unknown)
-
-
-def guess_named_field_of_jepsen(preview: FilePreview) -> bool:
-    """Jepsen's tests add many fields that mean nothing. One with a name such as `:status` or `:table` may count."""
-    return any(
-        candidate_meanings(field) or stem(field) in NAMESPACES | NUMBERED_NAMESPACES for field in preview.unknown
-    )
-
-
-def guess_lacking_field_of_jepsen(preview: FilePreview) -> bool:
-    """Mirrors `_account`: if keys, inputs or outputs are missing, a field such as `:shard` may hold them."""
-    columns = preview.columns
-    # In a column, 0 is null. Transactions and transfers have their keys in their inputs.
-    has_keys = any(columns.key) or not preview.kinds.isdisjoint(("txn", "transfer"))
-    return bool(preview.unknown) and not (has_keys and any(columns.input) and any(columns.output))
-
-
-def is_irrelevant(preview: FilePreview, field: str, records: int) -> bool:
-    """Return whether an unknown JSON field is irrelevant, because it is constant or unique to each record."""
-    is_unknown = stem(field) not in IGNORABLE_FIELDS and candidate_meanings(field).keys() <= {"id", "index", "remark"}
-    has_values = any(preview.columns.input) and any(preview.columns.output)
-    if not is_unknown or names_transaction(field) or preview.format == "jepsen" or not has_values:
-        return False
-    name_and_value = re.compile(b'"%s": ?(?:"[^"]*"|[0-9]+[,}])' % re.escape(field.encode()))
-    # Constant: the first occurrence, such as `"env": "ci"`, repeats in every record.
-    if (found := name_and_value.search(preview.data)) and preview.data.count(found[0]) == records:
-        return True
-    may_be_id = preview.format == "paired" and "remark" not in candidate_meanings(field)
-    return may_be_id and len({*name_and_value.findall(preview.data)}) == records > 3
 
 
 def _is_ignorable(field: Field) -> bool:

@@ -17,7 +17,6 @@ from typing import Any, Final
 
 from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS, WRITE_OPS
 from .hints import elements, types
-from .preview import FilePreview
 from .rules import any_holds
 from .sample import Field, Sample
 
@@ -80,11 +79,6 @@ def fills_responses(sample: Sample, field: Field) -> bool:
         and not field.responses(sample.present_kinds - READ_OPS)
         and not sample.present_kinds <= READ_OPS
     )
-
-
-def guess_read_responses(preview: FilePreview) -> bool:
-    """Mirrors `fills_responses`: only reads have `cached`, so it may hold responses, although its name is known."""
-    return preview.format == "paired" and any(all(map(preview.is_read, preview.lines_with(f))) for f in preview.unused)
 
 
 class _Candidate:

@@ -15,7 +15,6 @@ from ..field_names import ARGUMENT_LISTS, IGNORABLE_FIELDS, STANDARD_NAMES, base
 from ..mapping.cells import PARTS
 from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS, WRITE_OPS, known_meaning
 from .hints import elements, means_lock_held, types
-from .preview import FilePreview
 from .sample import MAX_OUTCOME_TOKENS, Field, Sample
 
 
@@ -106,14 +105,6 @@ def _is_placeholder(sample: Sample, inputs: Field, responses: set[Any]) -> bool:
     is_one_word = types(responses) == {str} and len(responses) == 1 and not responses & inputs.inputs(WRITE_OPS)
     others = (field.responses(READ_OPS) for field in sample.free())
     return is_one_word and any(values > responses or tuple in types(values) for values in others)
-
-
-def guess_responses_in_inputs(preview: FilePreview) -> bool:
-    """Mirrors `responses_in_inputs`: in `read in=5`, 5 may be the response. A bank's reads may list accounts."""
-    if preview.format != "paired" or not preview.read_inputs:
-        return False
-    are_accounts = "transfer" in preview.kinds and all(len(inputs) == 1 for inputs in preview.read_inputs.values())
-    return not (are_accounts and any(preview.columns.output[row] for row in preview.rows_of(preview.read_inputs)))
 
 
 def cas_responses(sample: Sample) -> None:
