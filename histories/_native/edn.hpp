@@ -1,6 +1,8 @@
 // Splits EDN into forms. Most can be converted to JSON; the rest stay as text for the Python parser.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <string>
 #include <vector>
 
@@ -26,8 +28,12 @@ public:
 
     // Consumes a form with its tags. It does not check that bracket types match, or that atoms are valid.
     Text form() {
-        next();
+        const char initial = next();
         const char* begin = at_;
+        if (initial != '#' && is_of_atom(initial)) {  // Most forms are atoms.
+            atom();
+            return {begin, static_cast<size_t>(at_ - begin)};
+        }
         while (next() == '#' && !begins_set()) tag();
         int depth = 0;
         do {
@@ -62,8 +68,13 @@ private:
     static bool is_space(char c) { return c == ' ' || c == ',' || c == '\n' || c == '\t' || c == '\r'; }
 
     static bool is_of_atom(char c) {
-        return c > ' ' && c <= '~' && c != ',' && c != '"' && c != ';' && c != '(' && c != ')' && c != '[' && c != ']' &&
-               c != '{' && c != '}';
+        static constexpr auto allowed = [] {
+            std::array<bool, 256> flags{};
+            for (char each = '!'; each <= '~'; ++each) flags[static_cast<uint8_t>(each)] = true;
+            for (const char each : Text(",\";()[]{}")) flags[static_cast<uint8_t>(each)] = false;
+            return flags;
+        }();
+        return allowed[static_cast<uint8_t>(c)];
     }
 
     bool begins_set() const { return at_ + 1 < end_ && at_[1] == '{'; }
@@ -74,7 +85,7 @@ private:
             require(at_[1] > ' ' && at_[1] <= '~');
             at_ += 2;
         }
-        while (at_ < end_ && is_of_atom(*at_)) ++at_;
+        at_ = std::find_if_not(at_, end_, [](char c) { return is_of_atom(c); });
         require(at_ > begin && (at_ == end_ || static_cast<unsigned char>(*at_) <= '~') && (at_ == end_ || *at_ != ';'));
     }
 

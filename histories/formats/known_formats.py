@@ -50,6 +50,7 @@ _FIELDS: Final = {
 }
 JEPSEN_CLIENT_FIELDS: Final = ("final?", "final", "exception", "poll-ms", "seek-to-beginning?", "rebalance-log")
 """Fields that only steer or describe Jepsen's clients. Its history.txt does not have them."""
+_HEAD_BYTES: Final = 1 << 18
 _NODE, _FIELD = 2, 8
 """Bit flags for a value that occurs as a node, or as the name of an extra field. They match `Place` in foreign.hpp."""
 
@@ -125,7 +126,11 @@ def _inputs(columns: Columns, kinds: Container[str]) -> dict[str, list[Any]]:
 def _has_read_inputs(columns: Columns) -> bool:
     """Whether a read has an input, which may be its key or its response. Go writes an empty text for none."""
     by_kind = _inputs(columns, ("read", "get", "dequeue", "pop"))
-    return any(value not in (None, "") for inputs in by_kind.values() for value in inputs)
+    inputs = {*chain(*by_kind.values())} - {None, ""}
+    if len(inputs) == 1 and "transfer" in map(operation, columns.functions):  # A bank's reads may list its accounts.
+        reads = {f for f in distinct(columns.f) if operation(str(columns.values[f])) in by_kind}
+        return not any(take_rows(columns.output, rows_with(columns.f, reads)))
+    return bool(inputs)
 
 
 def _are_parts(value: Any, kind: str) -> bool:
@@ -141,7 +146,9 @@ def read_natively(data: bytes, format: str, *, ignore_extra_fields: bool = False
 
     Pass `ignore_extra_fields` once inference has shown that those of a Jepsen file do not matter.
     """
-    if format not in ("paired", "events", "jepsen", "elle") or _begins_with_extra_field(data, format):
+    if format not in ("paired", "events", "jepsen", "elle"):
+        return None
+    if not ignore_extra_fields and _begins_with_extra_field(data, format):
         return None
     native_result = plain.read(format, data)
     if not native_result:
@@ -159,8 +166,11 @@ def read_natively(data: bytes, format: str, *, ignore_extra_fields: bool = False
 
 
 def _begins_with_extra_field(data: bytes, format: str) -> bool:
-    """Whether the first line is a client's JSON record with an extra field. This saves reading the file in vain."""
-    known = {*chain(*fixed_mapping(format, 0).fields.values()), "node", "index", "error"}
+    """Whether the start of the file shows an extra field, which saves reading all of it in vain."""
+    if format in ("jepsen", "elle"):
+        head = plain.read(format, data[: data.find(b"\n", _HEAD_BYTES) + 1])
+        return bool(head) and has_extra_fields(format, _NativeJepsen(*head).unused)
+    known = {*_FIELDS[format].values(), "node", "index", "error"}
     with suppress(*plain.NOT_PLAIN):
         record = msgspec.json.decode(data[: data.find(b"\n") + 1], type=dict)
         return record.get("process") != NEMESIS and not known.issuperset(record)

@@ -89,8 +89,6 @@ class Scan:
         self.types = array("B", types)
         self._offsets = memoryview(offsets).cast("q")  # Where each record starts in `data`, and where the last ends.
         self._spans = spans  # Where each cell's text is in `data`.
-        self._csv_values: dict[str, Any] = {}  # Caches of the cells that Python has parsed.
-        self._edn_values: dict[int, Any] = dict.fromkeys((ABSENT, OBJECT, NULL))
 
         self.cells: dict[str, array[int]] = {}
         self.times: dict[str, array[int]] = {}
@@ -130,27 +128,35 @@ class Scan:
 
     def values(self, cells: "array[int]") -> list[Any]:
         """Decode these cells. Raises one of `NOT_PLAIN` for a malformed one."""
-        is_json = not self.delimiter
-        values = decoded_values(_reader.cells_as_json(self.data, self._spans, self.types, cells, is_json, self.is_edn))
-        if self.is_edn:  # Forms that JSON cannot express are still null.
-            return [
-                self._edn_value(cell) if value is None else value for cell, value in zip(cells, values, strict=True)
-            ]
-        if not is_json:  # Irregular CSV cells are still unparsed strings.
-            for index in rows_with(take_rows(self.types, cells), {CellType.IRREGULAR}):
-                text = values[index]
-                if text not in self._csv_values:
-                    self._csv_values[text] = to_value(cell_of(text.strip(), self.delimiter))
-                values[index] = self._csv_values[text]
+        # Irregular cells are decoded only once, because they are slow, and `categories` needs them all.
+        irregular = rows_with(take_rows(self.types, cells), {CellType.IRREGULAR})
+        regular_cells = cells[:]
+        scatter(regular_cells, irregular, NULL)
+        values = self._decoded_natively(regular_cells)
+        for index in irregular:
+            values[index] = self._irregular_values[cells[index]]
         return values
 
+    @cached_property
+    def _irregular_values(self) -> dict[int, Any]:
+        cells = rows_with(self.types, {CellType.IRREGULAR})
+        values = dict(zip(cells, self._decoded_natively(cells), strict=True))
+        if self.delimiter:
+            return {cell: to_value(cell_of(text.strip(), self.delimiter)) for cell, text in values.items()}
+        if self.is_edn:
+            values |= {cell: self._edn_value(cell) for cell, value in values.items() if value is None and cell > NULL}
+        return values
+
+    def _decoded_natively(self, cells: "array[int]") -> list[Any]:
+        """Irregular CSV cells stay unparsed strings, and EDN forms that JSON cannot express become None."""
+        is_json = not self.delimiter
+        return decoded_values(_reader.cells_as_json(self.data, self._spans, self.types, cells, is_json, self.is_edn))
+
     def _edn_value(self, cell: int) -> Any:
-        if cell not in self._edn_values:
-            offset, length = memoryview(self._spans).cast("q")[2 * cell : 2 * cell + 2]
-            forms = edn.read("", 1, self.data[offset : offset + length].decode())
-            require(len(forms) == 1, "a malformed form")
-            self._edn_values[cell] = to_value(value_of(forms[0]))
-        return self._edn_values[cell]
+        offset, length = memoryview(self._spans).cast("q")[2 * cell : 2 * cell + 2]
+        forms = edn.read("", 1, self.data[offset : offset + length].decode())
+        require(len(forms) == 1, "a malformed form")
+        return to_value(value_of(forms[0]))
 
     def merge_equal_values(self, column: "array[int]") -> "array[int]":
         """Return the column with one cell number for equal values, such as `1` and `1.0`, and with ABSENT for null."""
@@ -174,7 +180,7 @@ class Scan:
         categories = take_rows(array("i", CellType), array("i", self.types))
 
         irregular_cells = rows_with(self.types, {CellType.IRREGULAR})
-        keys = map(_category, irregular_cells, self.values(irregular_cells))
+        keys = map(_category, irregular_cells, self._irregular_values.values())
         number_by_key: dict[object, int] = {int: CellType.INTEGER, float: CellType.DECIMAL, str: CellType.STRING}
         # New categories are numbered from 4, after the members of `CellType`.
         irregular_categories = [number_by_key.setdefault(key, len(number_by_key) + 1) for key in keys]
@@ -199,9 +205,9 @@ def row_numbers(count: int) -> "array[int]":
 
 def _category(cell: int, value: Any) -> object:
     """Return a key that is equal for the irregular cells of one category."""
-    if is_special(value):
-        return cell
-    if type(value) is tuple:
+    if type(value) is tuple and value:
         is_variant = value[0] in ("ok", "error")  # An Erlang result, such as `["ok", 5]`.
         return is_variant, type(value[0]), type(value[-1]), min(len(value), _MAX_DISTINGUISHED_LENGTH)
+    if is_special(value):
+        return cell
     return "record" if may_hold_record(value) else type(value)

@@ -8,6 +8,8 @@ from random import Random
 import pytest
 from checker_suite import notations
 from checker_suite.clients import Load, records
+from late_surprises import surprise, use_small_samples
+from msgspec.structs import replace
 from notations import written
 
 import splitbrain
@@ -71,27 +73,11 @@ LAYOUTS = (
     *(notations.dates, notations.events, jepsen_events, events_by_client, with_faults),
 )
 SYNTAXES = (notations.json_lines, notations.json_array, notations.table)
-ODD_VALUES = (
-    *(None, "", "nil", "N/A", 0, 1, -1, True, False, 1.0, 2.5, "7", "7.0", 7, 200, 404, 10**18, 'é\t"', "a=1 b=2 c=3"),
-    *("timeout", "fail", "info", "ok", "meh", "not_found", "delete", "invoke", "nemesis", "connection reset"),
-    *([], [1, 2], [1, 2, 3], ["ok", 5], {}, {"code": 5}, {"Ok": 5}),
-)
-NEW_FIELDS = ("error", "status", "note", "ttl", "if_match", "shard", "found", "table", "retry", "initial", "oops")
 
 
 @pytest.fixture
 def small_samples(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Both readers look at fewer records, so that most of a short file is outside the sample."""
-    sizes = {
-        "inference.events.SAMPLE_RECORDS inference.layout.SAMPLE_RECORDS": 30,
-        "inference.function_field.SAMPLE_RECORDS sampled.selection.SAMPLE_RECORDS": 30,
-        "inference.sample.OPERATIONS_PER_KIND sampled.selection.OPERATIONS_PER_KIND": 10,
-        "inference.sample.VALUES_PER_FIELD sampled.selection.VALUES_PER_FIELD sampled.selection._SPARE_VALUES": 4,
-        "sampled.reader.HEAD_RECORDS mapping.rounding._SAMPLE_SIZE": 20,
-    }
-    for names, size in sizes.items():
-        for name in names.split():
-            monkeypatch.setattr(f"splitbrain.histories.formats.{name}", size)
+    use_small_samples(monkeypatch)
 
 
 def facts(history: History) -> list[object]:
@@ -109,6 +95,9 @@ def is_read_alike(data: bytes, options: Options = NO_OPTIONS) -> bool:
     sampled = reader.try_read("file", data, format, options)
     if sampled is not None:
         table = records_in("file", data, format, options, native=False)
+        if isinstance(table, History):  # The fixed mapping applies, and native code records no lines for it.
+            sampled = sampled.with_columns(replace(sampled.columns, lines=table.columns.lines))
+            sampled = apply(infer(sampled, options), sampled)
         assert facts(sampled) == facts(apply(infer(table, options), table))
     return sampled is not None
 
@@ -130,24 +119,6 @@ def test_ordinary_files_are_read_natively(layout: Callable, options: Options, sm
 def test_options_and_indented_json(small_samples: None) -> None:
     data = json.dumps(generated(with_faults, "cas"), indent=2).encode()
     assert is_read_alike(data, parse("client=thread+node,call=start:us,return=end:us,none=seq", "failed=info"))
-
-
-def surprise(random: Random, rows: list[dict]) -> None:
-    """Change one field of a late record."""
-    row = random.randrange(len(rows) * 3 // 4, len(rows))
-    record = random.choice([rows[row], *(each for each in rows[row].values() if isinstance(each, dict) and each)])
-    field, odd = random.choice([*record]), json.loads(json.dumps(random.choice(ODD_VALUES)))
-    match random.randrange(8):
-        case 0:
-            del record[field]
-        case 1:
-            record[random.choice(NEW_FIELDS)] = odd
-        case 2:
-            record[field] = random.choice(rows).get(field)
-        case 3:
-            rows.insert(row, dict(rows[row])) if random.random() < 0.5 else rows.pop(row)
-        case _:
-            record[field] = odd
 
 
 @pytest.mark.slow
