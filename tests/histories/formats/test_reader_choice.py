@@ -151,6 +151,7 @@ def test_the_benchmark_files_are_read_natively(name: str, python_reads: list[str
 
 LINES = json_lines(registers(60))
 ARRAY = json.dumps(registers(60), indent=1).encode()
+ANONYMOUS = ARRAY.replace(b"client", b"n")
 
 
 @pytest.mark.usefixtures("short_files_are_sampled")
@@ -163,7 +164,7 @@ ARRAY = json.dumps(registers(60), indent=1).encode()
         pytest.param(LINES[:-9] + b"\nPASS\n", False, id="truncated before a footer"),
         pytest.param(b'{"name": "kv",\n"run": {"history": %s}, "nodes": [{"id": 1}]}' % ARRAY, True, id="wrapper"),
         pytest.param(b'{"history": %s, "initial": 5}' % ARRAY, False, id="wrapper with an initial value"),
-        pytest.param(b'{"a": %s, "b": %s}' % (ARRAY, ARRAY), False, id="two lists"),
+        pytest.param(b'{"c1": %s, "c2": %s}' % (ANONYMOUS, ANONYMOUS), False, id="two lists"),
         pytest.param(b"[" + edn_lines(events(registers(60)))[:-9], False, id="truncated vector"),
     ],
 )
