@@ -19,7 +19,7 @@ COMMONS_LANG = Path("/usr/share/java/commons-lang3.jar")
 FAULTS = [
     {"family": "packets.delay", "on": "all", "at": 0, "lasts": "1s", "delay": "150ms"},
     {"family": "packets.reset", "on": "all", "at": "1s", "lasts": "1s", "rate": 0.2},
-    {"family": "partition", "on": "one", "at": "2s", "lasts": "1500ms"},
+    {"family": "partition", "shape": "isolate-fully", "on": "one", "at": "2s", "lasts": "1500ms"},
 ]
 """The delay exceeds the clients' retry interval, so requests arrive twice with any seed."""
 
