@@ -28,6 +28,7 @@ from .runner.run_record import group_name_warnings, warnings_of
 from .runner.runner import Runner
 from .runtimes.kind import RuntimeConfig
 from .runtimes.nested_loop import own_loop
+from .slow_run import SlowRunWatcher
 from .storage.run_directory import CAPTURE, DATA
 
 
@@ -112,7 +113,12 @@ def execute_test(
         )
         try:
             # `own_loop` hides an asyncio loop that is already running, as in a notebook.
-            with own_loop(), prepared.kind.open(config) as runtime:
+            with (
+                own_loop(),
+                SlowRunWatcher(prepared, runner) as watcher,
+                prepared.kind.open(config) as runtime,
+                watcher.sampling(runtime),
+            ):
                 ending = drive(runner, runtime, live_checker, progress, prepared)
         except SystemExit:
             raise ContractError(f"the code of {test.system} called sys.exit") from None

@@ -31,6 +31,7 @@ ORDERS = {
             "checking",
             "runner",
             "time_budget",
+            "slow_run",
             "diagnosis",
             "run_writer",
             "execution",

@@ -196,7 +196,7 @@ def _create_executor(
     limits = settings.limits
     if settings.cluster is None:
         concurrency = 1 if all(job.is_real_time for job in plan.tests) else settings.jobs
-        return Pool(concurrency, limits, early=early), concurrency
+        return Pool(concurrency, limits, early=early, on_slow_run=console.note), concurrency
     from .execution.dask_pool import Cluster  # Dask is optional.
 
     bundle = (bundler or Bundler(plan.tests, limits, console.note)).bundle

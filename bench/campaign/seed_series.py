@@ -25,6 +25,7 @@ from ..run import KEEPS_FAILURE, Progress, RunResult
 from ..runner.preparation import provenance_of
 from ..runtimes.registry import runtime_kind_for
 from ..search.search_run import LOCALIZATION_SECONDS
+from ..slow_run import explaining_slow_run
 from ..storage.run_directory import run_path
 from .execution.early_verdicts import EarlyVerdicts
 from .execution.in_process import InProcessExecutor
@@ -64,6 +65,7 @@ class ProgressLine(Protocol):
     label: str
 
     def __call__(self, progress: Progress) -> None: ...
+    def note(self, text: str) -> None: ...
     def silent(self) -> AbstractContextManager[None]: ...
 
 
@@ -84,6 +86,7 @@ class SeriesRunner:
         self._early.show = self._show_early
         self._in_process = InProcessExecutor(progress, self._early)
         self._processes = 1 if first.is_real_time else processes
+        self._has_slow_run = False
         self._start_cpu = processor_time()
         self._search = SearchJobs([first] if series.until_failure else [], series.runs)
 
@@ -108,7 +111,8 @@ class SeriesRunner:
             self._run_in_workers(remaining)
             return
         for job in remaining:
-            run_jobs([job], self._in_process, self._on_result, self._may_start, self._search.planned)
+            with explaining_slow_run(self._on_slow_run):
+                run_jobs([job], self._in_process, self._on_result, self._may_start, self._search.planned)
             if not self._may_start():
                 return
             if self._workers_pay_off():
@@ -153,7 +157,7 @@ class SeriesRunner:
 
         try:
             forking = self._progress.silent if is_bundled else None
-            with Pool(self._processes, forking=forking, early=self._early) as pool:
+            with Pool(self._processes, forking=forking, early=self._early, on_slow_run=self._on_slow_run) as pool:
                 try:
                     # Defer Ctrl-C until `_may_start`, where the pool is consistent and can still be used.
                     with INTERRUPTS.deferred():
@@ -197,6 +201,11 @@ class SeriesRunner:
             self._progress(
                 Progress(f"rerunning seed {row.seed} to {localization}record its trace", 0, 0, KEEPS_FAILURE)
             )
+
+    def _on_slow_run(self, note: str) -> None:
+        if not self._has_slow_run:
+            self._has_slow_run = True
+            self._progress.note(note)
 
     def _on_result(self, row: ResultRow) -> None:
         with INTERRUPTS.deferred(), self._progress.silent():

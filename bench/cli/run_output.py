@@ -26,6 +26,7 @@ from ..run_writer import results_of
 from ..runner.replay_command import replay_command
 from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import saved_secondary_failures
+from ..slow_run import explaining_slow_run
 from ..storage.file_names import HISTORY, REPORT
 from ..storage.run_directory import CAPTURE, DATA, LOGS, Results, link_latest
 from ..time_budget import TimeBudget
@@ -86,7 +87,7 @@ def run_and_show(
         reported.append(result)
 
     # 1. Run and save. After Ctrl-C, continue with the last reported result, if there is one.
-    with reporter(label) as progress:
+    with reporter(label) as progress, explaining_slow_run(progress.note):
         try:
             result = run(
                 test,

@@ -125,6 +125,11 @@ class Reporter:
             self._phase_started_at = time.monotonic()
         self._progress = progress
 
+    def note(self, text: str) -> None:
+        """Print a note above the progress line. Any thread may call this."""
+        with self.silent():
+            announce(f"note: {text}")
+
     @contextmanager
     def silent(self) -> Iterator[None]:
         """Suspend progress updates while the block prints other output."""

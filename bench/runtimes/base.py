@@ -12,6 +12,7 @@ from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 
 from .actions import Action, Arm, CountPackets, Discard, Heal, Inject, Invoke, TrackCrashPoints, Undo
+from .activity import Activity
 from .assertions.collector import Collector
 
 AnyInjector = TypeVar("AnyInjector", bound=Injector)
@@ -44,6 +45,9 @@ class BaseRuntime(Generic[AnyInjector]):
     def effects(self) -> tuple[Effect, ...]:
         """The effect of each injected fault, ordered by fault ID."""
         return tuple(effect for _, effect in sorted(self._injector.effects.items()))
+
+    def activity(self) -> Activity:
+        return Activity()
 
     def perform(self, action: Action) -> None:
         """Execute an action now. The next `advance` returns any resulting events."""

@@ -23,6 +23,7 @@ from splitbrain.reports.traffic.observations import FileCall
 from splitbrain.reports.traffic.transfer import Disconnect, Transfer
 
 from .actions import Action, RuntimeEvent
+from .activity import Activity
 from .file_usage import FileUsage
 
 
@@ -131,6 +132,9 @@ class Runtime(Protocol):
 
     def advance(self, until: int | None) -> list[RuntimeEvent]:
         """Run until there are events to report, or until the time `until` (nanoseconds), and return those events."""
+
+    def activity(self) -> Activity:
+        """Return the counters so far. Another thread calls this, so it must copy each dictionary before iterating."""
 
     def findings(self) -> Sequence[Finding]:
         """Return the violations that remain after the final requests. Liveness probes may still follow."""

@@ -32,7 +32,7 @@ from ...runtimes.processes.workspace import clean, cpu_seconds_of
 from .forked import ForkedWorker
 from .job import Job, row_without_result
 from .row import DIED, INTERRUPTED, OUT_OF_MEMORY, TIMED_OUT, ResultRow
-from .worker import EARLY
+from .worker import EARLY, NOTE
 
 LIMIT_CHECK_SECONDS: Final = 0.5
 """Seconds between checks of the time and memory limits."""
@@ -91,6 +91,7 @@ class Pool:
     no other thread holds a lock, because the child would deadlock on it.
 
     `early` is as for `run_job`. A failure reported to it remains the job's result even if the worker dies.
+    `on_slow_run` receives the reason why a running job is slow, once per system.
     """
 
     def __init__(
@@ -100,8 +101,11 @@ class Pool:
         forking: Forking | None = None,
         early: Callable[[ResultRow], None] = lambda _: None,
         project: Project | None = None,
+        on_slow_run: Callable[[str], None] = lambda _: None,
     ) -> None:
         self.early = early
+        self._on_slow_run = on_slow_run
+        self._slow_systems: set[str] = set()
         self._project = project or Project()
         # A fork inherits our hash seed, and deterministic runs need a fixed one.
         self._forking = forking if sys.platform == "linux" and not sys.flags.hash_randomization else None
@@ -169,6 +173,9 @@ class Pool:
         if lines is None:
             return self._handle_exit(worker)
         for line in lines:
+            if line.startswith(NOTE):
+                self._report_slow_run(worker.job, msgspec.json.decode(line.removeprefix(NOTE), type=str))
+                continue
             row = msgspec.json.decode(line.removeprefix(EARLY), type=ResultRow)
             if not line.startswith(EARLY):
                 self._working.remove(worker)
@@ -177,6 +184,11 @@ class Pool:
             worker.early_row = row
             self.early(row)
         return None
+
+    def _report_slow_run(self, job: Job, note: str) -> None:
+        if job.test.system not in self._slow_systems:
+            self._slow_systems.add(job.test.system)
+            self._on_slow_run(note)
 
     def _handle_exit(self, worker: "_Worker") -> ResultRow | None:
         """Retry the job of a worker that has died, or return its final row."""

@@ -19,10 +19,13 @@ from splitbrain.support.garbage_collection import SIMULATION_GC_THRESHOLD
 from splitbrain.support.interrupts import blocked, unblocked
 
 from ...runtimes.processes.workspace import die_with
+from ...slow_run import explaining_slow_run
 from .job import Job, internal_error_row, row_without_result, run_job
 from .row import INTERRUPTED, NOT_STARTED, ResultRow
 
 EARLY: Final = b"!"
+NOTE: Final = b"#"
+"""The prefix of a JSON string that explains why the job is slow."""
 
 
 def main(parent: int, variables: Mapping[str, str | None]) -> None:
@@ -41,13 +44,14 @@ def main(parent: int, variables: Mapping[str, str | None]) -> None:
     gc.freeze()  # The modules stay until the end.
     gc.set_threshold(SIMULATION_GC_THRESHOLD)
 
-    def send(row: ResultRow, prefix: bytes = EARLY) -> None:
+    def send(message: ResultRow | str, prefix: bytes = EARLY) -> None:
         with blocked():  # A partial line would corrupt the next one too.
-            results.write(prefix + as_json(row) + b"\n")
+            results.write(prefix + as_json(message) + b"\n")
             results.flush()
 
     for line in jobs:
-        row = _row(decoder.decode(line), send)
+        with explaining_slow_run(lambda note: send(note, NOTE)):
+            row = _row(decoder.decode(line), send)
         send(row, prefix=b"")
         gc.collect()  # This test's garbage is still in the CPU cache, and a long run leaves some in old generations.
 

@@ -12,6 +12,7 @@ from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.injection.primitives import Simulator
 from splitbrain.systems.database import Site, programs_of
 
+from ..activity import Activity
 from ..assertions.files import AssertionFiles, Deliver
 from ..kind import RuntimeConfig
 from ..nodes.clock import RunClock
@@ -115,6 +116,9 @@ class Backend(ABC):
     def listen(self, count: PacketCount, complete: Callable[[], None]) -> None:
         """Feed packets between servers to `count`. Once it is complete, call `complete` and wake the main loop."""
         raise NotImplementedError("packets are counted only in virtual time")
+
+    def activity(self) -> Activity:
+        return Activity()
 
     def await_network(self) -> None:  # noqa: B027
         """After the faults end, wait until they delay no more packets. That must not count against the system."""

@@ -44,6 +44,7 @@ from ..actions import (
     RuntimeEvent,
     RuntimeEventQueue,
 )
+from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
 from ..crash import CrashError, describe_exit_code, error_and_tail_of
@@ -289,6 +290,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         if not all(isinstance(event, Completed) for event in events):
             self._last_fault_time = self.now  # Any event but a completion counts, for `_role_poll_seconds`.
         return events
+
+    def activity(self) -> Activity:
+        return self._backend.activity()
 
     def release(self) -> dict[str, list[StoppedProcess]]:
         """Stop simulated servers permanently, so that a debugger can attach. Return their processes."""

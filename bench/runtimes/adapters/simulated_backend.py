@@ -34,6 +34,7 @@ from splitbrain.systems.stores.adapter import clears_environment, is_sans_io
 
 from ...definition.catalogue import TESTS
 from ..actions import Completed
+from ..activity import Activity
 from ..assertions.files import Deliver
 from ..kind import RuntimeConfig
 from ..processes.clients.launcher import Launcher, ProcessLauncher
@@ -189,6 +190,9 @@ class SimulatedBackend(Backend):
         if count.needs_sends:
             for src, dst in permutations(self._addresses, 2):  # Servers and clients.
                 self.network.listen_to_sends(src, dst, partial(on_packet, count.record_send, src, dst))
+
+    def activity(self) -> Activity:
+        return Activity(self.network.packet_counts(), self._simulation.slice_counts())
 
     def await_network(self) -> None:
         """Disable TCP backoff, and wait for the retransmissions that it has already postponed."""

@@ -25,6 +25,7 @@ from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.injection.primitives import Time
 
 from ..actions import Crashed, PacketArrived, RuntimeEventQueue
+from ..activity import Activity
 from ..crash import CrashError, describe_exit_code, error_or_tail_of, origin_of_exit
 from ..nodes.links import Link, Parcel, log_uniform, pick
 from .clients import Client, ResponseTracker, clients_of
@@ -97,6 +98,12 @@ class Router:
     @property
     def now(self) -> int:
         return self._timers.now
+
+    def activity(self) -> Activity:
+        activity = Activity()
+        for (src, dst, _), (_, sent) in self._keys.copy().items():
+            activity.messages[src, dst] += sent
+        return activity
 
     # Messages
 

@@ -17,6 +17,7 @@ from splitbrain.systems.maelstrom import OPTIONS, nanoseconds
 from splitbrain.systems.random_streams import derive, stream
 
 from ..actions import Healed, RuntimeEvent, RuntimeEventQueue
+from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
 from ..crash import error_or_tail_of
@@ -161,6 +162,9 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         while not self._reports and self._step(until):
             pass
         return self._reports.take()
+
+    def activity(self) -> Activity:
+        return self._router.activity()
 
     def record(self) -> RuntimeRecord:
         """Return the run's record. Its trace lists messages in the order they were delivered, dropped or held."""

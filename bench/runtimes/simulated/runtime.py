@@ -31,6 +31,7 @@ from splitbrain.systems.system import Deployment, FaultModel, Monitor, Remarks
 
 from ...definition.moves import parse
 from ..actions import Action, Arm, Healed, RuntimeEvent
+from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
 from ..nodes.determinism_guard import Guard, hold, release
@@ -221,6 +222,13 @@ class Simulation(BaseRuntime[FaultInjector]):
         self._simulator.reseed(derive(seed, "network"))
         for host in self._hosts.values():
             host.random.seed(derive(seed, "node", host.name))
+
+    def activity(self) -> Activity:
+        activity = Activity()
+        for host in self._hosts.copy().values():
+            for link in host.links.copy().values():
+                activity.messages[link.src, link.dst] += sum(sent for _, sent in link.keys.copy().values())
+        return activity
 
     def findings(self) -> tuple[Finding, ...]:
         """Return (), because monitors report immediately. Raise ContractError if a recent message is unencodable."""

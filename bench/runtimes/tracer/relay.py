@@ -128,6 +128,10 @@ class Relay:
     def disconnects(self) -> list[Disconnect]:
         return self._traffic.disconnects
 
+    def packet_counts(self) -> Counter[tuple[str, str]]:
+        """Count the packets that have arrived, by sender and receiver."""
+        return Counter({link: self._loop.count_packets(wire.number) for link, wire in self._wires.copy().items()})
+
     def route_localhost(self, port: int, node: str) -> None:
         """Route `localhost:port` on every node to this node, over the simulated network."""
         self._localhost_owners[port.to_bytes(2)] = node

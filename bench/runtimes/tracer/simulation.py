@@ -6,7 +6,7 @@ of one thread. A *remark* is the tracer's warning about behavior that it could n
 
 import os
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
@@ -159,6 +159,10 @@ class Simulation:
             files += ", …"
         untested = "memory-mapped files that are too large or too numerous to track never lose data"
         return [*messages, f"{untested}, so a missing sync goes undetected in: {files}"]
+
+    def slice_counts(self) -> Counter[str]:
+        """Count how often each machine has run."""
+        return Counter({name: self.loop.count_slices(each.number) for name, each in self.machines.copy().items()})
 
     def skip(self, name: str, time: int) -> None:
         """Advance all the machine's clocks, as if it had been paused for `time`."""

@@ -103,7 +103,7 @@ def test_a_worker_that_dies_and_ctrl_c_lose_no_seed_and_leave_no_process():
 class Backwards:
     """A pool that runs its tests in this process, and in which the last of them is over first."""
 
-    def __init__(self, processes, forking, early=None):
+    def __init__(self, processes, forking, **_):
         self._processes = processes
         self._jobs = []
 
@@ -151,9 +151,7 @@ def test_later_seeds_that_fail_sooner_leave_no_runs_and_remove_none(monkeypatch,
 def test_workers_start_only_if_they_save_time(monkeypatch, seconds_per_seed, seeds, jobs, has_workers):
     clock, pools = count(step=seconds_per_seed), []
     monkeypatch.setattr(seed_series, "processor_time", lambda: next(clock))
-    monkeypatch.setattr(
-        seed_series, "Pool", lambda size, forking, early: pools.append(size) or Backwards(size, forking)
-    )
+    monkeypatch.setattr(seed_series, "Pool", lambda size, forking, **_: pools.append(size) or Backwards(size, forking))
     assert main.run(f"run ping_pong --faults none --operations 5 --seed 1 --seeds {seeds} -j {jobs}".split()) == 0
     assert pools == [jobs] * has_workers
 

@@ -56,6 +56,7 @@ public:
         return machine.number;
     }
 
+    int64_t count_slices(int64_t machine) { return machines_[machine].slices; }
     void report_all(int64_t machine, bool all) { machines_[machine].reports_all = all; }
 
     void watch(int64_t machine, int descriptor, Ref hear) {
@@ -106,6 +107,8 @@ public:
 
     Time latency(int64_t wire) { return wires_.at(wire).latency(); }
     void record(int64_t wire, std::string datagram) { connections_.arrivals.record(now(), wires_.at(wire), datagram); }
+
+    int64_t count_packets(int64_t wire) { return wires_.at(wire).packets; }
 
     int64_t count_arrivals() {
         connections_.arrivals.flush();

@@ -39,6 +39,7 @@ struct Machine {
     bool is_inline = false;  // it has `InlineHooks`, and no traced program
     bool is_up = false, is_paused = false;
     uint64_t starts = 0;
+    int64_t slices = 0;
     std::string input;
     Time free = 0;                  // when its last slice ends, or its programs begin
     std::optional<Time> wakes;      // when its next slice is scheduled
@@ -105,6 +106,7 @@ public:
             return call_method(machine.hooks, "on_query", step, time, delay).as<std::string>();
         });
         machine.free = done.time;
+        machine.slices++;
         Time lasts = machine.clock.delay(done.time, present);
         if (machine.reports_all || was_at_file || is_notable(done)) notify(machine, "end_slice", done.fields(), lasts);
         if (machine.watched >= 0) timers_.schedule(lasts, [this, &machine] { look_at_watched(machine); });

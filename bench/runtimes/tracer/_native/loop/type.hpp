@@ -63,7 +63,7 @@ inline PyObject* new_loop_type() {
         METHOD(wake), METHOD(drift), METHOD(time_of), METHOD(skip), METHOD(jump), METHOD(run),
         METHOD(open_network), METHOD(close_network), METHOD(collect), METHOD(add_wire), METHOD(set_faults),
         METHOD(latency), METHOD(record), METHOD(count_arrivals), METHOD(dial), METHOD(set_options), METHOD(deliver),
-        METHOD(last_contact), METHOD(reset_sender),
+        METHOD(last_contact), METHOD(reset_sender), METHOD(count_packets), METHOD(count_slices),
         METHOD(deliver_signal), METHOD(leave_gap), METHOD(is_in_use), METHOD(cut_power), METHOD(count_ends), {},
     };
 #undef METHOD

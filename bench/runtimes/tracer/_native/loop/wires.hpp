@@ -25,6 +25,7 @@ struct Wire {
     bool is_blocked = false;  // nothing passes, so acknowledgements have to be packets
     bool disturbs = false;    // Python decides when a packet may leave
     bool holds = false;       // Python decides when a packet that has arrived is delivered
+    int64_t packets = 0;      // the number that have arrived
 
     Time latency() const {
         if (random == Py_None) return 0;
@@ -40,8 +41,9 @@ public:
     int64_t count = 0;
     Ref hash;  // takes the bytes
 
-    void record(Time now, const Wire& wire, std::string_view head, std::string_view data = "") {
+    void record(Time now, Wire& wire, std::string_view head, std::string_view data = "") {
         count++;
+        wire.packets++;
         unhashed_.append(std::to_string(now)).append(" ").append(wire.label).append(" ").append(head).append(data);
         if (unhashed_.size() > batch) flush();
     }
