@@ -28,7 +28,7 @@ def from_records_with(records: Iterable[object], options: Options) -> History:
     lines = [json.dumps(_as_dictionary(record), default=_as_json) for record in records]
     history = read(SOURCE_NAME, "\n".join(lines).encode(), None, options) if lines else History()
     # `reading` is the inferred field mapping. An option that matched nothing in the records is a usage error.
-    require_effect(history.reading.unused if history.reading else (), options)
+    require_effect(history.reading.unused if history.reading else (), options, history.reading)
     return history
 
 

@@ -114,6 +114,8 @@ class FieldMapping(Struct, frozen=True):
     """Tokens in the `ifmatch` field that are not tags: `null` means no condition, `absent` expects a missing key."""
     literal: tuple[str, ...] = ()
     """Ambiguous tokens that were taken literally, such as `release:fail`. Their options are shown."""
+    needs_operation: Mapping[str, str] = {}
+    """Tokens in `--answers` that were not applied to a response that may be data, each with its operation."""
 
     def with_meaning(self, meaning: str) -> set[str]:
         """Return the operation kinds for which `<all>` has this meaning."""
@@ -168,11 +170,15 @@ class FieldMapping(Struct, frozen=True):
         return command_line(self.options)
 
 
-def require_effect(unused: Iterable[tuple[str, str]], options: Options) -> None:
-    """Raise `UsageError` if any option was unused."""
+def require_effect(unused: Iterable[tuple[str, str]], options: Options, mapping: FieldMapping | None = None) -> None:
+    """Raise `UsageError` if any option was unused. The `mapping` may know a more specific reason."""
     for flag, name in unused:
         what = "no operation has this name" if flag == "f" else "no outcome or response has this value"
         option = command_line({(flag, name): options[flag, name]})
+        if flag == "answers" and mapping and (f := mapping.needs_operation.get(name)):
+            specific = command_line({(flag, f"{option_token(f)}:{name}"): options[flag, name]})
+            why = f"{name} may also be a written value"
+            raise UsageError(f"{option} has no effect, because {why}: name the operation, as in {specific}")
         raise UsageError(f"{option} has no effect, because {what}: correct or remove the option")
 
 

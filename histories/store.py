@@ -13,6 +13,7 @@ from . import files
 from .argument_errors import argument_error, conversion_advice
 from .field_mapping import OWN_MODEL, Options, RawOption, parse, require_effect
 from .formats.detect import Spellings, require_format
+from .formats.excerpts.missing_events import missing_events_warning
 from .general_reader import read
 from .history import History
 from .jepsen_store import HISTORIES
@@ -49,7 +50,7 @@ def load(
     except MemoryError:
         raise HistoryError("there is not enough memory for the history", os.fsdecode(path)) from None
     # Reject options that name a token or an operation which the file lacks.
-    require_effect(history.reading.unused if history.reading else (), options)
+    require_effect(history.reading.unused if history.reading else (), options, history.reading)
     return history
 
 
@@ -62,8 +63,15 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
     if not data or data.isspace():
         raise HistoryError("the file is empty", str(path))
     name = os.fsdecode(path)
-    if data[:100].lstrip(b"[ \t\r\n").startswith(b"{"):  # no excerpt begins like that
-        return load_bytes(name, data, format, options)
+    if data[:100].lstrip(b"[ \t\r\n").startswith(b"{"):  # Plain records need no conversion.
+        history = load_bytes(name, data, format, options)
+    else:
+        history = _load_excerpt(name, data, format, options)
+    warning = missing_events_warning(data)
+    return history.with_warnings((warning, *history.warnings)) if warning else history
+
+
+def _load_excerpt(name: str, data: bytes, format: str | None, options: Options) -> History:
     from .formats.excerpts.detect import extract_excerpt
 
     excerpt = extract_excerpt(name, data)  # Converts a fragment, as pasted into a bug report, to records.

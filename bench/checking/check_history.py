@@ -108,7 +108,7 @@ def check_history(
     # A short history gets the full budget, because its loading time was spent on imports.
     budget = clock.left() if len(history) >= RECORDS_PER_CHECK else budget
     if history.reading is not None and not options.is_shared:  # Shared options may be meant for another file.
-        require_effect(history.reading.unused, options.read_options)  # Reject options that matched nothing.
+        require_effect(history.reading.unused, options.read_options, history.reading)
     if history.reading and not (_may_be_ambiguous(history.reading) or options.own_model):
         history = history.with_source(file=None)  # Nothing is ambiguous, so the file's bytes need not be kept.
     check = _Check(replace(options, store=store_of(file, history.reading)), budget, name or source, run_of(file))

@@ -41,8 +41,16 @@ def headline(checked: CheckResult) -> Line:
         checkers = dict.fromkeys(map(checker_description, verdicts))
         checked_by = "; ".join((*checkers, *assumptions_of(checked.choice.checkers)))
     sentence = _with_client_names(checked, checked.sentence)
+    if checked.grade == "valid":
+        sentence += _unknown_outcomes(checked)
     text = f"{verdict_label(checked.grade):7}  {checked.path}  {sentence}{f' ({checked_by})' if checked_by else ''}"
     return Line(text, TONES.get(checked.grade, "unsure"), verdict=True)
+
+
+def _unknown_outcomes(checked: CheckResult) -> str:
+    """Count the operations that may or may not have happened, since a pass says little about them."""
+    count = sum(count for (_, outcome), count in checked.history.counts.items() if outcome == "info")
+    return f"; {pluralize(count, 'unknown outcome')}" if count else ""
 
 
 def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:

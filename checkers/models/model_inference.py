@@ -8,13 +8,13 @@ predicates use `history.columns`, whose names, inputs and outputs are indexes in
 
 from array import array
 from collections.abc import Iterator, Sequence, Set
-from itertools import islice
+from itertools import chain, islice
 from typing import Any, Final
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.column_functions import distinct
 from splitbrain.histories.field_mapping import FieldMapping
-from splitbrain.histories.formats.vocabulary import COUNTER_OPS, WRITE_OPS
+from splitbrain.histories.formats.vocabulary import COMPARING, COUNTER_OPS, WRITE_OPS
 from splitbrain.histories.history import History
 from splitbrain.histories.initial import as_json
 from splitbrain.histories.operation import Value
@@ -26,6 +26,12 @@ from .multi_register import is_transaction
 from .operation_names import OK, functions, have_no_input, inputs, outputs_of
 
 READS: Final = frozenset({"read", "get"})
+_RETURNING_VALUES: Final = {
+    "counter": COUNTER_OPS | {"add"},
+    "rmw-register": COUNTER_OPS | {"add", "exchange", "compare-exchange"},
+    "stack": frozenset({"pop"}),
+}
+"""For each model, the updates that return a sum or a written value."""
 
 
 def infer(history: History) -> Model:
@@ -35,7 +41,12 @@ def infer(history: History) -> Model:
     """
     names = functions(history)
     _require_writes(history, names)
+    model = _first_suitable(history, names)
+    _require_possible_responses(history, model)
+    return model
 
+
+def _first_suitable(history: History, names: frozenset[str]) -> Model:
     models: dict[str, Model] = {}
     for name, kind in MODELS.items():
         if kind.suits:
@@ -63,6 +74,18 @@ def _require_writes(history: History, names: frozenset[str]) -> None:
     if writing and have_no_input(history, writing) and any(outputs_of(history, f) - {None} for f in writing):
         listed = ", ".join(sorted(writing))
         raise NoModelError(f"{listed} has no input, and no model checks values that the system chooses: {ADVICE}")
+
+
+def _require_possible_responses(history: History, model: Model) -> None:
+    """Raise NoModelError if an operation returns only lists, such as [amount, sum], where the model has none."""
+    names = functions(history)
+    for f in sorted(names & _RETURNING_VALUES.get(model.name, frozenset())):
+        if {*map(type, outputs_of(history, f) - {None})} != {tuple}:
+            continue
+        pairs = (pair for pair in inputs(history, COMPARING) if isinstance(pair, tuple))
+        written = chain(inputs(history, WRITE_OPS), *pairs)
+        if tuple not in map(type, written):
+            raise NoModelError(f"{f} returns lists, which do not fit the model {model.name}: {ADVICE}")
 
 
 def _unsupported_names_error(names: frozenset[str], models: Sequence[Model]) -> NoModelError:

@@ -100,7 +100,8 @@ RANKS: Final = {
 STANDARD_NAMES: Final = words("process client clientid f op operation key value in out input output call return")
 """Names that take precedence over other names with the same meaning."""
 
-NAMESPACES: Final = words("table tablename bucket namespace collection keyspace schema")
+TABLES: Final = words("table tablename collection")
+NAMESPACES: Final = TABLES | words("bucket namespace keyspace schema")
 NUMBERED_NAMESPACES: Final = words("db database run runid runno trial seed test testname")
 """Namespace fields. The same key in two namespaces identifies two objects."""
 

@@ -55,6 +55,7 @@ class MappingBuilder:
         self.conditions: dict[str, str] = {}
         self.used_tokens: set[str] = set()
         """The entries of `--answers` that were looked up."""
+        self.needs_operation: dict[str, str] = {}
 
     def build(self) -> FieldMapping:
         """Return the mapping built so far."""
@@ -74,6 +75,7 @@ class MappingBuilder:
             tuple(self._unused_options()),
             self.conditions,
             tuple(self._literal_tokens()),
+            self.needs_operation,
         )
 
     def _literal_tokens(self) -> list[str]:
@@ -195,6 +197,8 @@ class MappingBuilder:
 
         key = f"{option_token(f)}:{token}" if f else token
         choices = {MEANINGS.get(meaning, meaning): {("answers", key): meaning} for meaning in meanings}
-        only_relaxes = [*meanings] == ["false", "info"] and not unsupported  # An unknown outcome includes a rejection.
-        self.ambiguities.setdefault(subject, Ambiguity(subject, choices, unsupported, only_relaxes))
+        # An unknown outcome includes both a rejection and a success.
+        only_excuses = [*meanings] in (["false", "info"], ["fail", "info"], ["value", "info"]) and not unsupported
+        only_adds = [*meanings] == ["info", "ok"] and not unsupported
+        self.ambiguities.setdefault(subject, Ambiguity(subject, choices, unsupported, only_excuses, only_adds))
         return meanings[0]

@@ -32,6 +32,8 @@ def proves_success(value: Any, written: Collection[Any]) -> bool:
     """Return whether the value proves that a read succeeded. Failed reads often record 0, -1 or a status word."""
     if type(value) is str:
         return value in written and not is_blank(value)
+    if type(value) is tuple and value[1:] == (None,):  # Jepsen's `[key nil]`, as in the invocation
+        return False
     return bool(value) and value != -1 and value is not True
 
 

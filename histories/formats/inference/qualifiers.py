@@ -50,6 +50,14 @@ def is_metadata(field: Field) -> bool:
     return is_named or field.is_context or field.suggests("node", "client", "remark", "id", "index", "time")
 
 
+def is_annotation(sample: Sample, field: Field) -> bool:
+    """Return whether the field has notes, such as `remarks=checked`, and none of them is a written value."""
+    notes = field.responses()
+    is_prose = all(type(note) is str and not note.isdecimal() for note in notes)
+    has_responses = bool(sample.field_for("output", "value"))
+    return field.stem in _ANNOTATIONS and is_prose and has_responses and notes.isdisjoint(sample.written())
+
+
 def _only_writes_have(sample: Sample, field: Field) -> bool:
     """Return whether some update has a value in the field, while other operations have none or a placeholder."""
     update_kinds = sample.present_kinds & MUTATING_OPS - _LOCKING

@@ -12,13 +12,14 @@ it names the operation, as in `--answers read:nil=null`.
 """
 
 import re
+from collections.abc import Sequence
 from functools import cached_property
 from itertools import chain
 from typing import Any, Final
 
 from splitbrain.errors import HistoryError
 
-from ...field_mapping import ALL, ECHO, UnsupportedChoice, field_option, option_token
+from ...field_mapping import ALL, ECHO, Ambiguity, UnsupportedChoice, field_option, option_token
 from ...history import History
 from ..jepsen.kafka_steps import are_kafka_steps
 from ..mapping.responses import ResponseViews
@@ -28,11 +29,13 @@ from ..vocabulary import (
     MAX_TOKEN_CHARS,
     MUTATING_OPS,
     READ_OPS,
+    REFUSABLE,
     WRITE_OPS,
     is_blank,
     known_meaning,
     words,
 )
+from .alternatives import states_failure, with_alternatives
 from .builder import UNUSED_ARGUMENT, MappingBuilder
 from .counts import counts_in_responses
 from .deletes import ask_about_deletes
@@ -40,7 +43,7 @@ from .hints import types
 from .kinds import rename_by_context, rename_by_responses
 from .read_responses import meanings_for_read
 from .response_index import MAX_STATUS_TOKENS, TESTING_OPS, ResponseIndex, known_text_meaning
-from .write_responses import meanings_for_update
+from .write_responses import meanings_for_update, possible_error_codes
 
 _SPECIAL: Final = frozenset((None, 0, 1, -1, ()))
 """Non-string responses that may be status tokens. 0 and 1 also match false and true."""
@@ -105,7 +108,7 @@ def _decide_set_responses(index: ResponseIndex) -> None:
                 meanings = [{"absent": "false", "ok": "ok" if is_change else "true"}.get(known, known)]
             elif is_change and responses - {None} == {True}:
                 meanings = ["value", "ok"]
-            index.decide(f, option_token(value), meanings)
+            _decide_response(index, f, value, meanings, anywhere=True)
 
 
 def _require_inputs(index: ResponseIndex) -> None:
@@ -260,8 +263,38 @@ def _decide_tokens(index: ResponseIndex, f: str) -> None:
         may_be_for_updates = is_written or builder.options.get(("answers", option_token(value))) == "ok"
         is_also_status = any(option_token(value) in tokens for tokens in builder.outcomes.values())
         anywhere = not is_also_status and not (responses.is_read and may_be_for_updates)
-        meanings = ["value"] if is_value else meanings_for(index, f, value)
-        index.decide(f, option_token(value), meanings, anywhere=anywhere)
+        if not anywhere and ("answers", option_token(value)) in builder.options:
+            builder.needs_operation[option_token(value)] = f
+        _decide_response(index, f, value, ["value"] if is_value else meanings_for(index, f, value), anywhere=anywhere)
+
+
+def _decide_response(index: ResponseIndex, f: str, value: Any, meanings: Sequence[str], *, anywhere: bool) -> None:
+    """Apply the first of a rule's meanings, and ask about the others and about any that the rule left out."""
+    kind = index.names[f]
+    if type(value) is int and value == 0 and meanings[0] in ("fail", "info", "false"):
+        _ask_about_exit_codes(index, f, meanings[0])
+    # For an operation that can be refused, false and null are the usual refusals.
+    can_be_refused = kind in REFUSABLE | {"enqueue"}
+    may_acknowledge = kind in MUTATING_OPS and not can_be_refused and not states_failure(value)
+    meanings = with_alternatives(meanings, value, kind, may_acknowledge=may_acknowledge)
+    index.decide(f, option_token(value), meanings, anywhere=anywhere)
+
+
+def _ask_about_exit_codes(index: ResponseIndex, f: str, failure: str) -> None:
+    """`write → 0` was given the meaning `failure`. As exit codes, 0 is a success and 1 is the failure."""
+    builder = index.builder
+    writes_return_zero = any(0 in index.responses[write] for write in index.names_of({"write", "put"}))
+    if not (1 in index.responses[f] or writes_return_zero) or any(builder.user_meaning(f, code) for code in "01"):
+        return
+    zero, one = (("answers", f"{option_token(f)}:{code}") for code in "01")
+    is_result = failure == "false"
+    exit_codes = {zero: "true" if is_result else "ok", one: "info" if writes_return_zero else failure}
+    subject = f"whether {f} returns exit codes"
+    choices = {"0 is a failure": {zero: failure}, "0 is a success": exit_codes}
+    # A valid history confirms the default if the model checks both results, or if the lock's holders release it.
+    is_released = any(index.responses[release] - {0} for release in index.names_of({"release"}))
+    is_confirmed = is_released or (is_result and not writes_return_zero)
+    builder.ambiguities[subject] = Ambiguity(subject, choices, only_excuses=is_confirmed)
 
 
 class _OperationResponses:
@@ -324,8 +357,9 @@ def _named_by_the_user(responses: _OperationResponses) -> set[Any]:
 
 
 def _error_numbers(responses: _OperationResponses) -> set[Any]:
-    """`acquire → 16`, where others return 0."""
-    return responses.values if responses.index.has_codes(responses.f) else set()
+    """`acquire → 16` or `write → 110`, where others return 0."""
+    index = responses.index
+    return responses.values if index.has_codes(responses.f) else possible_error_codes(index, responses.f)
 
 
 TOKEN_RULES: Final = (_known_texts, _few_unknown_texts, _special_values, _named_by_the_user, _error_numbers)

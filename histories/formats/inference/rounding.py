@@ -30,7 +30,7 @@ def infer_rounding(builder: MappingBuilder, table: Table) -> None:
     # `slack_ns` is the largest error. Plain integers count as nanoseconds, and so have an error of at most 1.
     is_measured = len(clients) >= MIN_MEASURED_OPERATIONS and rounding.slack_ns > 1
     builder.assign("rounded", *rounding.fields)
-    if not rounding.is_evident and not is_measured:  # A duration of 0, for example, makes it evident.
+    if rounding.rests_on_zeros or not (rounding.is_evident or is_measured):
         choices = {"rounded": field_option("rounded", *rounding.fields), "exact": field_option("rounded")}
         builder.ask("whether the times are rounded", choices)
 

@@ -24,7 +24,7 @@ from ..field_names import (
 from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS, known_meaning, parts_of
 from .hints import elements, types
 from .intervals import overlap
-from .qualifiers import unsupported_meaning
+from .qualifiers import is_annotation, unsupported_meaning
 from .response_index import TESTING_OPS
 from .rules import first_result
 from .sample import Field, Sample
@@ -90,7 +90,7 @@ def _may_be_a_swap_flag(sample: Sample, field: Field) -> Iterator[str]:
 
 def _may_hold_values(sample: Sample, field: Field) -> Iterator[str]:
     """`read saw=5`: see `unnamed_values.py`."""
-    if not _is_ignorable(field) and not _has_http_codes(field):
+    if not _is_ignorable(field) and not _has_http_codes(field) and not is_annotation(sample, field):
         yield from value_meanings(sample, field)
 
 
@@ -149,7 +149,7 @@ def _may_be_the_key(sample: Sample, field: Field) -> Iterator[str]:
 
 def _may_fill_responses(sample: Sample, field: Field) -> Iterator[str]:
     """`read cached=5`, where other reads have their response in `value`."""
-    if fills_responses(sample, field):
+    if fills_responses(sample, field) and not is_annotation(sample, field):
         yield "output"
 
 

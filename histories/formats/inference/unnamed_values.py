@@ -102,7 +102,7 @@ class _Candidate:
             for kind in sample.present_kinds - _PLAIN_WRITES
             if not sample.field_for("output", "swapped").responses({kind})
         }
-        return kinds - {kind for kind in READ_OPS | {"acquire"} if sample.field_for("value").responses({kind})}
+        return kinds - {kind for kind in READ_OPS | {"acquire", "txn"} if sample.field_for("value").responses({kind})}
 
     @cached_property
     def silent_values(self) -> set[Any]:

@@ -16,9 +16,9 @@ from typing import Any, Final
 
 from ...fencing_tokens import tokens_start_at_zero
 from ...field_mapping import ECHO
-from ..vocabulary import CONDITIONAL, MUTATING_OPS, REFUSABLE, UNMET, is_blank
+from ..vocabulary import CONDITIONAL, MUTATING_OPS, REFUSABLE, UNMET, is_blank, known_meaning
 from .hints import is_negative, means_lock_held, types
-from .response_index import TESTING_OPS, DistinctResponse, ResponseIndex, known_text_meaning
+from .response_index import MAX_STATUS_TOKENS, TESTING_OPS, DistinctResponse, ResponseIndex, known_text_meaning
 from .rules import Meanings, first_result
 
 
@@ -34,6 +34,19 @@ def meanings_for_update(index: ResponseIndex, f: str, value: Any) -> Sequence[st
     if type(value) is str:
         return first_result(TEXT_RULES, response) or ["info", "ok", response.refusal]
     return ["value"]
+
+
+def possible_error_codes(index: ResponseIndex, f: str) -> set[int]:
+    """Return the few numbers of a plain write that stand out: -1 beside 1, 110 beside 0, or 504 beside 200."""
+    responses = index.responses[f]
+    if index.names[f] not in ("write", "put") or index.has_outcomes or not 1 < len(responses) <= MAX_STATUS_TOKENS:
+        return set()
+    numbers = {value for value in responses if type(value) is int}
+    unwritten = numbers - index.written
+    if "ok" in map(known_meaning, responses):
+        return {number for number in unwritten if known_meaning(number) != "ok"}
+    # Versions are consecutive.
+    return {number for number in unwritten - {0} if number < 0 or (0 in numbers and number - 1 not in numbers)}
 
 
 class _UpdateResponse(DistinctResponse):
@@ -107,12 +120,21 @@ def _unconfirmed_write(response: _UpdateResponse) -> Meanings:
     return ["info"] if applies else None
 
 
+def _write_without_a_code(response: _UpdateResponse) -> Meanings:
+    """`write → null`, where all others return 1 and no field has outcomes, may have received no response."""
+    index = response.index
+    has_one_code = len(response.numbers) == 1 and response.numbers.isdisjoint(index.written)
+    applies = response.kind in ("write", "put") and response.value is None and has_one_code and not index.has_outcomes
+    return ["value", "info"] if applies else None
+
+
 NULL_RULES: Final = (
     _nil_refuses_a_condition,
     _nil_for_every_condition,
     _silent_cas,
     _acquire_without_a_grant,
     _unconfirmed_write,
+    _write_without_a_code,
 )
 
 
@@ -209,6 +231,11 @@ def _zero_for_success_or_refusal(response: _UpdateResponse) -> Meanings:
     return ["ok", "fail"] if applies else None
 
 
+def _error_code_of_a_write(response: _UpdateResponse) -> Meanings:
+    """`write → 110`, where others return 0, may be an error number."""
+    return ["value", "info"] if response.value in possible_error_codes(response.index, response.f) else None
+
+
 NUMBER_RULES: Final = (
     _sum_of_a_counter,
     _error_number,
@@ -219,6 +246,7 @@ NUMBER_RULES: Final = (
     _one_or_zero_for_a_condition,
     _lower_of_two_codes,
     _zero_for_success_or_refusal,
+    _error_code_of_a_write,
 )
 
 
@@ -270,9 +298,13 @@ def _new_tag(response: _UpdateResponse) -> Meanings:
 
 
 def _value_or_id(response: _UpdateResponse) -> Meanings:
-    """`write → rev7`. A written value, or one word with a digit, says nothing about the outcome."""
+    """`write → rev7`. A written value, or one word with a digit, is data. Beside `OK`, `E504` may be an error."""
     value = response.value
-    return ["value"] if value in response.index.written or (re.search(r"\d", value) and " " not in value) else None
+    if value in response.index.written:
+        return ["value"]
+    if not re.search(r"\d", value) or " " in value:
+        return None
+    return ["value", "info"] if response.others_confirm else ["value"]
 
 
 def _only_word_of_plain_changes(response: _UpdateResponse) -> Meanings:

@@ -43,13 +43,15 @@ class Rounding(Struct, frozen=True):
         fields: The rounded fields.
         moved: The end of each interval that is uncertain: `call` or `return`.
         slack_ns: The maximum error.
-        is_evident: Whether the times cannot be exact: an operation took no time, or began before its client was free.
+        is_evident: Whether the times cannot be exact: a duration is 0, or extends past its client's next call.
+        rests_on_zeros: Whether only trailing zeros suggest so large an error. Exact times may have them too.
     """
 
     fields: tuple[str, ...]
     moved: str
     slack_ns: int
     is_evident: bool
+    rests_on_zeros: bool
 
 
 def rounding_of(mapping: FieldMapping, table: Table, fields: Sequence[str]) -> Rounding | None:
@@ -82,12 +84,16 @@ def rounding_of_samples(
 
     # 1. Find each field's resolution.
     resolutions = {}
+    coarse_by_zeros = set()
     for meaning in roles:
         # Trailing zeros indicate rounding in 1767607200010000000, but 1000, 2000 and 3000 may just be handwritten.
         is_coarse = is_instant if meaning == "duration" else is_crowded
         default_limit_ns = MILLISECOND if is_wall_clock else 1
         limit_ns = SECOND if is_coarse else default_limit_ns  # the coarsest resolution that trailing zeros may imply
-        resolution_ns = resolution(cells[meaning], UNITS[mapping.units.get(meaning, "ns")], limit_ns)
+        unit_ns = UNITS[mapping.units.get(meaning, "ns")]
+        resolution_ns = resolution(cells[meaning], unit_ns, limit_ns)
+        if is_coarse and resolution_ns > resolution(cells[meaning], unit_ns, default_limit_ns):
+            coarse_by_zeros.add(meaning)
         resolutions[meaning] = resolution_ns if mapping.fields[meaning][0] in fields else 0
 
     # 2. Choose the end to move: the one that is computed from a duration, or else the much coarser one.
@@ -103,7 +109,9 @@ def rounding_of_samples(
     # 3. Add up the errors. One nanosecond less is enough, because equal times count as concurrent.
     slack = sum(resolutions[meaning] for meaning in rounded) - 1
     names = tuple(mapping.fields[meaning][0] for meaning in rounded if resolutions[meaning])
-    return Rounding(names, moved, slack, is_instant or is_crowded) if slack > 0 else None
+    is_evident = "duration" in roles and (is_instant or is_crowded)
+    rests_on_zeros = not coarse_by_zeros.isdisjoint(rounded)
+    return Rounding(names, moved, slack, is_evident, rests_on_zeros) if slack > 0 else None
 
 
 def widened_layout(mapping: FieldMapping, table: Table) -> Layout:

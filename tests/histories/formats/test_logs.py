@@ -58,7 +58,7 @@ def test_pairs_of_name_and_value(tmp_path: Path) -> None:
     "failed", ["ERROR timeout {}", "WARN it timed out: {}", "INFO {} FAILED", '{{"msg": "write failed", "op": {}}}']
 )
 def test_words_beside_a_record_may_say_that_it_failed(failed: str, tmp_path: Path) -> None:
-    for found, code in ((1, 0), (3, 1)):
+    for found, code in ((1, 2), (2, 0), (3, 1)):  # The words may also describe an earlier attempt.
         first, second, third = objects(found).splitlines()
         assert code_of(tmp_path, "\n".join((f"INFO {first}", failed.format(second), f"INFO {third}"))) == code
         assert "=info" in str(load(tmp_path / "history").reading)

@@ -134,7 +134,7 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
         ('op,value,swapped put,1, cas,"[1,2]",{} get,2,', "", 1, 0),
         ('op,input,zork read,~,"[5,5]" transfer,"[0,1,2]",true read,~,"[3,{}]"', "", 7, 5),
         ("op,value save,1 save,2 current,{}", "", 2, 1),
-        ("op,item_key,value put,a,1 put,b,2 get,b,2 get,a,{}", "", 1, ""),
+        ("op,item_key,value put,a,1 put,b,2 get,b,2 get,a,{}", "--fields key=item_key", 1, ""),
         ("op,value,result write,40, incr,,41 getset,7,{}", "", 41, 40),
         ("op,old,new,result write,,5, cas,5,6,5 cas,5,7,{}", "", 6, 5),
         ("op,value push,1 push,2 peek,2 pop,{}", "--model stack", 2, 1),

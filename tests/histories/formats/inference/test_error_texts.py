@@ -72,7 +72,7 @@ def test_the_error_of_a_read_after_a_write(error: Any, grade: str, tmp_path: Pat
         ({"error_type": "HTTPError", "error_message": "HTTP Error 404: Not Found"}, "invalid"),
         ({"error": "HTTPError", "status_code": 503}, "valid"),
         ({"level": "error", "msg": "request failed: 404 Not Found"}, "unknown"),
-        ({"level": "error", "msg": "request failed: timeout"}, "valid"),
+        ({"level": "error", "msg": "request failed: timeout"}, "unknown"),
         ({"status": "error", "msg": "no such thing"}, "unknown"),
         ({"status": "error", "zorb": "HTTP Error 404"}, "unknown"),
         ({"status": "error", "msg": "timeout"}, "valid"),

@@ -56,7 +56,7 @@ READ_AS = {
         "output=zzz",
     ),
     "a compound name": (
-        lines("op row_id value", ("PutItem", 1, 5), ("PutItem", 2, 6), ("GetItem", 1, 5)),
+        lines("op row_id value", ("PutItem", 1, 5), ("PutItem", 2, 6), ("GetItem", 2, 6)),
         "key=row_id",
     ),
     "an outcome under an unknown name": (
