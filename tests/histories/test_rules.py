@@ -6,6 +6,7 @@ write it anew with `python tests/histories/test_rules.py`, and read the differen
 
 import pkgutil
 from collections.abc import Callable
+from contextlib import AbstractContextManager, suppress
 from importlib import import_module
 from pathlib import Path
 from types import ModuleType
@@ -14,7 +15,7 @@ from unittest.mock import patch
 
 import pytest
 
-from splitbrain import HistoryError
+from splitbrain import History, HistoryError
 from splitbrain.histories.field_mapping import OWN_MODEL, command_line, parse
 from splitbrain.histories.formats import inference
 from splitbrain.histories.store import load_with
@@ -28,6 +29,27 @@ OPTIONS = {
     "outcomes/false_is_the_response": parse(fields="swapped=ok"),
 }
 
+EXPLICIT = {
+    # The field's name, the URL or the command identifies the key.
+    "fields/thing_as_key",
+    "identities/field_of_a_hash",
+    "identities/key_in_the_name_of_the_operation",
+    "identities/named_key",
+    # The response reports a timeout or a server error.
+    "outcome_fields/http_codes",
+    "read_responses/error_instead_of_any_value",
+    "read_responses/word_for_failure",
+    "responses/known_texts",
+    # The response is a refusal.
+    "outcomes/lock_is_taken",
+    "outcomes/not_found_for_a_change",
+    "write_responses/acquire_without_a_grant",
+    "write_responses/false_refuses",
+    "write_responses/known_word",
+    "write_responses/lock_is_taken",
+}
+"""The rules that split keys or leave operations unacknowledged without an alternative, because the file says so."""
+
 
 class Rule(NamedTuple):
     """A function in a list of rules."""
@@ -40,13 +62,20 @@ class Rule(NamedTuple):
     def name(self) -> str:
         return f"{self.function.__module__.rpartition('.')[2]}/{self.function.__name__.lstrip('_')}"
 
+    def load_example(self) -> History:
+        (example,) = EXAMPLES.glob(f"{self.name}.*")
+        options = {OWN_MODEL: ""} if self.name.startswith("own_operations/") else OPTIONS.get(self.name, {})
+        return load_with(example, None, options)
+
+    def disabled(self) -> AbstractContextManager[object]:
+        others = tuple(each for each in getattr(self.module, self.list_name) if each is not self.function)
+        return patch.object(self.module, self.list_name, others)
+
     def effect(self) -> str:
         """The parts of the reading of its example that depend on the rule."""
-        (example,) = EXAMPLES.glob(f"{self.name}.*")
-        others = tuple(each for each in getattr(self.module, self.list_name) if each is not self.function)
-        with_it = reading_of(example, self.name)
-        with patch.object(self.module, self.list_name, others):
-            without = reading_of(example, self.name)
+        with_it = reading_of(self)
+        with self.disabled():
+            without = reading_of(self)
         gained = [f"\n  + {part}" for part in with_it if part not in without]
         lost = [f"\n  - {part}" for part in without if part not in with_it]
         return "".join((*gained, *lost))
@@ -59,11 +88,10 @@ def all_rules() -> list[Rule]:
     return sorted(rules, key=lambda rule: rule.name)
 
 
-def reading_of(example: Path, name: str) -> list[str]:
+def reading_of(rule: Rule) -> list[str]:
     """The options and the questions with which the file is read, or the reason why it is refused."""
-    options_given = {OWN_MODEL: ""} if name.startswith("own_operations/") else OPTIONS.get(name, {})
     try:
-        reading = load_with(example, None, options_given).reading
+        reading = rule.load_example().reading
     except HistoryError as error:
         return [f"refused: {error.reason.partition(':')[0]}"]
     assert reading
@@ -82,6 +110,35 @@ def test_the_example_needs_its_rule(rule: Rule) -> None:
     assert effect, "the example is read in the same way without the rule"
     assert rule.name + effect in EFFECTS.read_text().strip().split("\n\n")
     assert "`" in (rule.function.__doc__ or ""), "the docstring shows no example"
+
+
+def effects_on_verdicts(history: History) -> dict[str, int]:
+    return {
+        "keys": len({operation.key for operation in history}),
+        "unacknowledged": sum(operation.outcome != "ok" for operation in history),
+        "failed": sum(operation.outcome == "fail" for operation in history),
+    }
+
+
+def lacks_an_alternative(rule: Rule) -> bool:
+    """Whether the rule adds keys, unacknowledged operations or failures that no choice of a question takes back."""
+    try:
+        history = rule.load_example()
+        with rule.disabled():
+            without = effects_on_verdicts(rule.load_example())
+    except HistoryError:  # There is only one reading.
+        return False
+    interpretations = [effects_on_verdicts(history)]
+    for question in history.reading.questions:
+        for options in question.choices.values():
+            with suppress(HistoryError):
+                interpretations.append(effects_on_verdicts(history.reread(options)))
+    return any(all(each[name] > count for each in interpretations) for name, count in without.items())
+
+
+@pytest.mark.parametrize("rule", all_rules(), ids=lambda rule: rule.name)
+def test_a_rule_has_an_alternative_unless_the_file_is_explicit(rule: Rule) -> None:
+    assert lacks_an_alternative(rule) == (rule.name in EXPLICIT)
 
 
 def test_every_example_has_one_rule() -> None:

@@ -72,7 +72,10 @@ def _states_rejection(token: Any, kind: str) -> bool:
         return True
     # An aborted transaction had no effect, but an aborted request may have arrived.
     is_aborted_request = "abort" in text and kind != "txn" and not re.search("transaction|txn", text)
-    is_vague = is_aborted_request or is_lost(token) or any(map(is_unspecific, stems(str(token))))
+    is_about_one_attempt = re.search("retry|attempt", text) and kind != "txn"
+    is_vague = (
+        is_aborted_request or is_about_one_attempt or is_lost(token) or any(map(is_unspecific, stems(str(token))))
+    )
     return known_meaning(token) in ("fail", "absent") and not is_vague
 
 
@@ -120,11 +123,13 @@ class _Source(NamedTuple):
 
 
 def ask_about_overridden_statuses(builder: MappingBuilder, cells: "Cells") -> None:
-    """Offer to ignore a field that overrides an explicit outcome. It may describe one attempt, or the server."""
+    """Offer to ignore a field that overrides an explicit outcome. It may describe one attempt, or the server.
+
+    So may a status under an unknown name, such as `health=timeout`, which overrides the operation's recorded end.
+    """
+    unnamed = [field for field in cells.fields("outcome") if not candidate_meanings(field).keys() & {"outcome", "type"}]
+    overriding: set[tuple[str, tuple[str, ...]]] = {("outcome", (field,)) for field in unnamed}
     sources = [*_sources(cells)]
-    if len(sources) < 2:
-        return
-    overriding = set()
     for f, *tokens in {*zip(cells.f, *(source.tokens for source in sources), strict=True)}:
         overriding.update(_overriding_sources(builder, f, sources, tokens))
 
@@ -134,8 +139,8 @@ def ask_about_overridden_statuses(builder: MappingBuilder, cells: "Cells") -> No
         ignored = {**field_option("none", *fields)}
         if remaining := [field for field in builder.fields_for(role) if field not in fields]:
             ignored |= field_option(role, *remaining)
-        choices = {"it decides the outcome": field_option(role, *builder.fields_for(role)), "irrelevant": ignored}
-        builder.ask(f"whether `{'+'.join(fields)}` overrides the recorded outcome", choices)
+        choices = {"it does": field_option(role, *builder.fields_for(role)), "irrelevant": ignored}
+        builder.ask(f"whether `{'+'.join(fields)}` decides the outcome", choices)
 
 
 def _sources(cells: "Cells") -> Iterator[_Source]:
@@ -167,11 +172,12 @@ def _overriding_sources(
     builder: MappingBuilder, f: str, sources: Sequence[_Source], tokens: Sequence[Any]
 ) -> Iterator[tuple[str, tuple[str, ...]]]:
     """Yield the role and the fields of each source that prevails over an explicit status of this operation."""
-    meanings = [
-        token if source.role in ("unknown", "output") else builder.outcomes.get(f, {}).get(option_token(token))
+    meanings = builder.outcomes.get(f, {})
+    rows = [
+        (source, token, token if source.role in ("unknown", "output") else meanings.get(option_token(token)))
         for source, token in zip(sources, tokens, strict=True)
+        if token is not None
     ]
-    rows = [row for row in zip(sources, tokens, meanings, strict=True) if row[1] is not None]
     stated = {meaning for source, token, meaning in rows if _is_explicit(source.role, token, meaning)}
     for source, _, meaning in rows:
         overridden = {"ok", "fail"} if source.role == "unknown" else _OVERRIDES.get(meaning or "", set())

@@ -23,6 +23,11 @@ def is_invocation_word(token: object) -> bool:
     return isinstance(token, str) and not INVOKE.isdisjoint(stems(token))
 
 
+def only_reports_an_end(token: object) -> bool:
+    """Whether this word for a completion, such as `stopped`, does not claim that the operation succeeded."""
+    return isinstance(token, str) and token.lower().startswith(("stop", "exit", "end"))
+
+
 def means_lock_held(value: object) -> bool:
     """Return whether the token means that a lock is held."""
     return stems(str(value))[0] in LOCK_HELD_TOKENS

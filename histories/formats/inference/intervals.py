@@ -52,7 +52,10 @@ class IntervalSearch:
 
     def missing_field_error(self, what: str, option: str) -> HistoryError:
         """Build the error for a required field that was not found."""
-        why = f"cannot find a field for {what}: pass --fields {option} (available fields: {', '.join(self.columns)})"
+        # A transaction's steps were rewritten to `f`, `input` and `output`, which the user's file may not have.
+        rewritten = ("f", "input", "output") if "txn" in self.columns.get("f", ()) else ()
+        available = ", ".join(field for field in self.columns if field not in rewritten)
+        why = f"cannot find a field for {what}: pass --fields {option} (available fields: {available or 'none'})"
         return HistoryError(why, self.table.source.path)
 
     def candidates(self, meaning: str, fits: Callable[[str], object]) -> list[str]:

@@ -17,7 +17,7 @@ from typing import Any, Final
 from ...fencing_tokens import tokens_start_at_zero
 from ...field_mapping import ECHO
 from ..vocabulary import CONDITIONAL, MUTATING_OPS, REFUSABLE, UNMET, is_blank, known_meaning
-from .hints import is_negative, means_lock_held, types
+from .hints import is_negative, means_lock_held, only_reports_an_end, types
 from .response_index import MAX_STATUS_TOKENS, TESTING_OPS, DistinctResponse, ResponseIndex, known_text_meaning
 from .rules import Meanings, first_result
 
@@ -43,7 +43,7 @@ def possible_error_codes(index: ResponseIndex, f: str) -> set[int]:
         return set()
     numbers = {value for value in responses if type(value) is int}
     unwritten = numbers - index.written
-    if "ok" in map(known_meaning, responses):
+    if 0 not in numbers and "ok" in map(known_meaning, responses):
         return {number for number in unwritten if known_meaning(number) != "ok"}
     # Versions are consecutive.
     return {number for number in unwritten - {0} if number < 0 or (0 in numbers and number - 1 not in numbers)}
@@ -272,7 +272,9 @@ def _plain_no(response: _UpdateResponse) -> Meanings:
 
 
 def _known_word(response: _UpdateResponse) -> Meanings:
-    """`write → OK`, `rejected` or `timeout`."""
+    """`write → OK`, `rejected` or `timeout`. Beside `OK`, `stopped` may be no success."""
+    if response.known == "ok" and only_reports_an_end(response.value) and response.others_confirm:
+        return ["info", "ok"]
     return [response.known] if response.known else None
 
 
@@ -304,7 +306,7 @@ def _value_or_id(response: _UpdateResponse) -> Meanings:
         return ["value"]
     if not re.search(r"\d", value) or " " in value:
         return None
-    return ["value", "info"] if response.others_confirm else ["value"]
+    return ["value", "info"] if response.others_confirm or "0" in response.others else ["value"]
 
 
 def _only_word_of_plain_changes(response: _UpdateResponse) -> Meanings:

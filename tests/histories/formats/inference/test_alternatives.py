@@ -70,7 +70,10 @@ SERVERS = (
 )
 STAGES = "phase stage round epoch term iteration run trial test scenario step view"
 REMARKS = (
-    *((name, True) for name in "retried slow crashed partitioned timed_out init final redirected".split()),
+    *(
+        (name, True)
+        for name in ["retried", "slow", "crashed", "partitioned", "timed_out", "init", "final", "redirected"]
+    ),
     *(("retries", 2), ("last_error", "timeout"), ("warning", "slow disk"), ("reason", "leader timeout, retried")),
     *(("fault", "crash"), ("note", "retried after timeout"), ("failure", "network partition"), ("level", "WARN")),
 )
@@ -81,7 +84,10 @@ ERRORS = (
     "Aborted: connection lost",
 )
 STATUSES = (
-    *(("status", "ok", word) for word in "error unknown failed aborted stopped killed abandoned retry".split()),
+    *(
+        ("status", "ok", word)
+        for word in ["error", "unknown", "failed", "aborted", "stopped", "killed", "abandoned", "retry"]
+    ),
     *(("status", 200, code) for code in (0, -1, 408, 499, 504, None)),
     *(("ok", True, False), ("ok", 1, 0), ("rc", 0, 1), ("rc", 0, 124), ("code", 0, 4), ("code", "OK", "Unavailable")),
     ("success", "Y", "N"),
@@ -90,6 +96,7 @@ STATUSES = (
 RESULTS = (
     *((0, 1), (1, 0), (0, -1), (0, 110), (0, -110), (1, -1), (200, 504), ("OK", None), (True, False)),
     *((None, "timeout"), (True, None), ("OK", "E504"), (1, None)),
+    *((0, 255), ("0", "1"), ("OK", "exited"), ("OK", "retry rejected"), (False, "timeout")),
 )
 NOTATIONS = {
     **{f"server in {name}": (OK, server(name)) for name in SERVERS.split()},
@@ -98,6 +105,13 @@ NOTATIONS = {
     **{f"no status, {each}": (no_end, remark(*each)) for each in NOTES},
     **{f"status {each}": (status(*each),) for each in STATUSES},
     **{f"write returns {each}": (result(*each),) for each in RESULTS},
+    "two namespaces": (OK, server("namespace"), stage("run")),
+    "two statuses": (OK, remark("http_status", 503)),
+    "the health of a server": (no_end, lambda _, facts: {"health": "timeout" if facts["marked"] else "ok"}),
+    "a redirect": (OK, remark("status", 302)),
+    "a success that mentions a failure": (OK, remark("status", "ok (after timeout)")),
+    "a response with an error": (result("OK", "timeout"), remark("last_error", "timeout")),
+    "a timeout with a rejection": (OK, remark("error", "conflict", when="lost")),
 }
 
 
@@ -135,7 +149,7 @@ def test_no_notation_gets_a_wrong_verdict(name, tmp_path):
         (OK,),
         (status("error", None, "timeout"),),
         (status("status", "ok", "error"), remark("error", "connection reset", when="lost")),
-        (status("ok", True, False), remark("timed_out", True, when="lost")),
+        (no_end, remark("timed_out", True, when="lost")),
         (result(0, -1),),
     ],
 )
@@ -222,3 +236,9 @@ def test_index_gaps_get_a_warning(first, last, warns, tmp_path):
     )
     warnings = splitbrain.load(tmp_path / "history.edn").warnings
     assert any("events are missing" in warning for warning in warnings) == warns
+
+
+def test_a_missing_field_error_lists_only_recorded_fields(tmp_path):
+    (tmp_path / "history").write_text('{"client": 1, "a": 1, "steps": [{"op": "w", "key": "x", "value": 1}]}\n')
+    with pytest.raises(splitbrain.HistoryError, match=r"available fields: client, a\)"):
+        splitbrain.load(tmp_path / "history", fields="client=client")
