@@ -43,7 +43,7 @@ def possible_error_codes(index: ResponseIndex, f: str) -> set[int]:
         return set()
     numbers = {value for value in responses if type(value) is int}
     unwritten = numbers - index.written
-    if 0 not in numbers and "ok" in map(known_meaning, responses):
+    if numbers & {200, 201, 204} or "ok" in map(known_text_meaning, responses):
         return {number for number in unwritten if known_meaning(number) != "ok"}
     # Versions are consecutive.
     return {number for number in unwritten - {0} if number < 0 or (0 in numbers and number - 1 not in numbers)}

@@ -96,7 +96,7 @@ STATUSES = (
 RESULTS = (
     *((0, 1), (1, 0), (0, -1), (0, 110), (0, -110), (1, -1), (200, 504), ("OK", None), (True, False)),
     *((None, "timeout"), (True, None), ("OK", "E504"), (1, None)),
-    *((0, 255), ("0", "1"), ("OK", "exited"), ("OK", "retry rejected"), (False, "timeout")),
+    *((0, 255), (201, 0), ("0", "1"), ("OK", "exited"), ("OK", "retry rejected"), (False, "timeout")),
 )
 NOTATIONS = {
     **{f"server in {name}": (OK, server(name)) for name in SERVERS.split()},

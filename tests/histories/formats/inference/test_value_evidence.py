@@ -55,14 +55,6 @@ READ_AS = {
         ),
         "output=zzz",
     ),
-    "a compound name": (
-        lines("op row_id value", ("PutItem", 1, 5), ("PutItem", 2, 6), ("GetItem", 2, 6)),
-        "key=row_id",
-    ),
-    "an outcome under an unknown name": (
-        lines("op value zzz", ("write", 1, "yep"), ("write", 2, "timeout"), ("read", 1, "yep")),
-        "outcome=zzz",
-    ),
     "counters of requests are no times": (
         "op,value,ts,took_ms,a,b\nwrite,1,2024-05-31T12:00:01Z,4,0,1\nread,1,2024-05-31T12:00:02Z,9,1,2\n",
         "call=ts",
@@ -82,10 +74,6 @@ READ_AS = {
     ),
     "blanks around the name of an operation": (lines("op value", (" inc ", None), ("read", 1)), "f=op,value=value"),
     "a set that holds the code of a digit": (lines("op value", ("insert", 50), ("read", [50])), "--f insert=add"),
-    "an outcome under a harmless name": (
-        lines("op value final", ("write", 1, "ok"), ("write", 2, "rejected"), ("read", 1, "ok")),
-        "outcome=final",
-    ),
     "YAML": (
         "ops:\n- op: write\n  value: '05'\n  start: 1\n  end: 2\n- {op: read, value: '05', start: 3, end: 4}\n",
         "f=op,value=value",
@@ -99,6 +87,31 @@ def test_valid_without_a_question(name: str, tmp_path: Path, capsys: pytest.Capt
     (tmp_path / "h").write_text(text)
     assert run(["check", str(tmp_path / "h"), "--json"]) == 0
     assert part in json.loads(capsys.readouterr().out)["reading"]["options"]
+
+
+GUESSED = {
+    "a compound name": (
+        lines("op row_id value", ("PutItem", 1, 5), ("PutItem", 2, 6), ("GetItem", 1, 5)),
+        "key=row_id",
+    ),
+    "an outcome under an unknown name": (
+        lines("op value zzz", ("write", 1, "yep"), ("write", 2, "timeout"), ("read", 1, "yep")),
+        "outcome=zzz",
+    ),
+    "an outcome under a harmless name": (
+        lines("op value final", ("write", 1, "ok"), ("write", 2, "rejected"), ("read", 1, "ok")),
+        "outcome=final",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", GUESSED)
+def test_valid_once_the_guess_is_confirmed(name: str, tmp_path: Path) -> None:
+    text, option = GUESSED[name]
+    (tmp_path / "h").write_text(text)
+    assert option in str(load(tmp_path / "h").reading)
+    assert run(["check", str(tmp_path / "h")]) == 2
+    assert run(["check", str(tmp_path / "h"), "--fields", option]) == 0
 
 
 INVALID = {
