@@ -57,6 +57,7 @@ def _highlights(
     # Where each payload contains a value, so that a shortened payload still shows it.
     offsets = dict(sighting for _, sightings in values.followed for sighting in sightings)
     messages = WriteMessages(observed, culprit, values.tracker)
+    offsets.update(messages.offsets.items())
     highlights = Highlights(
         [*selected, *values.selected(), *messages.selected],
         list(values.fields()),

@@ -110,9 +110,11 @@ class Attempts:
             if message.src == client:
                 attempts.append(Attempt(message.dst, message.sent, message.connection, message))
                 by_connection[message.dst, message.connection] = by_server[message.dst] = attempts[-1]
-            elif attempts:  # In chain replication, for example, another server responds.
-                to_server = by_server.get(message.src, attempts[-1])
-                by_connection.get((message.src, message.connection), to_server).responses.append(message)
+            elif attempt := by_connection.get((message.src, message.connection)):
+                attempt.responses.append(message)
+            elif attempts and (message.dialler != client or self._has_arrived(message, self._end)):
+                # A server may respond on a connection of its own, or in place of another server.
+                by_server.get(message.src, attempts[-1]).responses.append(message)
 
         for end in self._observed.disconnects:
             if end.dialler != client or not start < end.time <= self._end:

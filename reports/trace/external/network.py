@@ -35,6 +35,8 @@ from .refs import Ref
 
 MAX_PAYLOAD_CHARS: Final = 600
 """The maximum number of characters of a payload."""
+LONG_LINE_BYTES: Final = 40
+"""A line of this length is taken for a whole message."""
 MAX_ELEMENTS: Final = 8
 MAX_FIELDS: Final = 40
 """The limits for each list and each struct or map of a decoded message."""
@@ -281,9 +283,19 @@ def _shortened(value: Any) -> Any:
 
 def _payload(carrier: Transfer | FileCall, offset: int) -> str:
     integers = as_integers(carrier.data, MAX_PAYLOAD_CHARS, offset)
-    offset = len(_SERIALIZED.sub(b"", carrier.data[:offset]))
-    text = integers or format_payload(_SERIALIZED.sub(b"", carrier.data), MAX_PAYLOAD_CHARS, offset)
+    text = integers or _focused(carrier.data, offset)
     return f"{text} …" if len(carrier.data) < carrier.size else text
+
+
+def _focused(data: bytes, offset: int) -> str:
+    """Format the data around `offset`. Skip the earlier lines of a batch, because a table shows only the start."""
+    offset = len(_SERIALIZED.sub(b"", data[:offset]))
+    data = _SERIALIZED.sub(b"", data)
+    start = data.rfind(b"\n", 0, offset) + 1
+    line = data[start:].partition(b"\n")[0]
+    if start and len(line) >= LONG_LINE_BYTES and is_text(data):
+        return f"… {format_payload(data[start:], MAX_PAYLOAD_CHARS, offset - start)}"
+    return format_payload(data, MAX_PAYLOAD_CHARS, offset)
 
 
 def _any_between(times: Sequence[int], first: int, last: int) -> bool:

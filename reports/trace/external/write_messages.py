@@ -19,16 +19,18 @@ from .observed import ExternalTimeline
 from .refs import Ref
 
 MAX_LINKS: Final = 3
+MAX_BETWEEN_GROUPS: Final = 4
 MAX_OTHER_WRITES: Final = 4
 """The number of other writes that are examined for retries. Each needs a search of the traffic."""
 
 
 class WriteMessages:
-    """The `selected` rows for the invalid result of `culprit`, and the `notes` that some of these rows get."""
+    """The `selected` rows for the invalid result of `culprit`, their `notes`, and the `offsets` of their values."""
 
     def __init__(self, observed: ExternalTimeline, culprit: Operation, tracker: ValueTracker) -> None:
         self.selected: list[tuple[Ref, KeyEventReason]] = []
         self.notes: dict[Ref, str] = {}
+        self.offsets: dict[Transfer, int] = {}
         self._observed = observed
         self._network = observed.network
         self._culprit = culprit
@@ -44,13 +46,15 @@ class WriteMessages:
             self._add_attempts(Attempts(observed, write, carriers))
             self._add_undelivered_copies(write, carriers)
             self._add_outdated_copies(write)
+            self._add_shard_moves(write)
         if retried := next(self._other_suspects(), None):
             self._add_attempts(retried)
         self.selected += Attempts(observed, culprit).final_response(IMPORTANT)
 
     def _carriers(self, write: Operation) -> set[Transfer]:
-        """Return the messages to servers that contain the written value."""
+        """Return the messages to servers that contain the written value, and record its offsets."""
         pieces = self._tracker.find_matches(write, write.node or "").sent
+        self.offsets |= {piece: match.start() for piece, match in pieces.items()}
         return set(map(self._network.messages.last_piece, pieces))
 
     def _other_suspects(self) -> Iterator[Attempts]:
@@ -121,6 +125,23 @@ class WriteMessages:
         for ref in islice(last_by_link.values(), MAX_LINKS):
             self.selected.append((ref, KeyEventReason("contains an earlier value", IMPORTANT)))
             self.notes[ref] = f"(has {_value_text(previous)}, but not {_value_text(write)})"
+
+    def _add_shard_moves(self, write: Operation) -> None:
+        """Select the last distinct messages between groups that serve clients. They may have moved the key."""
+        observed, groups = self._observed, self._observed.groups
+        served = (op for op in observed.operations.values() if op.outcome == "ok")
+        serving = {groups.get(observed.server_of(op)) for op in served} - {None}
+        involved = {groups.get(observed.server_of(op)) for op in (write, self._culprit)}
+        last_of_kind: dict[Hashable, Transfer] = {}
+        for message in reversed(self._network.in_send_order):
+            if message.sent < write.invoked or len(last_of_kind) == MAX_BETWEEN_GROUPS:
+                break
+            link = groups.get(message.src), groups.get(message.dst)
+            is_between_groups = len(serving.intersection(link)) == 2 and not involved.isdisjoint(link)
+            if is_between_groups and self._network.has_arrived(message, observed.failed_at):
+                last_of_kind.setdefault((link, self._network.pattern(message)), message)
+        reason = KeyEventReason("message between replica groups", IMPORTANT)
+        self.selected += ((refs.delivery(message), reason) for message in last_of_kind.values())
 
     def _add_repeated_copies(self, write: Operation, carriers: set[Transfer]) -> None:
         """Select the first two deliveries on a link between servers, because a server may retry too."""

@@ -115,6 +115,31 @@ def test_a_lost_append_shows_the_snapshot_that_lacked_it() -> None:
     assert table(run)[-1] == 'n1 → n2: state 11 . (sent 900 ms earlier) (has "11 ", but not "23 ")'
 
 
+def test_a_lost_append_shows_the_messages_between_serving_groups() -> None:
+    run = appended("")
+    run.send("n1", "n2", 4000, b"shard {}")
+    run.send("n3", "n2", 4100, b"configuration")
+    trace = replace_data(run.failed(), groups={"n1": "a", "n2": "b", "n3": "controller"}).build_trace().trace
+    assert [event.message.data for event in trace.key_events if event.message] == ["shard {}"]
+
+
+def test_a_response_on_an_abandoned_connection_belongs_to_no_attempt() -> None:
+    run = appended("")
+    exchange(run, "n1", 10, "add 16_", "OK", takes=500)
+    drop_last(run)
+    exchange(run, "n1", 100, "add 17_", "stored locally", takes=700)
+    assert table(run) == ["c0 → n1: add 17_", "n1 → c0: stored locally"]
+
+
+def test_a_batch_is_shown_from_the_message_with_the_value() -> None:
+    run = appended("")
+    exchange(run, "n1", 100, "add 17_", "OK", takes=700)
+    lines = (b"Server.java:%d Forward(Append(key=x, value=%d_))\trO0ABxyz\n" % (n, n) for n in range(10, 18))
+    run.send("n1", "n2", 110, b"".join(lines))
+    drop_last(run)
+    assert table(run) == [r"n1 → n2: dropped … Server.java:17 Forward(Append(key=x, value=17_))\n"]
+
+
 def test_a_late_response_to_an_earlier_request_is_shown() -> None:
     run = appended("")
     run.send("c0", "n1", 100, b"add 17_ id=2")
