@@ -23,7 +23,7 @@ def capture_all(folder: Path) -> None:
         _capture_report(page, folder / "failures/runs")
         capture_source(page, folder / "tutorial")
         page.goto((folder / "campaigns/runs/stores/index.html").as_uri())
-        _capture(page, "campaign", height=680)
+        _capture(page, "campaign", height=800)
 
 
 def capture_source(page: Page, tutorial: Path) -> None:

@@ -21,7 +21,10 @@ from ..definition.dates import SEEDED
 from ..definition.input_files import current_hashes
 from ..runtimes.provenance import changed_files
 from ..runtimes.registry import runtime_kind_for
-from ..storage.run_directory import link_latest, wrap_os_errors
+from ..storage.campaign_directories import campaigns
+from ..storage.file_names import FAILURE_DB, PAGE
+from ..storage.lookup import main_example
+from ..storage.run_directory import link_latest, mark_campaign, wrap_os_errors
 from ..storage.stored_bundles import prune_bundles, store_bundle
 from .execution.bundling import Bundler
 from .execution.code_version import changes, declared_names, provenance_by_system
@@ -31,14 +34,14 @@ from .execution.job import Job
 from .execution.plan import CampaignPlan
 from .execution.pool import Limits, Pool
 from .execution.search_jobs import SearchJobs
-from .execution.store import PAGE, CampaignMetadata, RowWriter, campaigns, create, read_inputs, read_metadata
-from .grouping.examples import ExampleSaver, stored_at
+from .execution.store import CampaignMetadata, RowWriter, create, read_inputs, read_metadata
+from .grouping.examples import ExampleSaver
 from .grouping.tally import Tally
 from .output import terminal
 from .output.page import overview, redirect_to
 from .session import CampaignSession, Screen
 from .tracking.campaign_run import CampaignRun
-from .tracking.failure_db import FAILURE_DB, FailureDatabase, as_text
+from .tracking.failure_db import FailureDatabase, as_text
 from .tracking.retention import load_failure_db, prune
 from .tracking.triage import Triage, triage_of
 
@@ -112,9 +115,11 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
         store_bundle(runs_dir, bundler.bundle)
 
     with RowWriter(directory) as store:
-        with wrap_os_errors(directory / FAILURE_DB):
-            # An earlier session's failure database would be stale if this session were killed.
-            (directory / FAILURE_DB).unlink(missing_ok=True)
+        mark_campaign(directory)
+        # An earlier session's failure database and page would be stale if this session were killed.
+        for path in (directory / FAILURE_DB, directory / PAGE):
+            with wrap_os_errors(path):
+                path.unlink(missing_ok=True)
         campaign_run = CampaignRun(directory, metadata, failure_db, example_count).read()
         tally = campaign_run.tally
         console.track_failures(tally)
@@ -128,11 +133,12 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
         with executor, session.showing_progress():
             interrupted = session.run(executor)
 
-        link_latest(runs_dir, _newest_failure(directory, plan, tally))
         # Store the new failure database. Only then is it safe to delete old campaign runs.
         triage = triage_of(campaign_run, interrupted=interrupted)
         if console.write_file(directory / FAILURE_DB, lambda: as_text(triage.failure_db)):
             prune(runs_dir, triage.failure_db)
+        link_latest(runs_dir, main_example(directory))
+        mark_campaign(directory)  # Another command may have saved a run in the meantime.
         if bundler is not None and tally.buckets:  # Some run did not pass.
             _update_bundle(runs_dir, bundler, session.inputs, console)
         prune_bundles(runs_dir)
@@ -221,17 +227,6 @@ def _update_bundle(runs_dir: Path, bundler: Bundler, inputs: dict[str, str], con
         store_bundle(runs_dir, bundler.bundle)
     except (UsageError, RunDirectoryError) as error:
         console.note(f"the stored bundle may be incomplete: {error}")
-
-
-def _newest_failure(directory: Path, plan: CampaignPlan, tally: Tally) -> Path | None:
-    """Return the newest saved run, preferring failures, and then groups that are not listed as known."""
-    saved = [
-        ((bucket.failed, not bucket.known, row.at, row.number), path)
-        for bucket in tally.buckets.values()
-        for row in bucket.examples
-        if (path := stored_at(directory, plan, row)).is_dir()
-    ]
-    return max(saved)[1] if saved else None
 
 
 def _first_seed(plan: CampaignPlan, resumed: Path | None, failure_db: FailureDatabase) -> int:

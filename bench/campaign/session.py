@@ -2,6 +2,7 @@
 
 1. Rerun the failures of earlier campaign runs, to see whether they are fixed.
 2. Run the planned tests. The tally puts equal failures in one *bucket*, and keeps the simplest runs as its *examples*.
+   Then save one passing run of each system that did not fail.
 3. Rerun the examples' faults with other seeds, to measure how often they fail.
 4. Save and shrink the examples.
 
@@ -30,13 +31,14 @@ from splitbrain.support.interrupts import INTERRUPTS
 
 from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import PARTIAL_WORKLOAD_WARNING
+from ..storage.file_names import HELD, RERUNS
 from ..storage.run_directory import run_path
 from .execution.early_verdicts import EarlyVerdicts, early_sentence, is_certain
 from .execution.job import OUT_OF_TIME, Job
 from .execution.loop import Executor, run_jobs
 from .execution.row import RerunRow, ResultRow
 from .execution.search_jobs import SearchJobs
-from .execution.store import HELD, RERUNS, RowWriter, holding_path, read_rows
+from .execution.store import RowWriter, holding_path, read_rows
 from .grouping.examples import ExampleSaver, move_example, remove_replaced_examples
 from .grouping.signature import FailureSignature
 from .output import terminal
@@ -92,6 +94,8 @@ class CampaignSession:
             search.on_result(row)
             self._done.add(row.number)
 
+        self._jobs: dict[int, Job] = {}
+        """The jobs as the search planned them, by number: those still running, and those of passing examples."""
         self._shrink_notes: dict[int, str] = {}
         """The reason why each example was not fully shrunk, by job number."""
         self._max_failures = max_failures
@@ -132,8 +136,9 @@ class CampaignSession:
                 self._run_reruns(executor, self._reruns.other_seeds, self._seconds_left())
                 jobs = map(self._with_storage, self._plan.remaining_jobs(self._done))
                 search = self._search
-                run_jobs(jobs, executor, self._on_result, self._may_start_test, search.planned, search.is_ready)
+                run_jobs(jobs, executor, self._on_result, self._may_start_test, self._planned, search.is_ready)
                 search.save()
+                self._save_passing_examples(executor)
                 self._tests_ended = self.seconds
                 if self._saver.examples:
                     self._run_reruns(executor, self._reruns.measurements, self._seconds_left())
@@ -175,6 +180,10 @@ class CampaignSession:
             )
         directory = run_path(self._campaign_run.directory.parent, self._campaign_run.directory.name, job.test)
         return replace(job, directory=str(directory))
+
+    def _planned(self, job: Job) -> Job:
+        self._jobs[job.number] = self._search.planned(job)
+        return self._jobs[job.number]
 
     def _run_reruns(self, executor: Executor, next_round: Callable[[], list[Job]], seconds_left: float | None) -> None:
         """Run rounds of reruns until one is empty, or `RERUN_TIME_FRACTION` of `seconds_left` is used."""
@@ -230,6 +239,8 @@ class CampaignSession:
         self.inputs |= new_inputs
         row = replace(row, inputs=new_inputs or UNSET)
         self._count(self._store, replace(row, sites=self._tally.new_sites(row), arcs=self._tally.new_arcs(row)))
+        if all(example.number != row.number for example in self._tally.passing_examples.values()):
+            self._jobs.pop(row.number, None)
         examples = (example.number for bucket in self._tally.buckets.values() for example in bucket.examples)
         if row.number not in examples:
             rmtree(holding_path(self._campaign_run.directory, row.number), ignore_errors=True)
@@ -265,16 +276,40 @@ class CampaignSession:
             self._count(store, row)
 
     def _count(self, store: RowWriter, row: ResultRow) -> None:
-        """Count and store a row, and announce it if it is the first of its bucket. Delete the files of a passed run."""
-        if row.directory and row.passed:
+        """Count and store a row, and announce it if it is the first of its bucket. Delete files that are not kept."""
+        is_kept = self._saver.keeps_files_of(row)
+        if row.directory and not is_kept:
             rmtree(row.directory, ignore_errors=True)
-        saved_name = Path(row.directory).name if row.directory and not row.passed else ""
+        saved_name = Path(row.directory).name if row.directory and is_kept else ""
         row = replace(row, at=round(self.seconds, 3), directory=saved_name, others=UNSET)
         self._early.discard(row)
         new_bucket = self._campaign_run.add(row)
         store.write(row)  # The row is counted first, in case the disk is full.
         if new_bucket is not None:
             self._screen.show(terminal.first_occurrence_lines(new_bucket))
+
+    def _save_passing_examples(self, executor: Executor) -> None:
+        """Rerun the passing examples to save them. If the system is not deterministic, they may fail, which counts."""
+        jobs = {job.number: job for job in self._saver.passing_jobs(self._jobs)}
+
+        def on_result(row: ResultRow) -> None:
+            job = jobs[row.number]
+            self._early.discard(row)
+            if row.passed:
+                move_example(row, Path(str(job.directory)))
+                return
+            self._screen.warn(f"seed {row.seed} of {row.system} passed, but its rerun did not: {row.sentence}")
+            if row.found_by:
+                self._count_secondary_failures([RerunRow(**asdict(row), of="", purpose="second", test=job.test)])
+            elif row.directory:
+                rmtree(row.directory, ignore_errors=True)
+
+        def poll() -> bool:
+            INTERRUPTS.raise_if_pending()
+            self._report(self._progress)
+            return True
+
+        run_jobs(jobs.values(), executor, on_result, poll)
 
     def _save_examples(self, executor: Executor) -> None:
         """Always save one run per anomaly. Shrink it and save more examples as time allows."""

@@ -4,7 +4,6 @@ A `Tally` holds the totals of the finished runs. A `Triage` adds their failure g
 of the same name. `known` lists the failure groups that the campaign file accepts.
 """
 
-import re
 import sys
 from collections.abc import Callable, Iterator
 from difflib import get_close_matches
@@ -24,7 +23,6 @@ from splitbrain.systems.running.names import public
 
 from ..campaign.execution.plan import CampaignPlan
 from ..campaign.execution.pool import Limits
-from ..campaign.execution.store import PAGE, ROWS
 from ..campaign.grouping.examples import stored_at
 from ..campaign.grouping.tally import Tally
 from ..campaign.orchestration import CampaignResult, CampaignSettings, run_campaign
@@ -35,6 +33,8 @@ from ..campaign.tracking.triage import Triage
 from ..definition import catalogue
 from ..exit_codes import BAD_INPUT, NOT_A_PASS, worst
 from ..runner.replay_command import replay_command
+from ..storage.campaign_directories import directory_name
+from ..storage.file_names import PAGE, ROWS
 from . import completion
 from .campaign_file import CampaignFile, options_parser, read
 from .commands import preserve_failure_exit
@@ -85,7 +85,10 @@ MAX_NAME_LENGTH: Final = 40
     help="Stop after this many failures, not counting those that the campaign file lists as known.",
 )
 @integer_option(
-    "--keep", low=0, default=3, help="Number of runs to save per failure group. The simplest runs are preferred."
+    "--keep",
+    low=0,
+    default=3,
+    help="Number of runs to save per failure group, simplest first. With 0, no passing run is saved either.",
 )
 @click.option("--junit", type=OUTPUT_FILE, help="Write the results to this file as JUnit XML.")
 @click.option("--markdown", type=OUTPUT_FILE, help="Write the results to this file as Markdown.")
@@ -142,7 +145,7 @@ def command(
     )
     settings = CampaignSettings(
         # `public` removes passwords from cluster URLs.
-        name=_directory_name(name or _default_name(tuple(map(public, what)))),
+        name=directory_name(name or _default_name(tuple(map(public, what)))),
         plan=plan,
         has_seed=contents.has_seed,
         known=contents.known,
@@ -250,10 +253,6 @@ def _default_name(what: tuple[str, ...]) -> str:
         return Path(what[0]).stem
     name = "+".join(dict.fromkeys(map(catalogue.canonical, what)))
     return name if len(name) <= MAX_NAME_LENGTH else f"{what[0]}+{len(what) - 1}"
-
-
-def _directory_name(text: str) -> str:
-    return re.sub(r"[^\w.+-]", "_", text).lstrip(".") or "campaign"
 
 
 def _near_misses(known: tuple[str, ...], triage: Triage) -> Iterator[str]:

@@ -12,6 +12,7 @@ from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.formats.detect import FORMATS
 from splitbrain.support.units import SECOND
 
+from ..storage.file_names import CAMPAIGN
 from .checking import check_paths
 from .help import Command
 from .option_types import duration_option, integer_option, memory_option
@@ -128,16 +129,20 @@ def command(paths: tuple[str, ...], time: int, memory: int, max_states: int, run
 
 
 def _located(path: str, runs: str) -> str:
-    """Resolve a run ID or report path to its run directory. Return any other path unchanged."""
-    may_be_run_id = path != "-" and not os.path.exists(path) and path.replace("-", "").isalnum()
-    if not may_be_run_id and not path.endswith(".html"):
+    """Resolve a run id, campaign name or report path to its directory. Return any other path unchanged."""
+    may_be_name = path != "-" and not os.path.exists(path) and not os.path.dirname(path)
+    is_in_campaign = any(os.path.isfile(os.path.join(path, folder, CAMPAIGN)) for folder in (".", ".."))
+    if not (may_be_name or is_in_campaign or path.endswith(".html")):
         return path
     from pathlib import Path  # Checking a file does not need these imports.
 
-    from ..storage.run_directory import find_run
+    from ..storage.lookup import resolve_result
+    from .run_argument import warn_if_outdated
     from .terminal import display_path
 
     try:
-        return display_path(find_run(path, Path(runs)))
+        directory = resolve_result(path, Path(runs)).directory
     except RunDirectoryError:
         return path
+    warn_if_outdated(directory)
+    return path if is_in_campaign else display_path(directory)

@@ -111,10 +111,10 @@ def command(
 ) -> Output:
     """Explain why RUN failed: the violation, the required faults, and the key events with their state changes.
 
-    RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure. The saved run
-    is printed immediately. If it is simulated and not yet fully shrunk, it is then shrunk within --shrink-time and
-    explained again. With --all, a simulated run that did not fail is rerun to list its events. Exits with the run's
-    exit code.
+    RUN is a run directory, a run id or a prefix of one, a campaign, or `latest`. The default is the latest failure.
+    The saved run is printed immediately. If it is simulated and not yet fully shrunk, it is then shrunk within
+    --shrink-time and explained again. With --all, a simulated run that did not fail is rerun to list its events.
+    Exits with the run's exit code.
     """
     if since is not None and until is not None and since > until:
         raise UsageError("--since is later than --until: swap them")

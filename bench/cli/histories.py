@@ -24,7 +24,7 @@ from splitbrain.histories import archives, etcd_report, jepsen_store
 from splitbrain.histories.recognition import may_be_history
 from splitbrain.histories.store import load
 
-from ..storage.file_names import CAMPAIGN, HISTORY, TEST
+from ..storage.file_names import CAMPAIGN, HISTORY, LATEST_CAMPAIGN, TEST
 
 
 class HistoryFiles(Struct, frozen=True):
@@ -83,7 +83,7 @@ def _archived(members: Sequence[str]) -> Iterator[tuple[str, str]]:
         folder = os.path.dirname(file)
         if os.path.basename(file) == HISTORY:
             yield folder, file
-        elif folder in campaigns or file.endswith(".html"):
+        elif folder in campaigns or _is_bookkeeping(os.path.basename(file)):
             continue
         # Any other file counts if it is outside all runs and reports. Joining "" appends a slash, so that `run1` does
         # not match `run10`.
@@ -110,8 +110,13 @@ def _walk(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]:
                 yield path, path
             else:
                 yield from _walk(path, visited)
-        elif os.path.isfile(path) and CAMPAIGN not in names and name != ".gitignore" and not name.endswith(".html"):
+        elif os.path.isfile(path) and CAMPAIGN not in names and not _is_bookkeeping(name):
             yield path, path
+
+
+def _is_bookkeeping(name: str) -> bool:
+    """Whether Splitbrain writes such a file beside its runs. It is skipped without a warning."""
+    return name in (".gitignore", LATEST_CAMPAIGN) or name.endswith(".html")
 
 
 def _is_safe_to_follow(link: str, visited: set[str]) -> bool:

@@ -10,7 +10,7 @@ from pathlib import Path
 import click
 
 from splitbrain.checkers.checker import Checker
-from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
+from splitbrain.errors import RunDirectoryError, SplitbrainError
 from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.html.run_page import render
 from splitbrain.reports.html.viewer import redaction
@@ -18,16 +18,16 @@ from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.trace.storage import TRACE
 from splitbrain.support import output_file
 
-from ..campaign.execution.store import PAGE
 from ..checking.checker_choice import checkers_of_run
 from ..exit_codes import INVALID, exit_code_for
 from ..runner.replay_command import replay_command
-from ..storage.file_names import CAMPAIGN, REPORT, RESULTS, SHRUNK_DIR
-from ..storage.run_directory import read_record, without_page, wrap_os_errors
+from ..storage.campaign_directories import is_campaign
+from ..storage.file_names import PAGE, REPORT, RESULTS, SHRUNK_DIR
+from ..storage.run_directory import read_record, wrap_os_errors
 from ..storage.stored_run import read_run
 from .common_options import runs_dir
 from .help import Command
-from .run_argument import choose_run
+from .run_argument import choose_result, choose_run
 from .terminal import show
 
 
@@ -36,7 +36,7 @@ from .terminal import show
     examples=(
         "splitbrain show",
         "splitbrain show c8dfa8",
-        "splitbrain show runs/nightly",
+        "splitbrain show nightly",
         "splitbrain show --redacted shared.html",
     ),
 )
@@ -51,10 +51,12 @@ from .terminal import show
 def command(recorded: str | None, redacted: Path | None, runs_dir: Path) -> None:
     """Open the report of RUN in a browser.
 
-    RUN is a run directory, a run id or a prefix of one, `latest`, or a campaign directory. The default is the latest
-    failure. A simulated run that did not fail is rerun first, to record its trace. Set BROWSER to choose the browser.
+    RUN is a run directory, a run id or a prefix of one, `latest`, or a campaign's name or directory. The default is
+    the campaign that ran last, or after a single run the latest failure. A simulated run that did not fail is rerun
+    first, to record its trace. Set BROWSER to choose the browser.
     """
-    page = _page(recorded, runs_dir)
+    choose = choose_run if redacted else choose_result
+    page = _page(choose(recorded, runs_dir))
     if redacted:
         _write_redacted(page, redacted)
     url = (redacted or page).resolve().as_uri()
@@ -63,17 +65,13 @@ def command(recorded: str | None, redacted: Path | None, runs_dir: Path) -> None
         click.echo("note: no browser was found: open the report yourself, or run `splitbrain serve`", err=True)
 
 
-def _page(name: str | None, runs: Path) -> Path:
+def _page(directory: Path) -> Path:
     """Return the HTML file of a campaign or run. For a run, first record its trace if that is missing."""
-    # Accept the path or URL of a report in place of its directory.
-    name = name and without_page(name)
-    candidates = (Path(name), runs / name) if name else ()
-    for campaign in candidates:
-        if os.path.isfile(campaign / CAMPAIGN):
-            if not (campaign / PAGE).exists():
-                raise RunDirectoryError(f"{campaign}: the campaign has not finished: follow it with `splitbrain serve`")
-            return campaign / PAGE
-    directory = choose_run(name, runs)
+    if is_campaign(directory):
+        if not (directory / PAGE).exists():
+            advice = "follow it with `splitbrain serve`, or continue it with --resume"
+            raise RunDirectoryError(f"{directory}: the campaign has not finished: {advice}")
+        return directory / PAGE
     if not (directory / REPORT).exists():
         raise RunDirectoryError(f"{directory}: the run has no report: `{replay_command(directory)}` writes a new one")
     _add_missing_trace(directory)
@@ -95,8 +93,6 @@ def _add_missing_trace(directory: Path) -> None:
 
 
 def _write_redacted(page: Path, target: Path) -> None:
-    if page.name != REPORT:
-        raise UsageError(f"{page.parent} is a campaign: pass one of its runs with --redacted")
     directory = page.parent
     run = read_run(directory)
     smallest = read_run(directory / SHRUNK_DIR) if (directory / SHRUNK_DIR / RESULTS).exists() else None

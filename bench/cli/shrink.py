@@ -76,9 +76,9 @@ CAMPAIGN = "shrunk"
 def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget: Budget) -> Output:
     """Shrink RUN to fewer faults and operations while preserving its failure.
 
-    RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure. The shrunk
-    run is saved in its own directory. Ctrl-C saves the progress so far, and the next `shrink` continues from it. A
-    run in real or remote mode cannot be reproduced, so its history is reduced to a counterexample instead.
+    RUN is a run directory, a run id or a prefix of one, a campaign, or `latest`. The default is the latest failure.
+    The shrunk run is saved in its own directory. Ctrl-C saves the progress so far, and the next `shrink` continues
+    from it. A run in real or remote mode cannot be reproduced, so its history is reduced to a counterexample instead.
     """
     path = choose_run(recorded, runs_dir)
     test = load_stored_test(path).test

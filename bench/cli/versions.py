@@ -24,10 +24,11 @@ from ..runner.preparation import resolve
 from ..runner.replay_command import command as command_of
 from ..runtimes.adapters.programs import find, versions
 from ..runtimes.registry import runtime_kind_for
-from ..storage.run_directory import find_run, read_checkers, read_plan, read_record, read_recorded, run_path
+from ..storage.run_directory import read_checkers, read_plan, read_record, read_recorded, run_path
 from .common_options import budget, runs_dir
 from .help import Command
 from .option_types import integer_option
+from .run_argument import choose_run
 from .terminal import display_path, show
 
 # The folder in the runs directory.
@@ -56,10 +57,10 @@ def command(
 ) -> int:
     """Rerun a failed database RUN with each version, and report how often each fails the same check.
 
-    RUN is a run directory, a run id, or `latest` (the default). Runs alternate between the versions. Ctrl-C prints the
-    counts so far.
+    RUN is a run directory, a run id, a campaign, or `latest` (the default). Runs alternate between the versions.
+    Ctrl-C prints the counts so far.
     """
-    path = find_run(recorded, runs_dir)
+    path = choose_run(recorded, runs_dir)
     tests = _tests(read_recorded(path).test, binaries, program)
     checks = _failed_checks(path)
     plan = read_plan(path)

@@ -19,4 +19,11 @@ REPORT: Final = "report.html"
 
 SITES: Final = "sites.json"
 
+LATEST_CAMPAIGN: Final = "latest.campaign"
+
 CAMPAIGN: Final = "campaign.json"
+ROWS: Final = "results.jsonl"
+RERUNS: Final = "repeats.jsonl"
+FAILURE_DB: Final = "causes.json"
+PAGE: Final = "index.html"
+HELD: Final = "held"

@@ -1,6 +1,7 @@
 """Writes, finds and reads run directories, which contain all files of one run.
 
 runs/latest                     a link to the last finished run; without symlinks, a file with `run: PATH`
+runs/latest.campaign            such a file for a campaign, as long as it is the newest result
 runs/<campaign>/<run id>/       the next run of the same test is <run id>-2, and so on
     test.json                   the test and the provenance of its code
     plan.json                   the fault schedule, which `replay` follows
@@ -50,7 +51,8 @@ from splitbrain.support import output_file
 from ..definition.catalogue import without_loading
 from ..definition.test import Test, as_data, run_id
 from ..runtimes.provenance import Provenance
-from .file_names import CAMPAIGN, COST, FAULTS, PLAN, SERVERS, TEST
+from .campaign_directories import is_campaign, newer_campaigns
+from .file_names import COST, FAULTS, LATEST_CAMPAIGN, PAGE, PLAN, SERVERS, TEST
 from .file_names import HISTORY as HISTORY
 from .file_names import REPORT as REPORT
 from .file_names import RESULTS as RESULTS
@@ -58,6 +60,8 @@ from .saved_runs import decoded
 
 LOGS, CAPTURE, DATA = "nodes", "network.pcap", "data"
 LATEST, _POINTER = "latest", b"run: "
+REPLAYS = "replay"
+"""Replays are saved in this folder, so that the original run is not modified."""
 PLAN_FORMAT = 1
 
 
@@ -199,12 +203,18 @@ def run_path(runs: Path, campaign: str, test: Test) -> Path:
 
 def link_latest(runs: Path, directory: Path | None) -> None:
     """Point `runs/latest` at the run, if it was saved. Without symbolic links, write a file with the run's path."""
+    if directory is None:
+        return
+    campaign = marked_campaign(runs)
+    if campaign is None or not directory.resolve().is_relative_to(campaign.resolve()):
+        with suppress(OSError):
+            (runs / LATEST_CAMPAIGN).unlink()
     link = runs / LATEST
     fresh = runs / f".latest.{os.getpid()}"  # Renaming it replaces the link atomically.
-    if directory is not None and not link.is_symlink() and (link / TEST).is_file():
+    if not link.is_symlink() and (link / TEST).is_file():
         _move_aside(link)
     # Never replace a file or folder `latest` that is not a pointer to a run.
-    if directory is None or (link.exists() and not link.is_symlink() and _pointer_target(link) is None):
+    if link.exists() and not link.is_symlink() and _pointer_target(link) is None:
         return
     with suppress(OSError, ValueError):
         target = Path(os.path.relpath(directory, runs)).as_posix()
@@ -215,6 +225,18 @@ def link_latest(runs: Path, directory: Path | None) -> None:
         if not fresh.is_symlink():
             fresh.write_bytes(_POINTER + os.fsencode(target) + b"\n")
         fresh.replace(link)
+
+
+def mark_campaign(directory: Path) -> None:
+    """Record that this campaign is the newest result, until `link_latest` points at a run outside it."""
+    with suppress(OSError):
+        output_file.write(directory.with_name(LATEST_CAMPAIGN), [_POINTER, os.fsencode(directory.name), b"\n"])
+
+
+def marked_campaign(runs: Path) -> Path | None:
+    """Return the campaign that `mark_campaign` recorded, if it still exists."""
+    directory = _pointer_target(runs / LATEST_CAMPAIGN)
+    return directory if directory is not None and is_campaign(directory) else None
 
 
 def permanent_path(directory: Path, runs: Path) -> Path:
@@ -238,8 +260,8 @@ def _move_aside(copy: Path) -> Path | None:
 
 
 def _pointer_target(file: Path) -> Path | None:
-    """The run that a file `latest` names; None for any other path."""
-    text = _read(file) if file.name == LATEST and os.path.isfile(file) else None
+    """The directory that a file `latest` or `latest.campaign` names; None for any other path."""
+    text = _read(file) if file.name in (LATEST, LATEST_CAMPAIGN) and os.path.isfile(file) else None
     if text is None or not text.startswith(_POINTER):
         return None
     return file.parent / os.fsdecode(text.removeprefix(_POINTER).rstrip(b"\r\n"))
@@ -372,17 +394,13 @@ def find_run(name: str, runs: Path) -> Path:
     pointed = _pointer_target(Path(name)) or _pointer_target(runs / name)
     if pointed is not None and os.path.isfile(pointed / TEST):
         return pointed
-    for folder in (runs, *sorted(runs.glob("*"))):
-        if os.path.isfile(folder / name / TEST):
-            by_number = _numbered_runs(folder / name)
-            return by_number[max(by_number)]
+    if newest := _newest_run(name, [runs]) or _newest_run(name, sorted(runs.glob("*"))):
+        return newest
     prefix, _, subdirectory = name.partition("/")
     found = _run_with_prefix(prefix, runs)
     if found is not None and os.path.isfile(found / subdirectory / TEST):
         return found / subdirectory
-    if os.path.isfile(Path(name) / CAMPAIGN):
-        raise RunDirectoryError(f"{name} is a campaign: pass one of its runs (see `splitbrain list runs`)")
-    raise RunDirectoryError(f"{name}: no such run: pass a run directory, or the id of a run in {runs}")
+    raise RunDirectoryError(f"{name}: no such run: pass a directory, or a run id or campaign name in {runs}")
 
 
 def without_page(name: str) -> str:
@@ -393,7 +411,18 @@ def without_page(name: str) -> str:
 
         name = url2pathname(urlsplit(name).path)
     path = Path(name)
-    return str(path.parent) if path.name in (REPORT, "index.html") else name
+    return str(path.parent) if path.name in (REPORT, PAGE) else name
+
+
+def _newest_run(name: str, folders: Iterable[Path]) -> Path | None:
+    """The newest run with this name in these folders. A replay is the last choice, because it has no shrunk run."""
+    matching = [folder for folder in folders if os.path.isfile(folder / name / TEST)]
+    ranks = {}
+    for folder in matching:
+        if set(newer_campaigns(folder)).isdisjoint(matching):
+            _, run = max(_numbered_runs(folder / name).items())
+            ranks[run] = folder.name != REPLAYS, (run / TEST).stat().st_mtime
+    return max(ranks, key=ranks.__getitem__, default=None)
 
 
 def _run_with_prefix(prefix: str, runs: Path) -> Path | None:

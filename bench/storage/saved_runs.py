@@ -82,6 +82,12 @@ def load_saved_run(directory: Path) -> SavedRun | None:
     )
 
 
+def has_passed(directory: Path) -> bool:
+    """Whether the directory contains a run that passed."""
+    results = decoded(directory / RESULTS, _Results)
+    return results is not None and results.record.grade == "valid"
+
+
 class _Test(msgspec.Struct):
     system: str
     seed: int

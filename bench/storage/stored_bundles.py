@@ -21,7 +21,7 @@ from ..runtimes.bundle import Bundle, Manifest, read_manifest
 from ..runtimes.provenance import Provenance
 from .file_names import TEST
 from .run_directory import wrap_os_errors
-from .saved_runs import decoded
+from .saved_runs import decoded, has_passed
 
 BUNDLES: Final = "bundles"
 _PATTERN: Final = f"{BUNDLES}/{'[0-9a-f]' * 64}.zip"
@@ -67,10 +67,11 @@ def unpack_bundle(path: Path) -> tuple[Path, Manifest]:
 
 
 def prune_bundles(runs: Path) -> None:
-    """Remove the bundles that no stored run needs."""
+    """Remove the bundles that no stored run needs. A run that passed needs none."""
     if not (manifests := _manifests(runs)):
         return
-    stored = filter(None, (decoded(path, _Recorded) for path in runs.rglob(TEST)))
+    tests = (path for path in runs.rglob(TEST) if not has_passed(path.parent))
+    stored = filter(None, (decoded(path, _Recorded) for path in tests))
     for path in manifests.keys() - {_best(manifests, run.provenance) for run in stored}:
         shutil.rmtree(_unpacked(path), ignore_errors=True)
         with suppress(OSError):

@@ -37,7 +37,7 @@ from ..search.strategies import STRATEGIES
 from ..secondary_failures import may_lack_requests, secondary_failure_lines
 from ..shrinking.regression_test import failure_identifier
 from ..shrinking.shrinker import shrink
-from ..storage.run_directory import REPORT, run_path
+from ..storage.run_directory import REPORT, link_latest, run_path
 from ..time_budget import TimeBudget
 from ..verdict_guard import VerdictGuard
 from .seeds import CAVEAT, NOTE, UNTESTED_GRADES, InterruptedFailureError, inconclusive
@@ -226,6 +226,7 @@ def _message(result: RunResult, runs: Path, *, is_regression_test: bool) -> Iter
     except RunDirectoryError as error:
         yield from (*_failure_lines(result), "", f"The run could not be saved: {error}", *_reproduce_lines(result))
         return
+    link_latest(runs, saved.directory)
     if saved.interrupted:
         raise KeyboardInterrupt
     yield from (*_failure_lines(saved), "")

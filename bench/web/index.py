@@ -31,21 +31,13 @@ from splitbrain.reports.html.campaign_page import FailureGroupRow
 from splitbrain.reports.model.origin import Origin
 
 from ..campaign.execution.row import INCONCLUSIVE, ResultRow
-from ..campaign.execution.store import PAGE, ROWS, Labels, read_labels
 from ..campaign.grouping.signature import FailureSignature, is_known
 from ..campaign.grouping.tally import system_display_name
 from ..campaign.output.stored_groups import saved_example, tracked_group_row
-from ..campaign.tracking.failure_db import (
-    FAILURE_DB,
-    FailureDatabase,
-    Summary,
-    TrackedFailure,
-    headline,
-    in_order,
-    read_failure_db,
-)
+from ..campaign.tracking.failure_db import FailureDatabase, Summary, TrackedFailure, headline, in_order, read_failure_db
 from ..exit_codes import INVALID, VALID, exit_code_for
-from ..storage.file_names import CAMPAIGN, REPORT, RESULTS, SHRUNK_DIR, TEST
+from ..storage.campaign_directories import Labels, read_labels
+from ..storage.file_names import CAMPAIGN, FAILURE_DB, PAGE, REPORT, RESULTS, ROWS, SHRUNK_DIR, TEST
 from ..storage.saved_runs import SavedRun, load_saved_run
 
 MAX_LISTED: Final = 50

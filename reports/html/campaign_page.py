@@ -4,7 +4,7 @@ bench/campaign/output/page.py fills these classes, and templates/campaign.html r
 such as `good`, `bad` or `dim`. A `status`, such as `new`, compares a failure group with earlier campaign runs.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from ..metrics.branches import Branches
@@ -58,7 +58,10 @@ class FailureGroupRow:
 
 @dataclass(frozen=True, kw_only=True)
 class ListedRun:
-    """A row of the run list. `report` is a URL, or "" if the run was not saved."""
+    """A row of the run list. `report` is a URL, or "" if the run was not saved.
+
+    `command` is "" if the seed alone does not reproduce the run.
+    """
 
     seed: int
     verdict: str
@@ -70,6 +73,14 @@ class ListedRun:
     seconds: float
     report: str
     command: str
+
+
+@dataclass(frozen=True)
+class SystemTotals:
+    """A row of the totals table. `cells` are by column name, and `passing_run` is the system's saved passing run."""
+
+    cells: Mapping[str, str]
+    passing_run: ListedRun | None = None
 
 
 @dataclass(frozen=True)
@@ -108,6 +119,12 @@ class Overview:
     configurations: Sequence[Sequence[str]]
     origin: str  # The code versions, for the footer.
     caveats: Sequence[str] = ()
+    totals: Sequence[SystemTotals] = ()
+
+    @property
+    def totals_columns(self) -> list[str]:
+        """The columns of the totals table that have a value for some system."""
+        return [name for name in self.totals[0].cells if any(row.cells[name] != "-" for row in self.totals)]
 
     @property
     def fault_types(self) -> list[str]:

@@ -112,6 +112,46 @@ def test_runs_are_sorted_by_value_and_searched_by_word(ten_groups: Any) -> None:
     assert page.locator(".name b:visible").all_inner_texts() == ["anomaly7"]
 
 
+def headings(page: Any, table: str) -> list[str]:
+    return list(page.locator(f"{table} thead th").all_text_contents())
+
+
+def test_a_passing_campaign_shows_totals_commands_and_a_plotted_run(
+    page: Any, tmp_path: Path, brief: None, capsys: pytest.CaptureFixture[str]
+) -> None:
+    options = ["--faults", "partition,kill", "--seeds", "10", "-j", "1", "--runs-dir", str(tmp_path)]
+    assert main.run(["campaign", "primary_backup", *options]) == 0
+    terminal_row = capsys.readouterr().out.splitlines()[1].split()
+    page.goto((tmp_path / "primary_backup" / "index.html").as_uri())
+    assert page.locator("main table").first.locator("tbody tr > *").all_inner_texts()[:-1] == terminal_row
+    assert page.locator(".unsure").count() == 0
+    assert "Failure" not in headings(page, "#runs")
+    assert sorted(column(page, "#runs", 8)) == [*["Copy command"] * 9, "Open"]
+    page.get_by_role("button", name="Copy command").last.click()
+    assert page.evaluate("navigator.clipboard.readText()").startswith("splitbrain run primary_backup ")
+    page.set_viewport_size({"width": 390, "height": 800})
+    assert not page.evaluate(SCROLLS_SIDEWAYS)
+
+    page.set_viewport_size({"width": 1440, "height": 800})
+    page.locator("#totals a").click()
+    page.get_by_text("VALID", exact=True).first.wait_for()
+    page.locator('.report.ready[data-tab="metrics"] section[data-tab="metrics"] svg').first.wait_for()
+
+
+def test_a_failing_campaign_links_its_failure_and_the_system_that_passed(page: Any, tmp_path: Path) -> None:
+    file = tmp_path / "mixed.toml"
+    file.write_text('tests = [{ system = "ping_pong", bug = "previous-ping" }, { system = "exactly_once" }]')
+    options = ["--faults", "none", "--operations", "20", "--seeds", "2", "--keep", "1", "-j", "1"]
+    assert main.run(["campaign", str(file), *options, "--runs-dir", str(tmp_path)]) == 1
+    for link, verdict in (("#totals a", "VALID"), (".failures .group a", "INVALID")):
+        page.goto((tmp_path / "mixed" / "index.html").as_uri())
+        assert column(page, "#totals", 3) == ["0", "2"]
+        assert "Failovers" not in headings(page, "#totals")  # Neither system has a leader.
+        assert "Failure" in headings(page, "#runs")
+        page.locator(link).click()
+        page.get_by_text(verdict, exact=True).first.wait_for()
+
+
 def test_a_campaign_and_serve_show_the_same_table(page: Any, tmp_path: Path) -> None:
     options = ["--bug", "previous-ping", "--seeds", "3", "--operations", "5", "--runs-dir", str(tmp_path)]
     assert main.run(["campaign", "ping_pong", *options]) == 1

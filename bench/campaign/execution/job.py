@@ -318,7 +318,7 @@ def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
         found_by=result.found_by,
         operations=len(result.history.operations),
         faults_hit=sum(effect.count > 0 for effect in record.effects),
-        command="" if passed else record.command,
+        command="" if passed and result.test.plan else record.command,
         directory="" if result.directory is None else str(result.directory),
         warnings=result.unwritten,
         tested=record.tested,

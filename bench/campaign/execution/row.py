@@ -65,7 +65,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         started: The start, in Unix time.
         at: The campaign's elapsed seconds when the job finished.
         seconds: The job's wall time. `cpu` is its CPU time.
-        command: The command that reproduces the run.
+        command: The command that reproduces the run. Empty if it passed, and a search chose its faults.
         directory: Where the run was saved. Empty if it was not.
         warnings: Problems that do not affect the verdict, such as files that could not be written.
         tested: Counts of successes, faults and failovers. None if the job had no result, or they were not stored.
@@ -164,6 +164,11 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def passed(self) -> bool:
         return self.grade == "valid"
+
+    @property
+    def is_from_seed(self) -> bool:
+        """Whether `command` reproduces the run from its seed. Otherwise a search chose its faults."""
+        return self.plan is None and bool(self.command)
 
     @property
     def other_warnings(self) -> list[str]:

@@ -11,14 +11,13 @@ runs/<name>/                    later campaign runs use <name>-2, and so on
     held/<number>/              failures of simulated servers, without logs, until they are saved in full
 """
 
-import re
 import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from types import TracebackType
-from typing import IO, Final, TypeVar
+from typing import IO, TypeVar
 
 import msgspec
 
@@ -29,28 +28,12 @@ from splitbrain.support import output_file
 from splitbrain.support.file_lock import try_lock
 
 from ...runtimes.provenance import Provenance
-from ...storage.file_names import CAMPAIGN
-from ...storage.saved_runs import decoded
+from ...storage.campaign_directories import Labels, directories_by_number
+from ...storage.file_names import CAMPAIGN, HELD, RERUNS, ROWS
 from .plan import CampaignPlan
 from .row import VERSION, RerunRow, ResultRow
 
-PAGE: Final = "index.html"
-HELD: Final = "held"
-ROWS: Final = "results.jsonl"
-RERUNS: Final = "repeats.jsonl"
-
 R = TypeVar("R", bound=ResultRow)
-
-
-class Labels(msgspec.Struct, frozen=True, kw_only=True):
-    """The `name` of a campaign, the declared `names` of its systems, and its `known` causes.
-
-    Releases up to 0.5 stored none of these.
-    """
-
-    name: str = ""
-    names: dict[str, str] = {}  # such as {"tested:system": "store"}
-    known: tuple[str, ...] = ()  # names or glob patterns of failures that do not fail the campaign
 
 
 class CampaignMetadata(Labels, frozen=True, kw_only=True):
@@ -113,7 +96,7 @@ def create(runs: Path, metadata: CampaignMetadata) -> Path:
     """Create a campaign directory with its metadata. On failure, remove it and raise RunDirectoryError."""
     data = msgspec.json.format(msgspec.json.encode(metadata, order="deterministic"), indent=2)
     name = metadata.name
-    last = max(_directories_by_number(runs, name), default=0)  # Pruning leaves gaps in the numbers.
+    last = max(directories_by_number(runs, name), default=0)  # Pruning leaves gaps in the numbers.
     for number in count(last + 1):
         path = runs / (name if number == 1 else f"{name}-{number}")
         try:
@@ -131,11 +114,6 @@ def create(runs: Path, metadata: CampaignMetadata) -> Path:
     raise AssertionError("there is always a next number")
 
 
-def campaigns(runs: Path, name: str) -> list[Path]:
-    """Return the directories of the campaign runs with this name, oldest first."""
-    return [path for _, path in sorted(_directories_by_number(runs, name).items())]
-
-
 def read_metadata(directory: Path) -> CampaignMetadata:
     """Read `campaign.json`. Raises RunDirectoryError on failure."""
     path = directory / CAMPAIGN
@@ -148,11 +126,6 @@ def read_metadata(directory: Path) -> CampaignMetadata:
     if metadata.version > VERSION:
         raise RunDirectoryError(f"{path}: written by a newer version of Splitbrain: upgrade to read it")
     return metadata
-
-
-def read_labels(directory: Path) -> Labels:
-    """The labels of a campaign; empty if they cannot be read. Unlike `read_metadata`, it loads no system."""
-    return decoded(directory / CAMPAIGN, Labels) or Labels()
 
 
 def read_rows(directory: Path) -> Iterator[ResultRow]:
@@ -197,13 +170,6 @@ def _read(path: Path, kind: type[R]) -> Iterator[R]:
         return
     except OSError as error:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
-
-
-def _directories_by_number(runs: Path, name: str) -> dict[int, Path]:
-    """Map run numbers to the directories of this campaign. `etcd-3` may instead be the name of another campaign."""
-    pattern = re.compile(rf"{re.escape(name)}(?:-([2-9]|[1-9]\d+))?")  # The first run has no suffix.
-    candidates = ((pattern.fullmatch(path.parent.name), path.parent) for path in runs.glob(f"*/{CAMPAIGN}"))
-    return {int(match[1] or 1): path for match, path in candidates if match and read_labels(path).name in ("", name)}
 
 
 def _complete_size(path: Path) -> int:

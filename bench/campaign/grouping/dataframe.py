@@ -1,6 +1,7 @@
 """The results of a campaign as a pandas data frame."""
 
-from os import PathLike
+import warnings
+from os import PathLike, fspath
 from pathlib import Path
 from typing import Final
 
@@ -13,17 +14,28 @@ from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.model.run_counts import RunCounts
 
 from ...definition import catalogue
+from ...definition.project import project_table
 from ...definition.test import Test
+from ...storage.lookup import outdated_warning, resolve_campaign
 from ..execution.row import ResultRow
 from ..execution.store import read_metadata, read_rows
 
 RENAMED: Final = {"operations": "max_operations"}
 """Fields of a test whose names have another meaning in a result."""
 TESTED: Final = {f"tested.{name}": name for name in RunCounts.__struct_fields__}
+FIRST_COLUMNS: Final = ("system", "seed")
+LAST_COLUMNS: Final = ("verdict", "failure")
+"""pandas prints only the outer columns of a wide frame."""
 
 
-def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
-    """Load a campaign directory as a pandas DataFrame, with one row per finished run, in planned order.
+def campaign_results(
+    directory: str | PathLike[str] | None = None, *, runs_dir: str | PathLike[str] | None = None
+) -> pd.DataFrame:
+    """Load a campaign as a pandas DataFrame, with one row per finished run, in planned order.
+
+    A name such as "nightly" means the newest campaign with that name in `runs_dir`, whose default is that of the
+    commands. No argument means the newest campaign of any name. A path such as "runs/nightly" means exactly that
+    directory, with a warning if the campaign has run again since.
 
     The columns are the fields of `results.jsonl`, `passed`, `verdict`, and the remaining fields of `Test`, with its
     `operations` renamed to `max_operations`. Each system option and each `tested` counter has its own column, such as
@@ -32,11 +44,31 @@ def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
 
     Nested values such as `origin` are objects, so pass `default_handler=msgspec.to_builtins` to `to_json`.
     """
-    if not isinstance(directory, str | PathLike):
-        raise argument_error("campaign_results() takes the directory of a campaign, such as 'runs/nightly'", directory)
-    planned = [job.test for job in read_metadata(Path(directory)).plan.tests]
+    if not isinstance(directory, str | PathLike | None):
+        raise argument_error(
+            "campaign_results() takes the name or directory of a campaign, such as 'nightly'", directory
+        )
+    if not isinstance(runs_dir, str | PathLike | None):
+        raise argument_error("runs_dir takes a directory, such as 'runs'", runs_dir)
+    runs = _default_runs_dir() if runs_dir is None else Path(runs_dir)
+    campaign = resolve_campaign(None if directory is None else fspath(directory), runs)
+    if warning := outdated_warning(campaign):
+        warnings.warn(warning, stacklevel=2)
+    return _frame_of(campaign)
+
+
+def _default_runs_dir() -> Path:
+    """Return the directory in which `splitbrain campaign` saves its results in this project."""
+    file, table = project_table()
+    own = table.get("campaign")
+    settings = {**table, **own} if isinstance(own, dict) else table
+    return Path(file).parent / str(settings["runs-dir"]) if "runs-dir" in settings else Path("runs")
+
+
+def _frame_of(campaign: Path) -> pd.DataFrame:
+    planned = [job.test for job in read_metadata(campaign).plan.tests]
     tests = [_columns_of(test) for test in planned]
-    rows = sorted(read_rows(Path(directory)), key=lambda row: row.number)
+    rows = sorted(read_rows(campaign), key=lambda row: row.number)
     test_columns = (name for test in tests for name in test)
     names = dict.fromkeys(
         (*ResultRow.__struct_fields__, "passed", *TESTED, *test_columns, "verdict", "mode", "fail_on")
@@ -46,7 +78,8 @@ def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
         columns.update(mode=test.mode, fail_on=test.fail_on)
     # The plan runs its tests round-robin, so a row's number identifies its test.
     records = [tests[row.number % len(tests)] | _outcome(row) for row in rows]
-    return pd.DataFrame(records, columns=list(names))
+    inner_columns = (name for name in names if name not in (*FIRST_COLUMNS, *LAST_COLUMNS))
+    return pd.DataFrame(records, columns=[*FIRST_COLUMNS, *inner_columns, *LAST_COLUMNS])
 
 
 def _outcome(row: ResultRow) -> dict[str, object]:

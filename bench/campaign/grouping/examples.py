@@ -2,10 +2,12 @@
 
 The tally has one *bucket* of runs per signature, whose `examples` are sorted with the simplest first. Runs without a
 verdict have buckets too (`failed` is false). They are saved, but not shrunk. A run is fully saved once it has a report.
+
+A system that did not fail gets one *passing example* instead, whose report shows what its runs look like.
 """
 
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from math import ceil
 from pathlib import Path
@@ -17,13 +19,15 @@ from ...storage.file_names import REPORT, SHRUNK_DIR, TEST
 from ...storage.run_directory import run_path
 from ..execution.job import Job
 from ..execution.plan import CampaignPlan
-from ..execution.row import ResultRow
+from ..execution.row import RerunRow, ResultRow
 from ..execution.store import holding_path
 from .failure_groups import anomaly_of
 from .tally import Tally
 
 SAVE_COST_FACTOR: Final = 10
 """The estimated time to trace and save a failure, as a multiple of the run's duration."""
+PASS_COST_FACTOR: Final = 2
+"""The corresponding factor for saving a passing example, which is not traced."""
 SHRINK_COST_FACTOR: Final = 60
 """The corresponding factor for shrinking."""
 MEASURE_COST_FACTOR: Final = 8
@@ -44,8 +48,8 @@ class ExampleSaver:
     concurrency: int
 
     def reserved_seconds(self) -> float:
-        """Return the seconds to reserve after the last test for the failures seen so far."""
-        seconds_per_bucket = []
+        """Return the seconds to reserve after the last test for the examples seen so far."""
+        seconds_per_bucket = [PASS_COST_FACTOR * row.seconds for row in self._passes_to_rerun()]
         buckets = self.tally.buckets.values() if self.examples else ()
         for bucket in buckets:
             row = bucket.examples[0]
@@ -80,6 +84,28 @@ class ExampleSaver:
             further_examples += [job for row in rest for job in self._job(row, shrink=False)]
         return required, same_anomaly + further_examples
 
+    def passing_jobs(self, original_jobs: Mapping[int, Job]) -> list[Job]:
+        """Return the jobs that save the passing examples.
+
+        A passed row does not store the faults that a search chose, so such a run needs its entry in `original_jobs`.
+        """
+        jobs = []
+        for row in self._passes_to_rerun():
+            directory = example_directory(self.directory, self.plan, row)
+            job = self.plan.job_of(row)
+            original = original_jobs.get(row.number, job if row.is_from_seed else None)
+            if original is not None and not job.is_real_time and not (directory / REPORT).exists():
+                jobs.append(replace(job, test=original.test, directory=str(directory), coverage=False, keep_valid=True))
+        return jobs
+
+    def keeps_files_of(self, row: ResultRow) -> bool:
+        """Whether to keep the files of a real-time run that is not counted yet: a failure, or a system's first pass."""
+        if not row.passed:
+            return True
+        example = self.tally.passing_examples.get(row.system)
+        has_saved_example = example is not None and bool(example.directory)
+        return self.examples > 0 and not has_saved_example and not isinstance(row, RerunRow)
+
     def with_share(self, job: Job, jobs: Sequence[Job], left: float | None) -> Job:
         """Limit a shrink job to its share of the `left` seconds.
 
@@ -90,6 +116,11 @@ class ExampleSaver:
         shrink_jobs_left = sum(later.shrink_seconds > 0 for later in jobs[jobs.index(job) :])
         # For example, 5 jobs on 2 workers take 3 rounds, so this job gets a third of the time.
         return replace(job, wall_seconds=left / ceil(shrink_jobs_left / max(1, self.concurrency)))
+
+    def _passes_to_rerun(self) -> list[ResultRow]:
+        failing = {each.signature.system for each in self.tally.buckets.values() if each.failed and not each.known}
+        rows = self.tally.passing_examples.values() if self.examples else ()
+        return [row for row in rows if row.system not in failing and not row.directory]
 
     def _job(self, row: ResultRow, *, shrink: bool) -> Iterator[Job]:
         """Yield a job if the run still needs saving or shrinking. Real-time runs are saved as they run."""
@@ -124,6 +155,7 @@ def move_example(row: ResultRow, where: Path) -> None:
 def remove_replaced_examples(directory: Path, plan: CampaignPlan, tally: Tally) -> None:
     """Delete the saved runs that simpler examples have replaced."""
     examples = {example_directory(directory, plan, row) for bucket in tally.buckets.values() for row in bucket.examples}
+    examples |= {example_directory(directory, plan, row) for row in tally.passing_examples.values()}
     for path in [each.parent for each in directory.glob(f"*/{TEST}")]:
         if path not in examples:
             shutil.rmtree(path, ignore_errors=True)

@@ -146,6 +146,8 @@ class Tally:
         """The number of operations in the runs of each system."""
         self.warned: dict[str, tuple[int, ResultRow]] = {}
         """For each system, how many runs passed with a warning, and the first of them in the plan."""
+        self.passing_examples: dict[str, ResultRow] = {}
+        """For each system, the passed run that best shows what was tested."""
         self.caveats = CaveatCounts()
         self.ignored: dict[tuple[str, str], tuple[int, str]] = {}
         """The first seed and warning of each ignored failure, by system and normalized message."""
@@ -184,13 +186,16 @@ class Tally:
                 files.setdefault(file, set()).update(arcs)
 
         # Remarks for the summary.
-        self.caveats.add(row)
+        self.caveats.add(row, index)
         for text in row.ignored:
             self.ignored.setdefault((row.system, normalize_message(text)), (row.seed, text))
         if row.passed and row.other_warnings:
             runs, example = self.warned.get(row.system, (0, row))
             self.warned[row.system] = runs + 1, min(example, row, key=lambda each: each.number)
-        return None if row.passed else self._add_to_bucket(row, is_test=True)
+        if not row.passed:
+            return self._add_to_bucket(row, is_test=True)
+        self.passing_examples[row.system] = max(self.passing_examples.get(row.system, row), row, key=_value_as_example)
+        return None
 
     def add_rerun(self, row: ResultRow) -> SignatureBucket | None:
         """Like `add`, for a rerun. Only failures get a bucket, because reruns are allowed to be inconclusive."""
@@ -210,8 +215,8 @@ class Tally:
 
     @property
     def caveat_sentences(self) -> list[str]:
-        """One line for each system and each type of caveat that its passed runs have."""
-        return [f"{self.name_of(each.system)}: {each.sentence}" for each in self.caveats.listed()]
+        """One line for each system and each type of caveat that applies to its runs as a whole."""
+        return [f"{self.name_of(each.system)}: {each.sentence}" for each in self.caveats.warnings()]
 
     def new_arcs(self, row: ResultRow) -> Arcs | None:
         """Return the row's coverage arcs that are new for its system."""
@@ -344,3 +349,9 @@ def system_display_name(system: str, names: Mapping[str, str]) -> str:
 def _run_of(row: ResultRow) -> tuple[object, ...]:
     """Return a key that is equal for two rows of the same simulated run."""
     return row.command, row.plan, row.directory
+
+
+def _value_as_example(row: ResultRow) -> tuple[int, ...]:
+    """Rank a passed run. One that is already saved comes first: it ran in real time, and cannot be rerun."""
+    has_failover = bool(row.tested and row.tested.failovers)
+    return bool(row.directory), row.is_from_seed, has_failover, row.faults_hit > 0, not row.caveats, -row.number

@@ -5,7 +5,7 @@ group is shown by one example run, its `explanation`. A *tone* selects a colour.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -18,10 +18,11 @@ from splitbrain.reports.model.record import short_command_label
 
 from ...exit_codes import INVALID, VALID
 from ...runner.replay_command import replay_command
-from ...storage.file_names import REPORT, SHRUNK_DIR
+from ...storage.file_names import PAGE, REPORT, SHRUNK_DIR
+from ...storage.saved_runs import has_passed
 from ..execution.plan import CampaignPlan
 from ..execution.row import ResultRow
-from ..execution.store import PAGE, read_rows
+from ..execution.store import read_rows
 from ..grouping.examples import example_directory
 from ..grouping.failure_groups import FailureGroup
 from ..grouping.tally import Tally
@@ -36,6 +37,7 @@ from .terminal import (
     required_faults_text,
     table,
 )
+from .totals_table import HEADER, totals_by_system
 
 MAX_LISTED: Final = 500
 """The page lists at most this many failure groups, and this many runs of each verdict besides the examples."""
@@ -68,6 +70,13 @@ def overview(
     if plan.size not in (None, tally.count):
         runs = f"{tally.count:,} of {runs}"
 
+    passing_runs = _saved_passing_runs(directory, plan, tally)
+    listed = _runs(directory, plan, tally, passing_runs.values())
+    linked = {system: listed.get(number) for system, number in passing_runs.items()}
+    totals = [
+        view.SystemTotals(dict(zip(HEADER, cells, strict=True)), linked.get(system))
+        for system, cells in totals_by_system(tally).items()
+    ]
     return view.Overview(
         name=directory.name,
         verdict=verdict,
@@ -78,12 +87,13 @@ def overview(
         grades=format_verdict_counts(tally),
         groups=groups,
         omitted_groups=len(failure_groups) + len(triage.absent) - len(groups),
-        runs=list(_runs(directory, plan, tally)),
+        runs=list(listed.values()),
         total_runs=tally.count,
         systems=systems,
-        configurations=table(tally),
+        configurations=_without_empty_columns(table(tally)),
         origin=origin,
         caveats=tally.caveat_sentences,
+        totals=totals,
     )
 
 
@@ -172,9 +182,24 @@ def _absent_group(directory: Path, triage: Triage, absent: UnseenFailure) -> vie
     return replace(group, details=[("History", " ".join(absence_sentences(absent)))])
 
 
-def _runs(directory: Path, plan: CampaignPlan, tally: Tally) -> Iterator[view.ListedRun]:
-    """The runs to list, failures first."""
-    examples = {row.number for group in tally.buckets.values() for row in group.examples}
+def _without_empty_columns(rows: Sequence[tuple[str, ...]]) -> list[tuple[str, ...]]:
+    """The first row has the column names, and "-" is an empty cell."""
+    columns = [column for column in zip(*rows, strict=True) if set(column[1:]) != {"-"}]
+    return list(zip(*columns, strict=True))
+
+
+def _saved_passing_runs(directory: Path, plan: CampaignPlan, tally: Tally) -> dict[str, int]:
+    """The job number of each system's passing example, if it was saved."""
+    return {
+        system: row.number
+        for system, row in tally.passing_examples.items()
+        if _report_url(directory, plan, row) and has_passed(example_directory(directory, plan, row))
+    }
+
+
+def _runs(directory: Path, plan: CampaignPlan, tally: Tally, passing: Iterable[int]) -> dict[int, view.ListedRun]:
+    """The runs to list by job number, failures first. `passing` has the numbers of the saved passing runs."""
+    examples = {row.number for group in tally.buckets.values() for row in group.examples}.union(passing)
     variants = plan.variants
     rows = []
     counts: Counter[str] = Counter()
@@ -182,11 +207,12 @@ def _runs(directory: Path, plan: CampaignPlan, tally: Tally) -> Iterator[view.Li
         counts[row.grade] += 1
         if counts[row.grade] <= MAX_LISTED or row.number in examples:
             rows.append(row)
+    listed = {}
     for row in sorted(rows, key=lambda row: (row.passed, row.exit_code != INVALID, row.number)):
         # The plan runs its tests round-robin. A variant is a test's label, such as its bug and options.
         configuration = (row.workload, row.faults, variants[row.number % len(variants)])
         problem = row.name if row.exit_code == INVALID else row.sentence
-        yield view.ListedRun(
+        listed[row.number] = view.ListedRun(
             seed=row.seed,
             verdict=row.grade,
             failure="" if row.passed else problem,
@@ -196,8 +222,9 @@ def _runs(directory: Path, plan: CampaignPlan, tally: Tally) -> Iterator[view.Li
             faults=row.faults_hit,
             seconds=row.seconds,
             report=_report_url(directory, plan, row) if row.number in examples else "",
-            command="" if row.plan else row.command,  # The seed alone does not reproduce a run that a search planned.
+            command=row.command if row.is_from_seed else "",
         )
+    return listed
 
 
 def _report_url(directory: Path, plan: CampaignPlan, row: ResultRow) -> str:

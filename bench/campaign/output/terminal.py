@@ -202,7 +202,7 @@ def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
     def name(system: str) -> str:
         return sanitize_text(tally.name_of(system))
 
-    with_failover_caveat = {each.system for each in tally.caveats.listed() if each.code == "no-failover"}
+    with_failover_caveat = {each.system for each in tally.caveats.warnings() if each.code == "no-failover"}
     for system, tested in sorted(tally.by_system.items()):
         if verbose:
             yield Line(f"{name(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")

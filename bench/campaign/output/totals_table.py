@@ -15,11 +15,15 @@ HEADER: Final = ("system", "runs", "failed", "inconclusive", "operations", "faul
 
 
 def totals_table(tally: Tally) -> Iterator[Line]:
-    systems = sorted({kind.system for kind in tally.configurations})
-    if systems:
-        header, *rows = aligned([HEADER, *(_row(tally, system) for system in systems)], left=1)
+    if totals := totals_by_system(tally):
+        header, *rows = aligned([HEADER, *totals.values()], left=1)
         yield Line(header, "dim")
         yield from map(Line, rows)
+
+
+def totals_by_system(tally: Tally) -> dict[str, tuple[str, ...]]:
+    """Return the cells below `HEADER`, which the terminal and the campaign page both show."""
+    return {system: _row(tally, system) for system in sorted({kind.system for kind in tally.configurations})}
 
 
 def _row(tally: Tally, system: str) -> tuple[str, ...]:

@@ -19,9 +19,9 @@ from splitbrain.reports.formatting.labels import group_name, status_name
 from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.terminal.line import Tone
 
+from ...storage.file_names import FAILURE_DB
 from ..grouping.statuses import FAILING, STATUSES, Status
 
-FAILURE_DB: Final = "causes.json"
 FORMAT: Final = 1
 RETAINED_CAMPAIGNS: Final = 30
 """The number of runs per campaign name whose files and status history are retained."""

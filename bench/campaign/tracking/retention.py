@@ -7,10 +7,11 @@ from pathlib import Path
 
 from splitbrain.errors import SplitbrainError
 
-from ...storage.file_names import CAMPAIGN, SITES, TEST
-from ..execution.store import HELD, PAGE, RERUNS, ROWS, campaigns, read_labels, read_metadata
+from ...storage.campaign_directories import campaigns, read_labels
+from ...storage.file_names import CAMPAIGN, FAILURE_DB, HELD, PAGE, RERUNS, ROWS, SITES, TEST
+from ..execution.store import read_metadata
 from .campaign_run import CampaignRun
-from .failure_db import FAILURE_DB, RETAINED_CAMPAIGNS, FailureDatabase, NewerFormatError, read_failure_db
+from .failure_db import RETAINED_CAMPAIGNS, FailureDatabase, NewerFormatError, read_failure_db
 from .triage import triage_of
 
 

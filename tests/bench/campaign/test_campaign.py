@@ -100,7 +100,12 @@ def test_old_campaigns_may_be_removed() -> None:
         assert campaign("ping_pong", "--seeds", 1) == 0
     rmtree("runs/ping_pong")
     assert campaign("ping_pong", "--seeds", 1) == 0
-    assert sorted(path.name for path in Path("runs").glob("[!.]*")) == ["ping_pong-2", "ping_pong-3", "ping_pong.html"]
+    assert sorted(path.name for path in Path("runs").glob("[!.]*")) == [
+        "latest.campaign",
+        "ping_pong-2",
+        "ping_pong-3",
+        "ping_pong.html",
+    ]
     assert 'url=ping_pong-3/index.html"' in Path("runs/ping_pong.html").read_text()
 
 

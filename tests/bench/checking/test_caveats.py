@@ -11,6 +11,7 @@ from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.caveats import CaveatCounts
 from splitbrain.bench.cli.main import run as command
 from splitbrain.reports.model.caveat import Caveat
+from splitbrain.reports.model.run_counts import RunCounts
 
 TEST = ["exactly_once", "--faults", "faults.json", "--operations", "40"]
 TEXT = "fault 1 (kill) never fired"
@@ -59,3 +60,34 @@ def test_only_passed_runs_are_counted():
             ResultRow(number=seed, seed=seed, grade=grade, system="s", workload="kv", faults="kill", caveats=caveats)
         )
     assert [(each.count, each.passed, each.seed) for each in counts.listed()] == [(1, 1, 1)]
+
+
+def passed(*codes, system="s", command="splitbrain run s", **counts):
+    caveats = tuple(Caveat(code, code) for code in codes)
+    test = {"system": system, "workload": "kv", "faults": "kill,messages", "seed": 0}
+    return ResultRow(number=0, grade="valid", command=command, caveats=caveats, tested=RunCounts(**counts), **test)
+
+
+@pytest.mark.parametrize(
+    ("code", "other_run", "other_test", "is_warning"),
+    [
+        ("no-failover", passed(failovers=1), 0, False),
+        ("no-failover", passed(failovers=0), 0, True),
+        ("no-failover", passed(failovers=1, system="another"), 1, True),
+        ("fault-never-fired", passed(), 0, False),
+        ("fault-never-fired", passed(), 1, True),
+        ("fault-never-fired", passed(command=""), 0, True),  # A search chose its faults.
+        ("fault-never-fired", passed("fault-never-fired", episodes={"messages.drop": 1}), 0, False),
+        ("fault-never-fired", passed("fault-never-fired", episodes={"kill": 1}), 0, True),
+        ("incomplete-final-reads", passed(failovers=1), 0, True),
+        ("unverified-writes", passed(failovers=1), 0, True),
+    ],
+)
+def test_other_runs_make_up_for_missing_faults_but_not_for_missing_evidence(code, other_run, other_test, is_warning):
+    runs = [(passed(code, episodes={"kill": 1}), 0), (other_run, other_test)]
+    for order in (runs, runs[::-1]):
+        counts = CaveatCounts()
+        for row, test_index in order:
+            counts.add(row, test_index)
+        assert [each.code for each in counts.listed()] == [code]
+        assert counts.warnings() == (counts.listed() if is_warning else [])

@@ -56,6 +56,10 @@ def test_tests_run_there_and_what_is_kept_comes_back(address: str) -> None:
     (report,) = Path("runs/ping_pong").glob("*/report.html")
     assert (report.parent / "history.jsonl").exists()
 
+    assert main.run(["campaign", "ping_pong", "--name", "correct", "--seeds", "2", "--cluster", address]) == 0
+    (report,) = Path("runs/correct").glob("*/report.html")
+    assert f'href="{report.parent.name}/report.html"' in Path("runs/correct/index.html").read_text()
+
 
 @needs_tracer
 @pytest.mark.slow

@@ -1,0 +1,81 @@
+"""Finds the directories of a named campaign, and puts them in order. Nothing here loads a system.
+
+The campaign runs named `nightly` are stored as `nightly`, `nightly-2`, and so on. The highest number is the newest,
+which remains true in a copy of the runs directory, unlike an order by modification time.
+"""
+
+import os
+import re
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from .file_names import CAMPAIGN, ROWS
+from .saved_runs import decoded
+
+_NUMBER: Final = r"-([2-9]|[1-9]\d+)"  # The first campaign run has no suffix.
+
+
+class Labels(msgspec.Struct, frozen=True, kw_only=True):
+    """The `name` of a campaign, the declared `names` of its systems, and its `known` causes.
+
+    Releases up to 0.5 stored none of these.
+    """
+
+    name: str = ""
+    names: dict[str, str] = {}  # such as {"tested:system": "store"}
+    known: tuple[str, ...] = ()  # names or glob patterns of failures that do not fail the campaign
+
+
+def read_labels(directory: Path) -> Labels:
+    """The labels of a campaign; empty if they cannot be read."""
+    return decoded(directory / CAMPAIGN, Labels) or Labels()
+
+
+def is_campaign(directory: Path) -> bool:
+    return os.path.isfile(directory / CAMPAIGN)
+
+
+def directory_name(name: str) -> str:
+    """Return a campaign's name without the characters that a directory should not have."""
+    return re.sub(r"[^\w.+-]", "_", name).lstrip(".") or "campaign"
+
+
+def campaigns(runs: Path, name: str) -> list[Path]:
+    """Return the directories of the campaign runs with this name, oldest first."""
+    return [path for _, path in sorted(directories_by_number(runs, name).items())]
+
+
+def directories_by_number(runs: Path, name: str) -> dict[int, Path]:
+    """Map run numbers to the directories of this campaign. `etcd-3` may instead be the name of another campaign."""
+    pattern = re.compile(rf"{re.escape(name)}(?:{_NUMBER})?")
+    candidates = ((pattern.fullmatch(path.parent.name), path.parent) for path in runs.glob(f"*/{CAMPAIGN}"))
+    return {int(match[1] or 1): path for match, path in candidates if match and read_labels(path).name in ("", name)}
+
+
+def newer_campaigns(directory: Path) -> list[Path]:
+    """Return the later campaign runs with the same name in the same folder, oldest first."""
+    if not is_campaign(directory):
+        return []
+    name = read_labels(directory).name or re.sub(f"{_NUMBER}$", "", directory.name)
+    same_name = campaigns(directory.parent, name)
+    if directory in same_name:
+        return same_name[same_name.index(directory) + 1 :]
+    # It was renamed or copied, for example to `nightly-backup`, and has lost its number.
+    return [path for path in same_name if start_time(path) > start_time(directory)]
+
+
+def start_time(directory: Path) -> float:
+    """Return when a campaign run started, in Unix time; 0 if none of its runs has finished."""
+    try:
+        with open(directory / ROWS, "rb") as rows:
+            recorded = msgspec.json.decode(rows.readline(), type=_Row).started
+        # Either time can be too late: a worker's clock may be ahead, and copying a file updates its time.
+        return min(recorded, (directory / CAMPAIGN).stat().st_mtime)
+    except (OSError, UnicodeError, msgspec.DecodeError):
+        return 0.0
+
+
+class _Row(msgspec.Struct):
+    started: float = 0.0
