@@ -58,4 +58,4 @@ def test_other_arguments_are_refused(tmp_path: Path) -> None:
     with pytest.raises(RunDirectoryError, match=r"campaign\.json: cannot be read"):
         campaign_results(tmp_path)
     with pytest.raises(UsageError, match="directory of a campaign"):
-        campaign_results(None)
+        campaign_results(3)
