@@ -3,8 +3,8 @@
     python benchmarks/checking/unusual_lines.py [--operations 100000] [--rounds 3] [--peer COMMAND] [CASE...]
 
 Each row has the best CPU time and peak memory, their ratios to the clean file's, and the growth of the CPU time from a
-tenth of the operations. `--peer` adds the ratio to another version's `splitbrain` command. Exits with 1 if a ratio
-exceeds its limit.
+tenth of the operations. `--peer` adds the ratio to another version's `splitbrain` command. The `-report` rows compare
+`check --report` with the check alone. Exits with 1 if a ratio exceeds its limit.
 """
 
 import json
@@ -22,13 +22,15 @@ from checker_suite.notations import Record, edn_lines, json_lines
 
 CLIENTS: Final = 10
 TIMEOUT_SHARE: Final = 0.005
-LIMITS: Final = {"time": 2.5, "memory": 2, "growth": 13, "peer": 1.3}
+LIMITS: Final = {"time": 2.5, "memory": 2, "growth": 13, "peer": 1.3, "report": 3}
 
 
 class Case(NamedTuple):
     content: Callable[[int], bytes]
     """Generates the file for a number of operations."""
     clean: str | None = None
+    with_report: bool = False
+    exit_code: int = 0
 
 
 class Cost(NamedTuple):
@@ -47,11 +49,15 @@ CASES: Final = {
     "elle": Case(lambda size: json_lines(events(registers(size), "n1"))),
     "elle-nemesis": Case(lambda size: json_lines(events(registers(size))), "elle"),
     "txn-extra": Case(lambda size: json_lines(row | {"env": "ci"} for row in events(transactions(size), "n1"))),
+    "stale": Case(lambda size: json_lines(_with_stale_read(registers(size))), exit_code=1),
 }
+CASES.update({f"{name}-report": CASES[name]._replace(with_report=True) for name in ("jsonl", "edn", "stale")})
 
 _MEASURE: Final = """
 import resource, subprocess, sys
-subprocess.run(sys.argv[1:], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
+run = subprocess.run(sys.argv[2:], capture_output=True, text=True)
+if run.returncode != int(sys.argv[1]):
+    sys.exit(run.stdout + run.stderr)
 usage = resource.getrusage(resource.RUSAGE_CHILDREN)
 print(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / (2**20 if sys.platform == "darwin" else 2**10))
 """
@@ -72,6 +78,8 @@ def main(names: Sequence[str], operations: int, rounds: int, peer: str | None) -
         if clean_name := CASES[name].clean:
             clean = measure(clean_name, operations, rounds)
             ratios |= {"time": cost.seconds / clean.seconds, "memory": cost.megabytes / clean.megabytes}
+        if CASES[name].with_report:
+            ratios["report"] = cost.seconds / measure(name.removesuffix("-report"), operations, rounds).seconds
         if peer:
             ratios["peer"] = cost.seconds / measure(name, operations, rounds, peer).seconds
         is_missed = any(ratio > LIMITS[label] for label, ratio in ratios.items())
@@ -83,11 +91,25 @@ def main(names: Sequence[str], operations: int, rounds: int, peer: str | None) -
 
 @cache
 def measure(name: str, size: int, rounds: int, peer: str | None = None) -> Cost:
-    """The cost of the fastest check, which must find the history valid."""
+    """The cost of the fastest check, which must give the expected verdict."""
+    case = CASES[name]
     program = [peer] if peer else [sys.executable, "-m", "splitbrain"]
-    command = [sys.executable, "-S", "-c", _MEASURE, *program, "check", "--time", "600s", "history"]
+    command = [
+        sys.executable,
+        "-S",
+        "-c",
+        _MEASURE,
+        str(case.exit_code),
+        *program,
+        "check",
+        "--time",
+        "600s",
+        "history",
+    ]
+    if case.with_report:
+        command += ["--report", "report.html"]
     with TemporaryDirectory() as folder:
-        Path(folder, "history").write_bytes(CASES[name].content(size))
+        Path(folder, "history").write_bytes(case.content(size))
         outputs = [subprocess.check_output(command, cwd=folder) for _ in range(rounds)]
     return min(Cost(*map(float, output.split())) for output in outputs)
 
@@ -158,6 +180,13 @@ def _values(operation: Record) -> tuple[object, object]:
     if operation["op"] == "txn":
         return [[f, name, None if f == "r" else element] for f, name, element in value], value
     return [key, None if operation["op"] == "read" else value], [key, value]
+
+
+def _with_stale_read(operations: list[Record]) -> list[Record]:
+    """Append a read of the first value that was written."""
+    write = next(operation for operation in operations if (operation["op"], operation["status"]) == ("write", "ok"))
+    start = operations[-1]["end"] + 1_000_000
+    return [*operations, write | {"op": "read", "start": start, "end": start + 500_007}]
 
 
 def _with(rows: Iterable[Record], types: set[str], **fields: object) -> Iterable[Record]:

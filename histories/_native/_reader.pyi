@@ -12,7 +12,7 @@ Continued = bytes
 # operation; the number of connect errors; whether the order is coarse; and the continued processes.
 Foreign = tuple[Columns, bytes, Split, Split, int, int, Continued]
 # `_NativeJepsen` in formats/known_formats.py names and describes these fields.
-Jepsen = tuple[Columns, Split, Split, bytes, bytes, str, int, Continued]
+Jepsen = tuple[Columns, Split, Split, bytes, bytes, str, int, Continued, tuple[bytes, bytes]]
 
 # For column_functions.py, which documents the type code of each array.
 def distinct(column: array[int], /) -> Sequence[int]: ...

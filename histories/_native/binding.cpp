@@ -68,10 +68,11 @@ PyObject* result_of(Jepsen<in_json>& reader, Text data) {
     const std::string list = reader.list(data);
     std::string unknown;
     for (const Text name : reader.unknown) (unknown += name) += ' ';
-    return Py_BuildValue("NNNNNsiN", columns_of(reader.rows, list, reader.others),
+    return Py_BuildValue("NNNNNsiN(NN)", columns_of(reader.rows, list, reader.others),
                          split_of(reader.processes.after_unknown), split_of(reader.processes.while_open),
                          bytes_of(reader.outright), bytes_of(reader.untold), unknown.c_str(),
-                         reader.has_times | reader.has_keys << 1, bytes_of(reader.processes.continued()));
+                         reader.has_times | reader.has_keys << 1, bytes_of(reader.processes.continued()),
+                         taken(reader.invocation_lines), taken(reader.completion_lines));
 }
 
 // Reads the buffer from an offset. Returns an empty tuple if it is not plain.

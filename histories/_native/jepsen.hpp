@@ -20,6 +20,8 @@ public:
     std::vector<int64_t> others;
     // For each row, whether its output came from an explicit `output` field.
     std::vector<uint8_t> outright;
+    // For each row, the line of its invocation, and of its completion or 0.
+    std::vector<int32_t> invocation_lines, completion_lines;
     // The distinct names of unrecognized fields.
     std::vector<Text> unknown;
     // Whether the file has timestamps, and whether it has a key field.
@@ -53,6 +55,7 @@ public:
         counted_ = data.data() + begin;
         for (size_t last = forms.place(); forms.next() && forms.next() != closing; last = forms.place()) {
             if (in_json) require(are_apart(data.substr(last, forms.place() - last), closing));
+            require(data.substr(forms.place(), 2) != "#:");  // A namespace would rename the keys.
             if (forms.next() == '#') forms.tag();
             require(forms.next() == '{');
             read_op(data, forms);
@@ -147,6 +150,7 @@ private:
 
     void read_event(const Text (&values)[names]) {
         require(values[what].empty() && !values[type].empty());
+        require(in_json || values[type][0] == ':');
         require(!in_json || (values[output].empty() && values[outcome].empty()));
         const int64_t by = integer(values[process]), at = time_of(values);
         processes.see(by);
@@ -160,6 +164,8 @@ private:
             open->second = rows.size();
             rows.invoke(processes.take(by, line_), at, does, on, form(values[value]), form(values[node]));
             outright.push_back(0);
+            invocation_lines.push_back(static_cast<int32_t>(line_));
+            completion_lines.push_back(0);
             form(values[error]);
             return;
         }
@@ -170,6 +176,7 @@ private:
         const bool is_told = !values[error].empty() && values[error] != (in_json ? "null" : "nil");
         const bool is_error = ended != ok && !is_told && !values[value].empty() && values[value][0] == ':';
         const int32_t said = form(values[value]), why = form(values[is_error ? value : error]);
+        completion_lines[row] = static_cast<int32_t>(line_);
         outright[row] = !values[output].empty();
         rows.complete(open->second, at, ended, outright[row] ? form(values[output]) : ended == ok ? said : 0, why);
         if (ended == info)

@@ -56,12 +56,13 @@ def without_native_readers() -> Iterator[None]:
 
 
 def loaded(data: bytes) -> list[object]:
-    """The error, or the warnings, questions, faults and operations. `repr` tells 1 from true."""
+    """The error, or the warnings, questions, faults, lines and operations. `repr` tells 1 from true."""
     try:
         history = load_bytes("file", data, None, {})
     except HistoryError as error:
         return [str(error)]
-    return [history.warnings, history.reading.questions, history.initial, history.nemesis, *map(repr, history)]
+    about = history.warnings, history.reading.questions, history.initial, history.nemesis, history.columns.lines
+    return [*about, *map(repr, history)]
 
 
 def assert_readers_agree(data: bytes) -> None:
@@ -143,7 +144,7 @@ def test_a_constant_field_keeps_the_verdict(notation: str, is_applied: bool, ver
 
 
 @pytest.mark.usefixtures("short_files_are_sampled")
-@pytest.mark.parametrize("name", CASES)
+@pytest.mark.parametrize("name", [name for name, case in CASES.items() if not case.with_report])
 def test_the_benchmark_files_are_read_natively(name: str, python_reads: list[str]) -> None:
     assert_readers_agree(CASES[name].content(420))
     assert not python_reads

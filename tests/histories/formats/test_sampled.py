@@ -9,7 +9,6 @@ import pytest
 from checker_suite import notations
 from checker_suite.clients import Load, records
 from late_surprises import surprise, use_small_samples
-from msgspec.structs import replace
 from notations import written
 
 import splitbrain
@@ -95,8 +94,7 @@ def is_read_alike(data: bytes, options: Options = NO_OPTIONS) -> bool:
     sampled = reader.try_read("file", data, format, options)
     if sampled is not None:
         table = records_in("file", data, format, options, native=False)
-        if isinstance(table, History):  # The fixed mapping applies, and native code records no lines for it.
-            sampled = sampled.with_columns(replace(sampled.columns, lines=table.columns.lines))
+        if isinstance(table, History):  # The fixed mapping applies.
             sampled = apply(infer(sampled, options), sampled)
         assert facts(sampled) == facts(apply(infer(table, options), table))
     return sampled is not None
