@@ -168,7 +168,7 @@ def events(operations: Iterable[Record], fault_detail: str | None = None) -> lis
         if outcome == "info":
             processes[operation["client"]] += CLIENTS
         if number % 2_000 == 100:
-            fault = {"process": "nemesis", "f": "kill", "value": fault_detail or {"n1": "killed"}}
+            fault = {"process": "nemesis", "f": "kill", "value": fault_detail or {"10.0.0.1": "killed"}}
             rows.append({"time": operation["end"], "type": "info", **fault})
     rows.sort(key=lambda row: row["time"])
     return [{"index": index} | row for index, row in enumerate(rows)]

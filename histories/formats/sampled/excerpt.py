@@ -62,6 +62,8 @@ class Excerpt(Table):
     def require_all_duplicates(self, fields: Sequence[str]) -> None:
         """Require unique request ids, because the sample might lack an operation that shares one."""
         assert self.timeline is not None
+        if fields[-1] in self.raw.keys() - self.scan.cells.keys():
+            return  # Only the nemesis has this field.
         columns = [
             self.scan.merge_equal_values(self.timeline.at_invocation(self.scan.column(field))) for field in fields
         ]

@@ -21,7 +21,7 @@ from ..inference.responses import infer_responses
 from ..inference.spellings import infer_spellings
 from ..jepsen.extra_fields import are_ignored
 from ..jepsen.history import unused_fields
-from ..known_formats import has_extra_fields, read_natively
+from ..known_formats import read_natively
 from ..mapping.apply import apply
 from ..mapping.cells import Cells
 from ..parsers import logs
@@ -79,7 +79,7 @@ def read(path: str, data: bytes, format: str, options: Options) -> History:
 
 def _ignores_extra_fields(excerpt: Excerpt, options: Options) -> bool:
     unused = unused_fields(record for record in excerpt.records if record.get("process") != NEMESIS)
-    return not has_extra_fields(excerpt.format, unused) or are_ignored(unused, excerpt, options)
+    return are_ignored(unused, excerpt, options)
 
 
 def _as_recorded(

@@ -183,9 +183,10 @@ def test_truncation_anywhere_in_the_last_line(syntax: Callable, rows: list[Recor
         assert_readers_agree(syntax(rows)[:-lost])
 
 
-def test_an_ignored_field_does_not_change_how_jepsen_is_read() -> None:
+@pytest.mark.parametrize("extra", [b":took 3", b":debug {:key 9, :value 3}", b":etcd {:key 9, :ok false}"])
+def test_an_ignored_field_does_not_change_how_jepsen_is_read(extra: bytes) -> None:
     data = edn_lines(events(registers(20))).replace(b"}", b", :output 7}").replace(b"nil], :output 7", b"nil]")
-    assert loaded(data.replace(b":type :ok", b":type :ok, :debug {:took 3}")) == loaded(data)
+    assert loaded(data.replace(b":type :ok", b":type :ok, " + extra)) == loaded(data)
 
 
 FORMS = (
