@@ -46,10 +46,12 @@ def _is_diagnostic(field: str, table: Table) -> bool:
     """
     if field in JEPSEN_CLIENT_FIELDS:
         return True
-    if table.types[field] != {dict} or not table.raw.keys() >= {"type", "f", "value"}:
+    if table.types[field] != {dict}:
         return False
     if stem(field) in IGNORABLE_FIELDS:
         return True
+    if not table.raw.keys() >= {"type", "f", "value"}:
+        return False
     types = table.raw["type"]
     is_in_invocations = "invoke" in compress(types, table.raw[field])
     events = zip(types, table.raw["f"], table.raw["value"], strict=True)

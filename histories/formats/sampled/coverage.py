@@ -41,6 +41,7 @@ def require_supported(mapping: FieldMapping, excerpt: Excerpt) -> None:
     for meaning, fields in mapping.fields.items():
         require(not fields or meaning in _SUPPORTED_MEANINGS, f"a field with the meaning {meaning}")
         require(excerpt.raw.keys() >= {*fields}, "a list of arguments")
+    require(mapping.fields.get("f"), "transactions without a name")
     names = {*excerpt.first_filled(mapping.fields["f"])}
     require(not any(" " in str(name) for name in names), "an operation name that may contain arguments")
 

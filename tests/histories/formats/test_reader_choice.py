@@ -150,6 +150,14 @@ def test_the_benchmark_files_are_read_natively(name: str, python_reads: list[str
     assert not python_reads
 
 
+@pytest.mark.usefixtures("short_files_are_sampled")
+@pytest.mark.parametrize("syntax", [json_lines, edn_lines])
+@pytest.mark.parametrize("field", ["f", "time", "index", "process", "type", "value"])
+def test_transactions_that_lack_a_field(syntax: Callable, field: str) -> None:
+    rows = (row | {"env": "ci"} for row in events(transactions(80)))
+    assert_readers_agree(syntax({name: value for name, value in row.items() if name != field} for row in rows))
+
+
 LINES = json_lines(registers(60))
 ARRAY = json.dumps(registers(60), indent=1).encode()
 ANONYMOUS = ARRAY.replace(b"client", b"n")
