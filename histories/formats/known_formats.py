@@ -91,7 +91,7 @@ def has_usual_values(history: History) -> bool:
         return False
     if mapping.format != "paired" and _has_keys_in_maps(columns):
         return False
-    return mapping.format == "jepsen" or not _has_read_inputs(columns)
+    return mapping.format == "jepsen" or not _has_read_inputs(columns, mapping.format)
 
 
 def _has_keys_in_maps(columns: Columns) -> bool:
@@ -123,11 +123,14 @@ def _inputs(columns: Columns, kinds: Container[str]) -> dict[str, list[Any]]:
     return inputs
 
 
-def _has_read_inputs(columns: Columns) -> bool:
+def _has_read_inputs(columns: Columns, format: str) -> bool:
     """Whether a read has an input, which may be its key or its response. Go writes an empty text for none."""
     by_kind = _inputs(columns, ("read", "get", "dequeue", "pop"))
     inputs = {*chain(*by_kind.values())} - {None, ""}
-    if len(inputs) == 1 and "transfer" in map(operation, columns.functions):  # A bank's reads may list its accounts.
+    if format == "elle" and all(type(value) is tuple and value[1:] == (None,) for value in inputs):
+        return False  # `[key null]` is Jepsen's convention.
+    if len(inputs) == 1 and "transfer" in map(operation, columns.functions):
+        # A bank's reads may list its accounts, if the balances are in the outputs.
         reads = {f for f in distinct(columns.f) if operation(str(columns.values[f])) in by_kind}
         return not any(take_rows(columns.output, rows_with(columns.f, reads)))
     return bool(inputs)
