@@ -16,7 +16,7 @@ final class Cluster {
     for (String entry : list.split(",")) {
       String[] parts = entry.replace('=', ':').split(":");
       int port = Integer.parseInt(parts[2]);
-      endpoints.put(new Name(parts[0]), new InetSocketAddress(parts[1], port));
+      endpoints.put(Name.of(parts[0]), new InetSocketAddress(parts[1], port));
     }
   }
 

@@ -16,13 +16,15 @@ final class EventLoop implements Runnable {
   private final Selector selector;
   private final TreeMap<Long, List<Runnable>> timers = new TreeMap<>();
   private final Queue<Runnable> submitted = new ConcurrentLinkedQueue<>();
+  private long now = readClock();
 
   EventLoop() throws IOException {
     selector = Selector.open();
   }
 
-  static long nowMillis() {
-    return System.nanoTime() / 1_000_000;
+  /** Returns the time at which the loop last woke up. */
+  long nowMillis() {
+    return now;
   }
 
   /** Runs a task soon. This is the only method that other threads may call. */
@@ -32,7 +34,7 @@ final class EventLoop implements Runnable {
   }
 
   void schedule(long delayMillis, Runnable task) {
-    timers.computeIfAbsent(nowMillis() + delayMillis, time -> new ArrayList<>()).add(task);
+    timers.computeIfAbsent(now + delayMillis, time -> new ArrayList<>()).add(task);
   }
 
   SelectionKey watch(SelectableChannel channel, int events, Runnable callback) throws IOException {
@@ -43,6 +45,7 @@ final class EventLoop implements Runnable {
   public void run() {
     while (true) {
       awaitEvents();
+      now = readClock();
       while (!submitted.isEmpty()) {
         submitted.remove().run();
       }
@@ -52,11 +55,14 @@ final class EventLoop implements Runnable {
         }
       }
       selector.selectedKeys().clear();
-      long now = nowMillis();
       while (timers.floorKey(now) != null) {
         timers.pollFirstEntry().getValue().forEach(Runnable::run);
       }
     }
+  }
+
+  private static long readClock() {
+    return System.nanoTime() / 1_000_000;
   }
 
   private void awaitEvents() {
@@ -64,7 +70,7 @@ final class EventLoop implements Runnable {
       if (timers.isEmpty()) {
         selector.select();
       } else {
-        selector.select(Math.max(1, timers.firstKey() - nowMillis()));
+        selector.select(timers.firstKey() - now);
       }
     } catch (IOException error) {
       throw new UncheckedIOException(error);

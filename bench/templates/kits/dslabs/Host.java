@@ -19,7 +19,7 @@ public final class Host {
   public static void main(String[] args) throws Exception {
     Thread.setDefaultUncaughtExceptionHandler((thread, error) -> crash(error));
     Cluster cluster = new Cluster(args[2]);
-    Name self = new Name(args[1]);
+    Name self = Name.of(args[1]);
     NodeRunner runner = new NodeRunner(Labs.createNode(args[0], self, cluster), cluster);
     runner.start();
     if (self.equals(ShardMover.ADDRESS)) {

@@ -42,7 +42,7 @@ final class Labs {
   }
 
   private static Object primaryBackup(Name self, Cluster cluster) throws Exception {
-    Address viewServer = new Name("viewserver");
+    Address viewServer = Name.of("viewserver");
     if (self.equals(viewServer)) {
       return create("primarybackup.ViewServer", self);
     }

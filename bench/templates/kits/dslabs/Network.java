@@ -64,7 +64,7 @@ final class Network {
 
   private void receive(Connection source, String line) {
     if (line.startsWith(GREETING)) {
-      link(new Name(line.substring(GREETING.length()))).connections.add(source);
+      link(Name.of(line.substring(GREETING.length()))).connections.add(source);
     } else {
       receiver.accept(Envelope.fromLine(line));
     }
@@ -80,7 +80,7 @@ final class Network {
 
     private final Address peer;
     private Set<String> batch = new LinkedHashSet<>();
-    private long pausedUntil = EventLoop.nowMillis();
+    private long pausedUntil = loop.nowMillis();
 
     Link(Address peer) {
       this.peer = peer;
@@ -88,7 +88,7 @@ final class Network {
 
     void enqueue(String line) {
       if (batch.isEmpty()) {
-        loop.schedule(Math.max(0, pausedUntil - EventLoop.nowMillis()), this::flush);
+        loop.schedule(Math.max(0, pausedUntil - loop.nowMillis()), this::flush);
       }
       batch.add(line);
     }
@@ -96,7 +96,7 @@ final class Network {
     private void flush() {
       Set<String> lines = batch;
       batch = new LinkedHashSet<>();
-      pausedUntil = EventLoop.nowMillis() + (isClient ? CLIENT_PAUSE_MILLIS : SERVER_PAUSE_MILLIS);
+      pausedUntil = loop.nowMillis() + (isClient ? CLIENT_PAUSE_MILLIS : SERVER_PAUSE_MILLIS);
       if (peer.equals(self)) {
         lines.forEach(line -> receiver.accept(Envelope.fromLine(line)));
         return;

@@ -8,7 +8,7 @@ import java.util.Random;
 
 /** Joins the replica groups of the sharded lab, and then keeps changing the configuration. */
 final class ShardMover {
-  static final Name ADDRESS = new Name("configController");
+  static final Name ADDRESS = Name.of("configController");
   private static final int PAUSE_MILLIS = 1000;
   private static final int MOVES_PER_ROUND = 2;
 

@@ -46,6 +46,8 @@ def lab(name: str, groups: dict[str, Group]) -> System:
         port=7000,
         fields={"classpath": classpath, "node": node_address, "nodes": endpoints},
         durable=False,  # dslabs nodes never restart.
+        failover="1s",  # Faults wait at least this long for a new leader.
+        liveness="15s",  # After the faults, each client must be served in this time.
         defaults={"clients": 3, "rate": 20, "time": 10 * SECOND},
     )
 

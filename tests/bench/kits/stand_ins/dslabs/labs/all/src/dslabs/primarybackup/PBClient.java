@@ -18,7 +18,7 @@ class PBClient extends RetryingClient {
   }
 
   public void handleMessage(Message message, Address from, Address to) {
-    if (pending != null && message instanceof ViewServer.View view) {
+    if (pending != null && from == viewServer && message instanceof ViewServer.View view) {
       view.primary().ifPresent(primary -> send(pending, primary));
       attempt();
     }
