@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from . import dslabs
+from . import dslabs, labrpc, unixrpc
 from .kit import Kit
 
-KITS: Final[Mapping[str, Kit]] = {"dslabs": dslabs.KIT}
+KITS: Final[Mapping[str, Kit]] = {"dslabs": dslabs.KIT, "labrpc": labrpc.KIT, "unixrpc": unixrpc.KIT}

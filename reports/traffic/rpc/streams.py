@@ -51,7 +51,7 @@ class RpcStreams:
                 return
             pieces.append(transfer)
             decoded = decoder.feed(transfer.data[to_skip:])
-            messages = [Decoded(name, self._unpacked(fields, 0)) for name, fields in decoded]
+            messages = [Decoded(name, self._body(fields)) for name, fields in decoded]
             to_skip = max(0, to_skip - transfer.size)
             if messages or not decoder.is_within_message:
                 yield Completed(pieces, messages)
@@ -72,6 +72,12 @@ class RpcStreams:
         self._schemas = self._schemas or Schemas(self._files, self._budget)
         methods: dict[int, str] = {}
         return [Grpc(self._schemas, self._budget, methods, is_response=is_response) for is_response in (False, True)]
+
+    def _body(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """If the whole body is one encoded struct, as in the labrpc kit, its fields become the message's fields."""
+        body: dict[str, Any] = self._unpacked(fields, 0)
+        is_wrapped = fields.keys() == {"value"} and isinstance(fields["value"], bytes)
+        return body["value"] if is_wrapped and isinstance(body["value"], dict) else body
 
     def _unpacked(self, value: Any, depth: int) -> Any:
         """Decode fields of bytes that contain gob, JSON or text, as the command of a log entry often does."""

@@ -1,0 +1,104 @@
+"""The parts that the Go kits share: a project's import paths and build command, and the files of a lab's host."""
+
+import re
+import shlex
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from splitbrain.errors import UsageError
+
+from .kit import TEMPLATES, Installation, find_files, render
+
+SHARED_HOST: Final = ("go/process.go", "go/clerk.go", "go/admin.go")
+
+
+@dataclass(frozen=True)
+class Lab:
+    """A lab's templates. `settings` fill in the declaration, and `values` fill in `main`, whose name is the lab's."""
+
+    main: str
+    declaration: str
+    settings: Mapping[str, object]
+    values: Mapping[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class GoProject:
+    """A lab solution in the directory `project`. Its packages are in `root`, a relative path such as `src`."""
+
+    project: Path
+    root: Path
+
+    @classmethod
+    def find(cls, project: Path, lab_packages: Sequence[str]) -> "GoProject | None":
+        """Choose the folder with the most lab packages. Raises UsageError if several are equally likely."""
+        packages = {file.parent for file in find_files(project, "*.go") if file.parent.name in lab_packages}
+        roots = [package.parent for package in packages]
+        if not roots:
+            return None
+        ranks = {root: (roots.count(root), -len(root.parts)) for root in roots}
+        best = sorted(root for root, rank in ranks.items() if rank == max(ranks.values()))
+        if len(best) > 1:
+            choices = ", ".join(str(project / root) for root in best)
+            raise UsageError(f"{project.absolute()} has several solutions: pass one of {choices}")
+        return cls(project, best[0])
+
+    def source(self, package: str) -> str:
+        """Return the text of a package's files without line comments, or "" if it is missing."""
+        files = sorted((self.project / self.root / package).glob("*.go"))
+        text = "\n".join(file.read_text("utf-8", errors="replace") for file in files)
+        return re.sub(r"(?m)^\s*//.*", "", text)
+
+    def import_prefix(self, package: str, dependency: str) -> str | None:
+        """Return the text before `dependency` in the package's import of it: "6.5840/", "../" or "". Else None."""
+        imported = re.search(rf'(?m)^\s*(?:import[ (]+)?(?:[\w.]+ +)?"(\S*/)?{dependency}"', self.source(package))
+        return (imported[1] or "") if imported else None
+
+    def installation(
+        self, prefix: str, labs: Sequence[Lab], host: Sequence[str], additions: Mapping[str, str] = {}, **values: str
+    ) -> Installation:
+        """Render a kit. Each lab gets its own program, so that an unfinished lab cannot break another's build.
+
+        `host` lists the kit's templates for the package `host`. `additions` has those for the course's packages, by
+        their destination.
+        """
+        # A relative import starts at the importing package, and ours are one level deeper than the course's.
+        values["root"] = "../../" if prefix == "../" else prefix
+        sources = {f"splitbrain/host/{Path(template).name}": template for template in (*SHARED_HOST, *host)}
+        files = {self.root / path: render(template, **values) for path, template in {**sources, **additions}.items()}
+        files[Path("splitbrain_go.py")] = _render_python("go/settings.py", {"build": self._build_command(prefix, "{lab}")})
+        commands = []
+        for lab in labs:
+            name = Path(lab.main).stem
+            build = self._build_command(prefix, name)
+            declaration = Path(f"splitbrain_{name}.py")
+            files[self.root / "splitbrain" / name / "main.go"] = render(lab.main, **values, **lab.values)
+            files[declaration] = _render_python(lab.declaration, lab.settings)
+            commands += [build, f"splitbrain run {declaration} --until-failure"]
+        return Installation(files, commands)
+
+    def _build_command(self, prefix: str, lab: str) -> str:
+        """Return the shell command that, in the project's directory, compiles a lab's host."""
+        to_project = "../" * len(self.root.parts)
+        command = f"{self._environment(prefix)}go build -o {to_project}splitbrain_{lab}.bin ./splitbrain/{lab}"
+        return f"(cd {shlex.quote(self.root.as_posix())} && {command})" if self.root.parts else command
+
+    def _environment(self, prefix: str) -> str:
+        """The imports decide between a module and GOPATH, because some projects have a go.mod that they do not use."""
+        root = (self.project / self.root).resolve()
+        if prefix == "../":
+            return "GO111MODULE=off "
+        if not prefix and root.name != "src":
+            raise UsageError(f"{root}: the imports need GOPATH, so Go expects these packages in a folder named src")
+        if not prefix:
+            return 'GO111MODULE=off GOPATH="${PWD%/*}" '
+        is_module = any((folder / "go.mod").exists() for folder in (root, *root.parents))
+        return "" if is_module else "GO111MODULE=off "
+
+
+def _render_python(template: str, literals: Mapping[str, object]) -> str:
+    """Replace each quoted placeholder with a literal. The quotes keep the template valid Python."""
+    text = (TEMPLATES / template).read_text("utf-8")
+    return re.sub(r'"@@(\w+)@@"', lambda placeholder: repr(literals[placeholder[1]]), text)

@@ -1,0 +1,62 @@
+"""The settings that all labs share. Each server and clerk runs in its own process."""
+
+from pathlib import Path
+
+from splitbrain import SECOND, Group, Process, Site, System, UsageError, store
+
+PROJECT = Path(__file__).resolve().parent
+BUILD = "@@build@@"  # Run this after each change.
+
+
+def lab(
+    name: str,
+    groups: dict[str, Group],
+    *,
+    has_append: bool = True,
+    maxraftstate: tuple[str, ...] = (),
+    **settings: object,
+) -> System:
+    """Declare a lab. `settings` are further arguments of `store`."""
+    clerk = Process(
+        command="{host} -role clerk -number {client} {endpoints}",
+        read="get {key}",
+        write="put {key} {value}",
+        append="append {key} {value}" if has_append else None,
+        value="{value}",
+        unknown=("Get returned", "Put returned"),  # Errors such as ErrMaybe.
+    )
+    server = "{host} -role {role} -number {number} -listen {endpoint}"
+    if maxraftstate:
+        server += " -maxraftstate {maxraftstate}"
+    return store(
+        server + " {endpoints}",
+        name=name,
+        client=clerk,
+        groups=groups,
+        port=7000,
+        fields={"host": lambda site: host(name), "role": role, "endpoints": endpoints},
+        options={"maxraftstate": maxraftstate} if maxraftstate else {},
+        defaults={"clients": 3, "rate": 15, "time": 10 * SECOND},
+        **settings,
+    )
+
+
+def host(name: str) -> Path:
+    program = PROJECT / f"splitbrain_{name}.bin"
+    if not program.exists():
+        build = BUILD.replace("{lab}", name)
+        raise UsageError(f"the host is not compiled: in {PROJECT}, run {build}")
+    return program
+
+
+def role(site: Site) -> str:
+    return site.group if site.group in ("view", "config", "admin") else "server"
+
+
+def endpoints(site: Site) -> str:
+    """Return one argument for each group, as in "a:7000 b:7000,c:7000"."""
+    groups = {}
+    for server in site.servers():
+        if server.group != "admin":
+            groups.setdefault(server.group, []).append(server.endpoint)
+    return " ".join(",".join(members) for members in groups.values())

@@ -1,0 +1,7 @@
+"""The Raft key-value lab: `splitbrain run splitbrain_raft.py`."""
+
+from splitbrain import Group
+from splitbrain_go import lab
+
+# The first snapshot threshold is the default. -1 turns snapshots off.
+system = lab("raft", {"server": Group()}, maxraftstate="@@thresholds@@")

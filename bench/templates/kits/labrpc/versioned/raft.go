@@ -1,0 +1,17 @@
+// This program runs one server or clerk of the Raft key-value lab.
+package main
+
+import (
+	kvraft "@@root@@kvraft1"
+	"@@root@@splitbrain/host"
+)
+
+func main() { host.Run(host.Roles{"server": server, "clerk": clerk}) }
+
+func server() {
+	host.Serve(kvraft.StartKVServer(host.Ends(0), 0, host.Me, host.Persister(), *host.MaxRaftState))
+}
+
+func clerk() {
+	host.ServeVersionedClerk(func() host.VersionedClerk { return kvraft.MakeClerk(host.Clnt(), host.Names(0)) })
+}
