@@ -27,7 +27,7 @@ LABS = [
     ("unixrpc", "sharded"),
 ]
 RESETS = {"family": "packets.reset", "on": "all", "at": 0, "lasts": "2s", "rate": 0.15}
-POWER_FAILURE = {"family": "power", "on": "all", "at": "2s", "lasts": "200ms"}
+POWER_FAILURE = {"family": "power", "on": "all", "at": "2s", "lasts": "200ms", "delay": "50ms"}
 
 needs_go = pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
 
@@ -148,7 +148,7 @@ class TestRuns:
         solution.build(lab, bug)
         done = solution.run(lab, faults, "--seeds 10 --until-failure -j 1")
         assert done.returncode == 1, done.stdout
-        assert "(linearizable)" in done.stdout
+        assert "not linearizable" in done.stdout
 
     def test_a_controller_that_moves_nothing_does_not_pass(self, tmp_path: Path) -> None:
         solution = Solution(tmp_path, "classic")

@@ -8,7 +8,10 @@ import (
 	"strings"
 )
 
-const maxClerksPerProcess = 4
+const (
+	maxClerksPerProcess = 4 // A sharded clerk contains others, which may share its counter.
+	maxFieldDepth       = 6
+)
 
 // whileWaiting runs during each request. A kit may replace it.
 var whileWaiting = func(done <-chan struct{}) {}
@@ -44,9 +47,7 @@ func ServeClerk(makeClerk func() Clerk) {
 // SkipUsedIDs supports clerks that take their IDs from a global counter. That works in the course's tests, but here each
 // process would have a clerk 1, and servers would drop its requests as duplicates. Unused clerks advance the counter.
 func SkipUsedIDs(makeClerk func() interface{}) {
-	first := reflect.Indirect(reflect.ValueOf(makeClerk()))
-	second := reflect.Indirect(reflect.ValueOf(makeClerk()))
-	if areConsecutive(first, second) {
+	if areConsecutive(reflect.ValueOf(makeClerk()), reflect.ValueOf(makeClerk()), maxFieldDepth) {
 		for i := 0; i < Number*maxClerksPerProcess; i++ {
 			makeClerk()
 		}
@@ -54,24 +55,31 @@ func SkipUsedIDs(makeClerk func() interface{}) {
 }
 
 // areConsecutive reports whether two values, or any of their fields, seem to count: 1 and 2, or "c1" and "c2".
-func areConsecutive(first, second reflect.Value) bool {
+func areConsecutive(first, second reflect.Value, depth int) bool {
+	if depth == 0 || !first.IsValid() || !second.IsValid() {
+		return false
+	}
 	switch first.Kind() {
+	case reflect.Ptr:
+		return areConsecutive(first.Elem(), second.Elem(), depth-1)
 	case reflect.Struct:
 		for i := 0; i < first.NumField(); i++ {
-			if areConsecutive(first.Field(i), second.Field(i)) {
+			if areConsecutive(first.Field(i), second.Field(i), depth-1) {
 				return true
 			}
 		}
 	case reflect.Int, reflect.Int16, reflect.Int32, reflect.Int64:
-		return first.Int()+1 == second.Int()
+		return isStep(uint64(second.Int() - first.Int()))
 	case reflect.Uint, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return first.Uint()+1 == second.Uint()
+		return isStep(second.Uint() - first.Uint())
 	case reflect.String:
 		a, b := first.String(), second.String()
 		return a != b && len(a) == len(b) && a[:len(a)-1] == b[:len(b)-1]
 	}
 	return false
 }
+
+func isStep(difference uint64) bool { return 0 < difference && difference <= maxClerksPerProcess }
 
 func serveRequests(respond func(Request) string) {
 	seedRandom()
