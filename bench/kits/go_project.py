@@ -68,7 +68,9 @@ class GoProject:
         values["root"] = "../../" if prefix == "../" else prefix
         sources = {f"splitbrain/host/{Path(template).name}": template for template in (*SHARED_HOST, *host)}
         files = {self.root / path: render(template, **values) for path, template in {**sources, **additions}.items()}
-        files[Path("splitbrain_go.py")] = _render_python("go/settings.py", {"build": self._build_command(prefix, "{lab}")})
+        files[Path("splitbrain_go.py")] = _render_python(
+            "go/settings.py", {"build": self._build_command(prefix, "{lab}")}
+        )
         commands = []
         for lab in labs:
             name = Path(lab.main).stem

@@ -3,13 +3,17 @@ package host
 import (
 	"bufio"
 	"fmt"
+	"log"
 	"os"
 	"reflect"
+	"strconv"
 	"strings"
+	"time"
 )
 
 const (
 	maxClerksPerProcess = 4 // A sharded clerk contains others, which may share its counter.
+	counterSamples      = 6 // A random field, such as the presumed leader, does not rise this many times.
 	maxFieldDepth       = 6
 )
 
@@ -44,13 +48,29 @@ func ServeClerk(makeClerk func() Clerk) {
 	})
 }
 
+// Rotated gives each clerk a different first server, as the course's tests do. Most clerks prefer that server.
+func Rotated(servers []string) (rotated []string) {
+	for i := range servers {
+		rotated = append(rotated, servers[(Number+i)%len(servers)])
+	}
+	return rotated
+}
+
 // SkipUsedIDs supports clerks that take their IDs from a global counter. That works in the course's tests, but here each
 // process would have a clerk 1, and servers would drop its requests as duplicates. Unused clerks advance the counter.
 func SkipUsedIDs(makeClerk func() interface{}) {
-	if areConsecutive(reflect.ValueOf(makeClerk()), reflect.ValueOf(makeClerk()), maxFieldDepth) {
-		for i := 0; i < Number*maxClerksPerProcess; i++ {
-			makeClerk()
+	start := time.Now()
+	previous := reflect.ValueOf(makeClerk())
+	for i := 0; i < Number*maxClerksPerProcess; i++ {
+		next := reflect.ValueOf(makeClerk())
+		if i < counterSamples && !areConsecutive(previous, next, maxFieldDepth) {
+			return
 		}
+		// If MakeClerk waits for servers, this loop would make requests time out.
+		if isClerk() && i >= counterSamples && time.Since(start) > time.Second {
+			log.Fatal("clerk IDs from a counter are not unique across processes: use nrand() in MakeClerk")
+		}
+		previous = next
 	}
 }
 
@@ -73,10 +93,15 @@ func areConsecutive(first, second reflect.Value, depth int) bool {
 	case reflect.Uint, reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		return isStep(second.Uint() - first.Uint())
 	case reflect.String:
-		a, b := first.String(), second.String()
-		return a != b && len(a) == len(b) && a[:len(a)-1] == b[:len(b)-1]
+		return isStep(finalNumber(second.String()) - finalNumber(first.String()))
 	}
 	return false
+}
+
+func finalNumber(text string) uint64 {
+	prefix := strings.TrimRight(text, "0123456789")
+	number, _ := strconv.ParseUint(text[len(prefix):], 10, 64)
+	return number
 }
 
 func isStep(difference uint64) bool { return 0 < difference && difference <= maxClerksPerProcess }

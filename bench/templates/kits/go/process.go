@@ -41,7 +41,7 @@ func Run(roles Roles) {
 		log.Fatalf("unknown role %q: start this program with `splitbrain run`", *role)
 	}
 	readGroups(flag.Args())
-	if Endpoint == "" {
+	if isClerk() {
 		Number += maxServers
 	}
 	awaitStartSlot()
@@ -52,6 +52,8 @@ func Run(roles Roles) {
 		time.Sleep(time.Hour)
 	}
 }
+
+func isClerk() bool { return Endpoint == "" }
 
 func readGroups(lists []string) {
 	for group, list := range lists {

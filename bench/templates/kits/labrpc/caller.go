@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	dialTimeout  = 500 * time.Millisecond
+	dialTimeout  = 100 * time.Millisecond
 	callTimeout  = 1500 * time.Millisecond
 	failurePause = 50 * time.Millisecond // labrpc also takes time to report an unreachable server.
 	maxIdle      = 8
@@ -40,7 +40,11 @@ func End(endpoint string) *labrpc.ClientEnd {
 
 // Ends returns an end for each server of a group.
 func Ends(group int) (result []*labrpc.ClientEnd) {
-	for _, endpoint := range Groups[group] {
+	endpoints := Groups[group]
+	if isClerk() {
+		endpoints = Rotated(endpoints)
+	}
+	for _, endpoint := range endpoints {
 		result = append(result, End(endpoint))
 	}
 	return result
@@ -56,6 +60,7 @@ func (r *remote) call(method string, args []byte) (reply []byte, ok bool) {
 		time.Sleep(limiter.delay())
 	}
 	disk.save()
+	start := time.Now()
 	if link := r.connect(); link != nil {
 		link.SetDeadline(time.Now().Add(callTimeout))
 		if link.send(rpc.Request{ServiceMethod: method, Seq: atomic.AddUint64(&callCount, 1)}, args) {
@@ -67,7 +72,7 @@ func (r *remote) call(method string, args []byte) (reply []byte, ok bool) {
 	}
 	if !ok {
 		r.closeIdle() // If the server has restarted, each of them would fail another call.
-		time.Sleep(failurePause)
+		time.Sleep(failurePause - time.Since(start))
 	}
 	return reply, ok
 }

@@ -10,12 +10,6 @@ func main() { host.Run(host.Roles{"server": server, "clerk": clerk}) }
 
 func server() { kvpaxos.StartServer(host.Groups[0], host.Me) }
 
-// Most clerks prefer the first server in their list. Rotating it makes the servers compete for Paxos instances.
 func clerk() {
-	all := host.Groups[0]
-	var servers []string
-	for i := range all {
-		servers = append(servers, all[(host.Number+i)%len(all)])
-	}
-	host.ServeClerk(func() host.Clerk { return kvpaxos.MakeClerk(servers) })
+	host.ServeClerk(func() host.Clerk { return kvpaxos.MakeClerk(host.Rotated(host.Groups[0])) })
 }

@@ -13,5 +13,6 @@ func server() {
 }
 
 func clerk() {
-	host.ServeVersionedClerk(func() host.VersionedClerk { return kvraft.MakeClerk(host.Clnt(), host.Names(0)) })
+	servers := host.Rotated(host.Names(0))
+	host.ServeVersionedClerk(func() host.VersionedClerk { return kvraft.MakeClerk(host.Clnt(), servers) })
 }
