@@ -68,23 +68,21 @@ class GoProject:
         values["root"] = "../../" if prefix == "../" else prefix
         sources = {f"splitbrain/host/{Path(template).name}": template for template in (*SHARED_HOST, *host)}
         files = {self.root / path: render(template, **values) for path, template in {**sources, **additions}.items()}
-        files[Path("splitbrain_go.py")] = _render_python(
-            "go/settings.py", {"build": self._build_command(prefix, "{lab}")}
-        )
+        build = self._build_command(prefix)
+        files[Path("splitbrain_go.py")] = _render_python("go/settings.py", {"build": build})
         commands = []
         for lab in labs:
             name = Path(lab.main).stem
-            build = self._build_command(prefix, name)
             declaration = Path(f"splitbrain_{name}.py")
             files[self.root / "splitbrain" / name / "main.go"] = render(lab.main, **values, **lab.values)
             files[declaration] = _render_python(lab.declaration, lab.settings)
-            commands += [build, f"splitbrain run {declaration} --until-failure"]
+            commands += [build.replace("{lab}", name), f"splitbrain run {declaration} --until-failure"]
         return Installation(files, commands)
 
-    def _build_command(self, prefix: str, lab: str) -> str:
-        """Return the shell command that, in the project's directory, compiles a lab's host."""
+    def _build_command(self, prefix: str) -> str:
+        """Return the shell command that, in the project's directory, compiles the host of `{lab}`."""
         to_project = "../" * len(self.root.parts)
-        command = f"{self._environment(prefix)}go build -o {to_project}splitbrain_{lab}.bin ./splitbrain/{lab}"
+        command = f"{self._environment(prefix)}go build -o {to_project}splitbrain_{{lab}}.bin ./splitbrain/{{lab}}"
         return f"(cd {shlex.quote(self.root.as_posix())} && {command})" if self.root.parts else command
 
     def _environment(self, prefix: str) -> str:

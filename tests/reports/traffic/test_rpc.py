@@ -136,7 +136,8 @@ def test_net_rpc_has_one_row_per_message_with_zero_values(opening: Packets, piec
 def test_a_body_that_only_wraps_a_gob_struct_shows_its_fields() -> None:
     struct = bytes.fromhex("15 ff81 03 01 010141 01ff82 00 01 01 01014e 0104 00 00 00  05 ff82 010e 00")  # A{N: 7}
     as_bytes = bytes([len(struct) + 3, 0x0A, 0, len(struct)]) + struct
-    assert rows(traffic_of([("n1", struct), ("n1", as_bytes)])) == [("A", {"N": 7}), ("", {"N": 7})]
+    header = VOTE[: VOTE.index(b"\x2d\xff\x83")]  # It ends where the type of the arguments is defined.
+    assert rows(traffic_of([("n1", header + as_bytes)])) == [("Raft.Vote#3", {"N": 7})]
 
 
 def test_malformed_data_falls_back_to_bytes_and_keeps_earlier_messages() -> None:
