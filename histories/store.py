@@ -13,7 +13,7 @@ from . import files
 from .argument_errors import argument_error, conversion_advice
 from .field_mapping import OWN_MODEL, Options, RawOption, parse, require_effect
 from .formats.detect import Spellings, require_format
-from .formats.excerpts.missing_events import missing_events_warning
+from .formats.missing_events import missing_events_warning
 from .general_reader import read
 from .history import History
 from .jepsen_store import HISTORIES

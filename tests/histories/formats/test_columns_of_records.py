@@ -213,7 +213,8 @@ def test_runs_in_one_file_are_apart(tmp_path: Path) -> None:
     ],
 )
 def test_columns_that_tell_what_failed(name: str, done: str, failed: str, tmp_path: Path) -> None:
-    for found, code in ((1, 0), (3, 1)):
+    if_not_applied = 2 if name == "remark" else 0  # A remark may describe an earlier attempt.
+    for found, code in ((1, if_not_applied), (3, 1)):
         rows = f"write,1,{done},0,5\nwrite,2,{failed},10,15\nread,{found},{done},20,25"
         assert code_of(tmp_path, f"op,value,{name},start,end\n{rows}") == code
 

@@ -138,9 +138,9 @@ def test_writes_that_did_not_get_the_answer_of_others(done: object, not_done: ob
         {"client": 1, "op": f, "arg": given, "result": found, "start": 2 * at, "end": 2 * at + 1}
         for at, (f, given, found) in enumerate(calls)
     ]
-    assert splitbrain.check(records)
+    assert splitbrain.check(records).grade == ("valid" if not_done else "unknown")  # Null and 0 may be successes.
     records[1]["result"] = done
-    assert not splitbrain.check(records)
+    assert splitbrain.check(records).grade == "invalid"
 
 
 @pytest.mark.parametrize(
@@ -161,7 +161,7 @@ def test_what_stands_beside_an_answer_is_not_passed_over(field: str, done: objec
         records.append({"client": 1, "event": "call", "op": f, "arg": given})
         records.append({"client": 1, "event": "return", "value": found, field: not_done if given == 2 else done})
     verdict = splitbrain.check(records)
-    assert verdict or verdict.reason.startswith(f"It depends on what `{field}` is")
+    assert verdict or (verdict.grade == "unknown" and "→ valid" in verdict.reason)
 
 
 GOT = [("OK", None), (7, None), ("yes", "no"), ("locked", "already locked"), ("LOCKED", "TIMEOUT"), (1, 0)]

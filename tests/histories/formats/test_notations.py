@@ -17,7 +17,7 @@ FILES = 250
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("held_back", "wrong", "right"), [(False, 0, 223), (True, 0, 149)])
+@pytest.mark.parametrize(("held_back", "wrong", "right"), [(False, 0, 223), (True, 0, 147)])
 def test_verdicts(held_back: bool, wrong: int, right: int) -> None:
     """At most so many verdicts are wrong, and at least so many right."""
     results = Counter(each.result for each in judged(written(f"ci.{number}", held_back) for number in range(FILES)))
