@@ -2,6 +2,7 @@
 
 import copy
 import pickle
+import re
 import zipfile
 from dataclasses import replace
 
@@ -27,7 +28,8 @@ def test_a_loaded_history_gets_the_verdict_of_its_file(name, tmp_path, monkeypat
     _, _, grade, operations, explanation = outcome(name, SAMPLES[name])
     history = splitbrain.load(name)
     verdict = splitbrain.check(history)
-    assert (verdict.grade, len(history), verdict.explain().splitlines()) == (grade, operations, explanation)
+    without_lines = [re.sub(r";? +line \d+$", "", row) for row in explanation]  # Only a file has lines.
+    assert (verdict.grade, len(history), verdict.explain().splitlines()) == (grade, operations, without_lines)
 
 
 @pytest.mark.parametrize("name", ["lists.jsonl", "registers.edn", "plume.txt"])
