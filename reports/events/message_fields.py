@@ -7,6 +7,8 @@ from .schema import Event, Json, Message
 from .values import compact, words_in
 
 MAX_FIELD_CHARS: Final = 60
+MAX_RPC_FIELD_CHARS: Final = 160
+"""The limit for an external client's messages, in which one struct may hold the whole command."""
 SHORT_FIELD_CHARS: Final = 20
 """A field of up to this length in a request or response is shown at every width, and so is a null."""
 
@@ -23,6 +25,7 @@ def message_fields(message: Message, sender: str, receiver: str, event: Event, c
     is_request = sender in context.clients
     is_response = receiver in context.clients
     client = sender if is_request else receiver
+    limit = MAX_RPC_FIELD_CHARS if message.connection and client in context.clients else MAX_FIELD_CHARS
     informative: list[str] = []
     minor: list[str] = []
     for name, value in message.fields.items():
@@ -30,7 +33,7 @@ def message_fields(message: Message, sender: str, receiver: str, event: Event, c
             continue
         if (is_request and value is None) or (name in _MAELSTROM_IDS and client in context.clients):
             continue
-        text = compact(value, MAX_FIELD_CHARS)
+        text = compact(value, limit)
         if text is None:  # Too long.
             continue
         if is_request and _is_operation_word(value, context):
