@@ -11,7 +11,7 @@ from ..events.applied_commands import applying_line
 from ..events.effects import file_text, ordered_changes
 from ..events.row_context import RowContext
 from ..events.rows import MAX_PAYLOAD_CHARS, cells_of, change_text, field_texts, message_text
-from ..events.schema import Change, Event, FinalState, Json, Location, Trace
+from ..events.schema import COMPLETES, Change, Event, FinalState, Json, Location, Trace
 from ..events.state import field_changes, state_after
 from ..events.values import has_key, path_text, text
 from ..formatting.text import pluralize, printable, truncate_text
@@ -78,13 +78,20 @@ def listing(trace: Trace, event_filter: Filter, width: int, *, is_verbose: bool 
     printer = _Printer(trace, context, width, is_complete=event_filter.all or are_few)
     yield from printer.events(events)
     with_source = [event for event in events if are_few or event.key is not None]
-    yield from source_lines(trace, with_source, width, is_complete=are_few)
+    yield from source_lines(trace, _with_client_handlers(trace, with_source), width, is_complete=are_few)
     if is_default:
         return
     state = state_after(trace, trace.failure or 0) if trace.final_states else {}
     for final in trace.final_states:
         if not event_filter.nodes or final.node in event_filter.nodes:
             yield from printer.final_state(final, state.get(final.node, {}).get("memory"))
+
+
+def _with_client_handlers(trace: Trace, events: Sequence[Event]) -> list[Event]:
+    """Add the handlers that completed the operations. The completion of a client node has no code of its own."""
+    ids = {event.id for event in events}
+    causes = {event.cause for event in events if event.kind == "complete"}
+    return [event for event in trace.events if event.id in ids or (event.id in causes and COMPLETES in event.details)]
 
 
 def _more_events(shown: int, related: int, matching: int) -> str:

@@ -47,7 +47,9 @@ class MadeUpRuns:
         monkeypatch.setattr("splitbrain.reports.html.run_page.render", lambda *_, **__: step("page") or "a page")
         monkeypatch.setattr("splitbrain.bench.runner.preparation.require_options", lambda *_, **__: None)
         monkeypatch.setattr("splitbrain.bench.campaign.orchestration.require_runnable", lambda *_: None)
-        monkeypatch.setattr("splitbrain.bench.campaign.orchestration.Pool", lambda *_, early, **__: _InProcess(None, early))
+        monkeypatch.setattr(
+            "splitbrain.bench.campaign.orchestration.Pool", lambda *_, early, **__: _InProcess(None, early)
+        )
 
     def _play(self, prepared, writer, *_):
         test, interrupted = prepared.test, ""

@@ -136,6 +136,8 @@ def test_the_table_explain_and_the_viewer_open_with_the_same_events(tmp_path):
 
     printed = "\n".join(line.text for line in listing(trace, Filter(), 120))
     assert re.findall(r"(?m)^[ >] +(\d+\.\d)  ", printed) == [milliseconds(e.time - trace.origin) for e in events]
+    completing = {event.cause for event in events if event.kind == "complete"}
+    events += (event for event in trace.events if event.id in completing)
     executed = {trace.functions[call.function].name for event in events for call in event.code}
     assert sorted(re.findall(r"(\S+)  \(\* ran at", printed)) == sorted(executed)
 
