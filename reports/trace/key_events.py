@@ -283,8 +283,10 @@ class _Selection:
                 self._handler = handler
                 self._select_ignored_messages(handler.node)
             causes = (cause for cause in index.causes(handler) if cause.message is None or has_content(cause))
-            self._add(islice(causes, 1), ESSENTIAL, "led to the violation")
-            self._add(islice(causes, RECENT_COUNT - 1), rank, "led to the violation")
+            recent = list(islice(causes, RECENT_COUNT))
+            self._add(recent, rank, "led to the violation")
+            # An invariant on two servers often breaks at the acknowledgment of the faulty step.
+            self._add((cause for cause in recent[:1] if cause.node in index.servers), ESSENTIAL, "led to the violation")
 
             # Each server's last earlier change of a variable that the handler changed.
             fields = {change.variable for change in handler.changes}
