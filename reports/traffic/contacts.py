@@ -27,7 +27,8 @@ class Contacts:
     def server_of(self, operation: Operation) -> str:
         """Return the server that received the operation, or "" if the client contacted none, or several concurrently.
 
-        If the client tried servers in sequence, as after a redirect, return the last one.
+        If the client tried servers in sequence, as after a redirect, return the last one. If an earlier one then sent
+        the result, as it may while the client asks for a new view, return that one.
         """
         sent = self._sent.get(operation.node or "", [])
         first = bisect_left(sent, operation.invoked, key=lambda transfer: transfer.sent)
@@ -39,7 +40,11 @@ class Contacts:
             return ""
         final = requests[-1]
         responders = self._senders(final.src, operation.invoked, final.sent)
-        return final.dst if all(transfer.dst in (final.dst, *responders) for transfer in requests) else ""
+        contacted = {transfer.dst for transfer in requests}
+        if not contacted <= {final.dst, *responders}:
+            return ""
+        responses = self._arrivals(final.src, final.sent, operation.completed or 0) if operation.outcome == "ok" else ()
+        return responses[-1].src if responses and responses[-1].src in contacted else final.dst
 
     def received_nothing(self, operation: Operation) -> bool:
         """Return whether the client is known to have received no data during the operation."""

@@ -145,7 +145,13 @@ def test_no_response_is_drawn_from_a_server_that_may_have_sent_nothing(outcome: 
 
 @pytest.mark.parametrize(
     ("messages", "server"),
-    [("c0>n2 n2>c0", "n2"), ("c0>n1 n1>c0 c0>n3 n3>c0", "n3"), ("c0>n1 c0>n2 n1>c0 n2>c0", ""), ("c1>n1", "")],
+    [
+        ("c0>n2 n2>c0", "n2"),
+        ("c0>n1 n1>c0 c0>n3 n3>c0", "n3"),
+        ("c0>n1 c0>n2 n1>c0 n2>c0", ""),
+        ("c1>n1", ""),
+        ("c0>n1 n1>c0 c0>n1 c0>n3 n1>c0", "n1"),
+    ],
 )
 def test_the_connections_show_the_server_of_an_operation(messages: str, server: str) -> None:
     transfers = [transfer(*each.split(">"), time) for time, each in enumerate(messages.split(), 11)]
