@@ -135,11 +135,11 @@ def test_a_downloaded_artifact_replays_without_a_rebuild(tmp_path):
     assert f"splitbrain replay {run}" in (laptop / run / "report.html").read_text()
     assert f"{run.name}/report.html" in (laptop / "runs/night/index.html").read_text()
 
-    refused = splitbrain(laptop, "replay", "--exact")
+    refused = splitbrain(laptop, "replay", "night", "--exact")
     assert refused.returncode == 254
     assert commit[:10] in refused.stderr
     assert "--bundle" in refused.stderr
-    replayed = splitbrain(laptop, "replay", "--bundle", "--json")
+    replayed = splitbrain(laptop, "replay", "night", "--bundle", "--json")
     assert replayed.returncode == 1, replayed.stderr
     assert json.loads(replayed.stdout)["same"]
     latest = (laptop / "runs/latest").resolve()
