@@ -22,6 +22,8 @@ from ...formatting.times import format_of
 from ...model.checked_run import CheckedRun
 from ...model.server_record import LogLine
 from ...trace.history_events import fault_text, response_text
+from ...trace.index import Index
+from ...trace.liveness_events import repetitions
 from ...trace.table_rows import main_events
 
 MAX_OPERATIONS: Final = 1_000
@@ -99,10 +101,11 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
     times += (time for row in operations for time in (row.start, row.end) if time is not None)
 
     faults = list(_faults(run, end))
+    context = RowContext.of(trace)
     return RunData(
         trace=replace(trace, events=()),
-        rows=rows_of(trace),
-        main_events=[event.id for event in main_events(trace, RowContext.of(trace))],
+        rows=_rows(trace, context),
+        main_events=[event.id for event in main_events(trace, context)],
         span=(start, end),
         origin=clock.origin,
         time_labels=None if clock.is_in_seconds else [(time, clock.at(time)) for time in sorted(set(times))],
@@ -119,6 +122,15 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
         logs=[] if is_redacted else _logs(run, trace),
         is_redacted=is_redacted,
     )
+
+
+def _rows(trace: Trace, context: RowContext) -> list[tuple[Event, Row]]:
+    """Return each event with its row. A repeat count follows the label, where a narrow column does not hide it."""
+    counts = repetitions(Index(trace), context)
+    return [
+        (event, row._replace(detail=f"{counts[event.id]} {row.detail}".strip()) if event.id in counts else row)
+        for event, row in rows_of(trace)
+    ]
 
 
 def _window(run: CheckedRun, times: Sequence[int], limit: int) -> slice:

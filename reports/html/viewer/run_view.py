@@ -23,6 +23,7 @@ from ...metrics.latency import LatencyStats, counts
 from ...model.assertions import Assertion
 from ...model.checked_run import CheckedRun
 from ...trace.from_history import trace_of_history
+from ...trace.stuck_operation import stuck_operation
 from ..charts import Charts, charts
 from ..linearization import Linearization, linearization_of
 from ..timeline import Axis, timeline
@@ -80,6 +81,7 @@ class RunView:
         if sign := self.run.earlier_sign:  # An invariant that broke before the invalid response.
             events = (event.id for event in self.trace.events if event.kind == "violation" and event.time == sign.time)
             fields.append(Field("Broken invariant", sign.name, next(events, None)))
+        fields += (Field(label, value, self.trace.stall_start) for label, value in stuck_operation(self.trace))
         fields += self.trace.conclusions.fields
         # `place` is the crash point or race location. The trace's conclusions may already have it.
         if record.place and all(field.value != record.place for field in fields):
