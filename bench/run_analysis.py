@@ -179,7 +179,11 @@ class RunAnalysis:
         rerun = TraceRerun(self._prepared, failed, self._remaining_seconds, self.result.events)
         # Campaign runs have no `keep_valid` by default, and so skip the reruns that test each fault.
         with_counterfactuals = self._settings.keep_valid and self._settings.find_required_faults
-        self._trace = rerun.trace(with_counterfactuals=with_counterfactuals, minimal=self._annotations.minimal)
+        self._trace = rerun.trace(
+            with_counterfactuals=with_counterfactuals,
+            minimal=self._annotations.minimal,
+            short=self._settings.short_trace,
+        )
         guarantee = replay_guarantee(self._prepared.test, self._finished.runtime.trace, rerun.is_identical)
         with INTERRUPTS.deferred():
             self._update_result(msgspec.structs.replace(self.result.record, again=guarantee), self._checked)

@@ -80,6 +80,7 @@ class RunSettings:
     keep_data: bool
     recording: Recording | None
     find_required_faults: bool
+    short_trace: bool
 
     @property
     def recorded_plan(self) -> Plan | tuple[Fault, ...] | None:

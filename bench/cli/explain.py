@@ -56,7 +56,7 @@ from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import saved_secondary_failures
 from ..shrinking.checkpoint import read_checkpoint
 from ..storage.file_names import HISTORY, REPORT, RESULTS, SHRUNK_DIR
-from ..storage.run_directory import Results, read_cost, read_results
+from ..storage.run_directory import Results, read_cost, read_results, with_saved_key_events
 from ..time_budget import OutOfTime, TimeBudget
 from ..verdict_guard import VerdictGuard
 from .common_options import runs_dir, shrinking
@@ -178,6 +178,7 @@ def explain_run(
                 results = replace(results, record=replace(results.record, again=NO_PROMISE))
         remarks += (Line(f"note: {text}", "unsure") for text in guard.notes)
         shrunk_before, shrunk = shrunk, _shrunk_results(path)
+        results = replace(results, record=with_saved_key_events(results.record, path))
         is_printed = is_printed and shrunk == shrunk_before
     elif can_shrink and shrink_seconds and not _is_finished(path):
         remarks.append(shrink_hint(test, path, is_begun=shrunk is not None))

@@ -126,7 +126,9 @@ def command(
         return result.exit_code, lambda: result_document(result)
     require_folder(junit)
     series = Series(test.system, runs_dir, seeds, until_failure, time_limit)
-    return _run_series(requested.job(test), series, seed_note, shrink_seconds, junit)
+    will_shrink = until_failure and shrink_seconds > 0 and not test.requests
+    job = replace(requested.job(test), short_trace=will_shrink)
+    return _run_series(job, series, seed_note, shrink_seconds, junit)
 
 
 def _run_series(job: Job, series: Series, seed_note: str, shrink_seconds: float, junit: Path | None) -> Output:

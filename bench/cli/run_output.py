@@ -5,6 +5,7 @@ A result's `found_by` names its failed checks, so it is true for a failure. `sma
 
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -28,7 +29,7 @@ from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import saved_secondary_failures
 from ..slow_run import explaining_slow_run
 from ..storage.file_names import HISTORY, REPORT
-from ..storage.run_directory import CAPTURE, DATA, LOGS, Results, link_latest
+from ..storage.run_directory import CAPTURE, DATA, LOGS, Results, link_latest, with_saved_key_events
 from ..time_budget import TimeBudget
 from ..verdict_guard import VerdictGuard
 from .commands import preserve_failure_exit
@@ -100,6 +101,7 @@ def run_and_show(
                 recording=recording,
                 # Reruns that find the required faults are left to shrinking, if that follows.
                 trials=not shrink_seconds,
+                short_trace=shrink_seconds > 0,
             )
         except KeyboardInterrupt:
             if not reported:
@@ -118,6 +120,8 @@ def run_and_show(
         if shrink_seconds and can_shrink and result.directory is not None and not write_errors:
             shrunk, remarks = shrink_with_notes(result, result.directory, TimeBudget(shrink_seconds), progress)
             remarks += saved_secondary_failures(result.directory)
+            if shrunk is None:
+                result = replace(result, record=with_saved_key_events(result.record, result.directory))
     if write_errors:
         raise write_errors[0]
 

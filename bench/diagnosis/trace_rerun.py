@@ -63,6 +63,12 @@ WINDOW_EVENTS: Final = 5_000
 MIN_WINDOW_EVENTS: Final = 200
 """The same in a second try, if the states were too large."""
 
+SHORT_WINDOW_EVENTS: Final = 300
+"""The same for a run of Python nodes that is about to be shrunk."""
+
+SHORT_TRACE_EVENT_COUNTS: Final = range(1_000, 50_000)
+"""A smaller run is cheap to record completely. In a larger one, the windows take little of the time."""
+
 OVERRUN_NS: Final = 300 * MILLISECOND
 """Time for which events are still of interest after a violation."""
 
@@ -89,20 +95,23 @@ class TraceRerun:
         self.is_identical: bool | None = None
         """Whether the rerun was equal to the run; None until one has ended."""
 
-    def trace(self, *, with_counterfactuals: bool = True, minimal: bool = False) -> Trace:
+    def trace(self, *, with_counterfactuals: bool = True, minimal: bool = False, short: bool = False) -> Trace:
         """Build the trace. Without an identical rerun, it has only the operations and the faults.
 
         `with_counterfactuals` adds reruns that look for the required faults and the point of no return. `minimal` means
-        that shrinking has already shown all faults to be required.
+        that shrinking has already shown all faults to be required. `short` allows short windows, if that saves time.
         """
-        recording = self._observe()
+        are_nodes = self._prepared.deployment.platform is None
+        is_short = short and are_nodes and self._event_count in SHORT_TRACE_EVENT_COUNTS
+        full_window = SERVICE_WINDOW_EVENTS if self._is_service else WINDOW_EVENTS
+        recording = self._observe(SHORT_WINDOW_EVENTS if is_short else full_window)
         record = self._run.record
         if recording is None:
             reason = DIFFERED if self.is_identical is False else NO_TIME
             return with_field(trace_of_history(self._run), Field("Not recorded", reason))
         self.steps = recording.steps
         with rare_collections():
-            trace = self._build_trace(recording)
+            trace = replace(self._build_trace(recording), is_short=is_short)
         if self._prepared.test.trace:  # The steps of an exploration lose messages without any fault.
             return trace
 
@@ -119,13 +128,12 @@ class TraceRerun:
             trace = with_tested_faults(trace, record.effects, counterfactuals)
         return with_point_of_no_return(trace, counterfactuals)
 
-    def _observe(self) -> RecordedSteps | None:
+    def _observe(self, first_window: int) -> RecordedSteps | None:
         """Rerun with recording, and with smaller windows if that is too slow. None unless a rerun was identical."""
         prepared = self._prepared
-        full_window = SERVICE_WINDOW_EVENTS if self._is_service else WINDOW_EVENTS
         if self._event_count > MAX_EVENTS:
             return None
-        for window_events in (full_window, MIN_WINDOW_EVENTS):
+        for window_events in (first_window, MIN_WINDOW_EVENTS):
             stops_early = prepared.test.stop_on_violation
             live_checker = (
                 LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if stops_early else None

@@ -15,7 +15,10 @@ helps once few clients are left.
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace as changed
 from functools import partial
+from itertools import chain
 from typing import Final, TypeAlias
+
+from msgspec.structs import replace
 
 from ..definition.test import Test
 from . import guided_passes
@@ -39,6 +42,7 @@ from .keep_interval import (
     late_excerpt,
     requests_before_fault,
 )
+from .many_faults import fault_subsets, unchained_faults, with_one_fault_less
 from .passes import READABILITY_REDUCTIONS, SIZE_REDUCTIONS, Candidates, Reduction
 from .pinned_test import pinned_tests
 from .rejections import without_rejections
@@ -59,6 +63,9 @@ SIMPLER_CHURN_BUDGET: Final = 15
 REROLL_BUDGET: Final = 15
 RESTART_BUDGET: Final = 15
 RARE_RACE_BUDGET: Final = 150
+HALVING_BUDGET: Final = 15
+MANY_FAULTS_BUDGET: Final = 150
+FEW_FAULTS: Final = 4
 FEW_REQUESTS: Final = 8
 """A test of this size is not worth further passes."""
 
@@ -80,7 +87,9 @@ def ordered_passes(seeds: int) -> list[Pass]:
             _cuts(guided_passes.shorter_run, guided_passes.without_long_waits, guided_passes.requests_near_evidence)
         ),
         _cuts(guided_passes.fewer_requests_of_check, guided_passes.fewer_fault_intervals),
-        _cuts(guided_passes.timed_faults, guided_passes.fewer_faults),
+        _cuts(guided_passes.timed_faults),
+        partial(_halve_faults, seeds=seeds),
+        _cuts(guided_passes.fewer_faults),
         _cuts(guided_passes.shorter_run, guided_passes.fewer_requests_until_stuck),
         # 3. If many requests remain, the failure probably depends on their timing.
         _specific_messages,
@@ -95,6 +104,7 @@ def ordered_passes(seeds: int) -> list[Pass]:
         _round(SIZE_REDUCTIONS, 0),
         _round(SIZE_REDUCTIONS, few),
         _rare_race,
+        partial(_reseed_many_faults, seeds=4 * seeds),
         _round((*SIZE_REDUCTIONS, *READABILITY_REDUCTIONS), few),
         _until_stable(_round((*SIZE_REDUCTIONS, *READABILITY_REDUCTIONS), seeds)),
         lambda attempts: attempts.set_budget(POLISH_BUDGET),
@@ -145,6 +155,41 @@ def _find_churn_excerpt(attempts: ShrinkAttempts, seeds: int) -> None:
             return
         if attempts.try_in_order(churn_windows(attempts.smallest), seed_count // FEW_SEEDS):
             return
+
+
+def _halve_faults(attempts: ShrinkAttempts, seeds: int) -> None:
+    """If attempts are cheap, make the faults independent, and halve a long schedule with the help of other seeds."""
+    if not seeds or not _has_more_faults(attempts, FEW_FAULTS):
+        return
+    _cuts(unchained_faults)(attempts)
+    with attempts.separate_budget(HALVING_BUDGET):
+        while _has_more_faults(attempts, guided_passes.MAX_INDIVIDUAL_ITEMS):
+            subsets = list(fault_subsets(hints_of(attempts.smallest)))
+            if not _try_seed_by_seed(attempts, subsets, seeds):
+                return
+            _cuts(guided_passes.shorter_run)(attempts)
+
+
+def _reseed_many_faults(attempts: ShrinkAttempts, seeds: int) -> None:
+    """While many faults remain, look for a seed with which fewer of them suffice."""
+    before = attempts.smallest
+    cut_again = _cuts(guided_passes.shorter_run, guided_passes.fewer_faults, guided_passes.fewer_requests_until_stuck)
+    with attempts.separate_budget(MANY_FAULTS_BUDGET):
+        while _has_more_faults(attempts, FEW_FAULTS):
+            _cuts(unchained_faults)(attempts)
+            hints = hints_of(attempts.smallest)
+            candidates = [*fault_subsets(hints), *with_one_fault_less(hints)]
+            if not _try_seed_by_seed(attempts, candidates, seeds):
+                break
+            cut_again(attempts)
+    if attempts.smallest is not before:
+        attempts.ensure_budget(RESTART_BUDGET)
+
+
+def _try_seed_by_seed(attempts: ShrinkAttempts, tests: Sequence[Test], seeds: int) -> bool:
+    """Try all tests with one seed before the next, so that a hopeless test cannot use up the budget."""
+    reseeded = (replace(test, seed=seed) for seed in range(seeds) for test in tests)
+    return attempts.try_in_order(chain(tests, reseeded))
 
 
 def _specific_messages(attempts: ShrinkAttempts) -> None:
@@ -280,6 +325,10 @@ def _has_requests(attempts: ShrinkAttempts) -> bool:
 
 def _is_large(attempts: ShrinkAttempts) -> bool:
     return _has_requests(attempts) and len(attempts.smallest.test.requests) > FEW_REQUESTS
+
+
+def _has_more_faults(attempts: ShrinkAttempts, count: int) -> bool:
+    return _has_requests(attempts) and attempts.smallest.record.faults_begun > count
 
 
 def _size(test: Test) -> tuple[int, ...]:

@@ -3,6 +3,7 @@
 import shutil
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -13,39 +14,55 @@ from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.failure import anomaly_of
 from splitbrain.reports.model.record import Size
 from splitbrain.reports.trace.from_history import summary_of_history
-from splitbrain.reports.trace.storage import read_trace
+from splitbrain.reports.trace.storage import TRACE, read_trace, trace_bytes
+from splitbrain.reports.trace.summarize import summarize_trace
 from splitbrain.support import output_file
+from splitbrain.support.debugger import breakpoints_disabled
+from splitbrain.support.garbage_collection import rare_collections
+from splitbrain.support.interrupts import INTERRUPTS
 
+from ..diagnosis.trace_rerun import TraceRerun
 from ..investigation import Investigation, NotSaved
-from ..run import Recording, RunResult, run, store
+from ..run import KEEPS_FAILURE, Recording, RunResult, run, store
 from ..run_settings import Annotations
 from ..run_writer import report_of
 from ..runner.main_loop import Progress
-from ..runner.preparation import resolve
+from ..runner.preparation import prepare, resolve
 from ..runner.replay_command import replay_command
 from ..runtimes.registry import runtime_kind_for
-from ..storage.file_names import REPORT, SHRUNK_DIR
-from ..storage.run_directory import read_servers, wrap_os_errors
-from .checkpoint import checkpoint_of
+from ..storage.file_names import EXTENDED_DIR, REPORT, SHRUNK_DIR
+from ..storage.run_directory import read_servers, save_key_events, wrap_os_errors
+from ..time_budget import OutOfTime
+from .checkpoint import Checkpoint, checkpoint_of
 from .client_impact import find_client_impact
+from .pass_order import FEW_FAULTS, FEW_REQUESTS
 from .shrinker import MAIN_PASSES_TIME_SHARE, ShrinkResult, shrink
 
 EVENTS_PER_SECOND: Final = 10_000
 """A run with more events per second of the time limit is not shrunk, because even tracing it would take too long."""
+EXTENDED_TIME_SHARE: Final = 0.5
+"""If an extended run is still large after this share of the time, the rest goes to the original run."""
 INTERRUPT_HINT: Final = "Ctrl-C keeps the progress so far"
 
 
 class StoredRunShrinker:
-    """Shrinks the `recorded` run, from the checkpoint in its `directory`."""
+    """Shrinks the `recorded` run, from the checkpoint in its `directory`.
+
+    If it broke only an invariant, an *extended* run with more faults may show a violation to clients. That run is
+    shrunk instead, unless it stays large.
+    """
 
     def __init__(self, recorded: RunResult, directory: Path, investigation: Investigation) -> None:
         self.checkpoint = checkpoint_of(recorded, directory)
+        self._checkpoint_of_smallest = self.checkpoint
+        self._attempt_count = len(self.checkpoint.tried)
         self.smallest = self._recorded = recorded
         self._directory = directory
         self._investigation = investigation
         self._is_costly = runtime_kind_for(recorded.test).is_expensive
         self._client_impact = ""  # the report's note on whether an invariant violation can reach clients
 
+    @rare_collections()
     def search(self, processes: int, on_result: Callable[[RunResult], None] = lambda _: None) -> ShrinkResult:
         """Try to make an invariant violation client-visible, then shrink. `on_result` gets each smaller run."""
 
@@ -53,17 +70,13 @@ class StoredRunShrinker:
             self.smallest = smaller
             on_result(smaller)
 
+        shrink_run = partial(shrink, investigation=self._investigation, on_result=take, processes=processes)
         self._report_progress()
         try:
             self.smallest, self._client_impact = find_client_impact(self._recorded, self._investigation)
-            return shrink(
-                self.smallest,
-                self._investigation,
-                checkpoint=self.checkpoint,
-                on_result=take,
-                processes=processes,
-                after_attempt=self._after_attempt,
-            )
+            if self.smallest is not self._recorded:
+                return self._shrink_extended(shrink_run)
+            return shrink_run(self._recorded, checkpoint=self.checkpoint, after_attempt=self._after_attempt)
         finally:
             self.checkpoint.save(self._directory)
 
@@ -91,10 +104,50 @@ class StoredRunShrinker:
         record = msgspec.structs.replace(small.record, story=key_events, carried_on=self._client_impact)
         stored = store(replace(small, record=record), destination)
         if stored.directory is not None:  # Shrinking can resume from either run.
-            msgspec.structs.replace(self.checkpoint, event_log=record.event_log).save(stored.directory)
+            msgspec.structs.replace(self._checkpoint_of_smallest, event_log=record.event_log).save(stored.directory)
         return stored
 
+    def _shrink_extended(self, shrink_run: Callable[..., ShrinkResult]) -> ShrinkResult:
+        """Shrink the extended run. If it stays large, also shrink the recorded run, and choose the smaller one."""
+
+        def give_up_if_large() -> None:
+            self._after_attempt()
+            if _is_large(self.smallest) and self._investigation.time_budget.share_after() > EXTENDED_TIME_SHARE:
+                raise OutOfTime
+
+        first = shrink_run(self.smallest, checkpoint=self.checkpoint, after_attempt=give_up_if_large)
+        extended = self.smallest
+        if first.interrupted or not _is_large(extended):
+            return first
+
+        # The stored checkpoint stays with the extended run, so that a command with more time continues there.
+        checkpoint = Checkpoint(provenance=self.checkpoint.provenance, original=self.checkpoint.original)
+        self.smallest = self._recorded
+        second = shrink_run(self._recorded, checkpoint=checkpoint, after_attempt=self._after_attempt)
+        is_smaller = second.result is not None and _size_order(self.smallest) < _size_order(extended)
+        if is_smaller:
+            self._checkpoint_of_smallest = checkpoint
+            self._client_impact = self._save_extended(extended)
+        else:
+            self.smallest = extended
+        return replace(
+            second if is_smaller else first,
+            runs=first.runs + second.runs,
+            interrupted=second.interrupted,
+            finished=first.finished and second.finished,
+        )
+
+    def _save_extended(self, extended: RunResult) -> str:
+        """Save the extended run without a trace, and return a note that points to it."""
+        destination = self._directory / EXTENDED_DIR
+        shutil.rmtree(destination, ignore_errors=True)  # An earlier search has left its result there.
+        record = msgspec.structs.replace(extended.record, command=replay_command(destination))
+        saved = store(replace(extended, record=record), destination)
+        note = "A larger run with additional faults has a client-visible violation"
+        return f"{note}." if saved.directory is None else f"{note}: {replay_command(saved.directory)}"
+
     def _after_attempt(self) -> None:
+        self._attempt_count += 1
         self._report_progress()
         if self._is_costly:
             self.checkpoint.save(self._directory)
@@ -103,10 +156,11 @@ class StoredRunShrinker:
         size = size_of(self.smallest)
         left = f"{pluralize(size.operations, 'operation')} and {pluralize(size.faults, 'fault')} left"
         spent = self._investigation.time_budget.usage_text
-        phase = f"shrinking, {left} after {spent}; attempt {len(self.checkpoint.tried) + 1}"
+        phase = f"shrinking, {left} after {spent}; attempt {self._attempt_count + 1}"
         self._investigation.progress(Progress(phase, 0, 0, INTERRUPT_HINT))
 
 
+@rare_collections()
 def shrink_and_save(
     result: RunResult, directory: Path, investigation: Investigation, processes: int = 1
 ) -> tuple[RunResult | None, bool]:
@@ -124,8 +178,11 @@ def shrink_and_save(
         investigation.progress(Progress("rerunning the shrunk run to record its logs and trace", 0, 0, INTERRUPT_HINT))
         small = _save_smallest(shrinker, shrunk, directory / SHRUNK_DIR, investigation)
         if small is None:
+            _complete_trace(result, directory, investigation)
             return None, False
-        _show_in_report(small, result, directory)
+        _write_report(result, directory, _stored(small, directory / SHRUNK_DIR))
+    elif not shrunk.interrupted:
+        _complete_trace(result, directory, investigation)
     checkpoint = shrinker.checkpoint
     checkpoint.seconds = max(checkpoint.seconds, time_budget.seconds)
     checkpoint.finished = shrunk.finished
@@ -135,6 +192,16 @@ def shrink_and_save(
 
 def size_of(result: RunResult) -> Size:
     return result.record.size(len(result.history))
+
+
+def _is_large(result: RunResult) -> bool:
+    size = size_of(result)
+    return size.faults > FEW_FAULTS or size.operations > 2 * FEW_REQUESTS
+
+
+def _size_order(result: RunResult) -> tuple[bool, int]:
+    size = size_of(result)
+    return _is_large(result), size.faults + size.operations
 
 
 def _save_smallest(
@@ -157,9 +224,28 @@ def _save_smallest(
     return None if stored.unwritten else stored
 
 
-def _show_in_report(small: RunResult, result: RunResult, directory: Path) -> None:
-    _, workload = resolve(small.test)
-    page = report_of(result.test, _stored(result, directory), workload.checkers, _stored(small, directory / SHRUNK_DIR))
+@breakpoints_disabled()
+def _complete_trace(result: RunResult, directory: Path, investigation: Investigation) -> None:
+    """Replace a short trace with a full one, unless a shrunk run explains the failure."""
+    saved = _stored(result, directory)
+    if saved.trace is None or not saved.trace.is_short or (directory / SHRUNK_DIR).exists():
+        return
+    investigation.progress(Progress("rerunning to record the full trace", 0, 0, KEEPS_FAILURE))
+    failed = CheckedRun(result.record, result.history, result.verdicts)
+    rerun = TraceRerun(prepare(result.test, result.plan), failed, None, result.events)
+    trace = rerun.trace(with_counterfactuals=False)
+    if not rerun.is_identical:
+        return
+    record = msgspec.structs.replace(result.record, story=summarize_trace(trace))
+    with INTERRUPTS.deferred(), wrap_os_errors(directory / TRACE):
+        output_file.write(directory / TRACE, [trace_bytes(trace)])
+        save_key_events(record, directory)
+    _write_report(replace(result, record=record), directory)
+
+
+def _write_report(result: RunResult, directory: Path, smallest: CheckedRun | None = None) -> None:
+    _, workload = resolve(result.test)
+    page = report_of(result.test, _stored(result, directory), workload.checkers, smallest)
     with wrap_os_errors(directory / REPORT):
         output_file.write(directory / REPORT, [page.encode("utf-8", "backslashreplace")])
 

@@ -299,6 +299,21 @@ def _unknown(stored: object, known: object) -> Iterator[str]:
             yield from (f"{number}.{inner}" for inner in _unknown(value, known_value))
 
 
+def with_saved_key_events(record: RunRecord, directory: Path) -> RunRecord:
+    """Return the record with the key events that `save_key_events` may have replaced since the run."""
+    saved = read_record(directory)
+    return record if saved is None else msgspec.structs.replace(record, story=saved.story)
+
+
+def save_key_events(record: RunRecord, directory: Path) -> None:
+    """Replace the key events in a saved run's results with those of the record."""
+    path = directory / RESULTS
+    with wrap_os_errors(path):
+        results = msgspec.json.decode(path.read_bytes())
+        results["record"]["story"] = record.story
+        output_file.write(path, [_json(results).encode()])
+
+
 def read_results(directory: Path) -> Results | None:
     """Return a run's results, or None if they are missing or unreadable."""
     results = decoded(directory / RESULTS, Results)

@@ -15,7 +15,7 @@ from splitbrain.compat import stored_text
 from splitbrain.reports.model.origin import Origin
 
 from ..exit_codes import exit_code_for
-from .file_names import RESULTS, SHRUNK_DIR, TEST
+from .file_names import EXTENDED_DIR, RESULTS, SHRUNK_DIR, TEST
 
 T = TypeVar("T")
 
@@ -48,7 +48,12 @@ class SavedRun:
 def list_saved_runs(runs: Path) -> Iterator[SavedRun]:
     """Iterate over the runs in all subfolders of `runs`. A run without results is `interrupted`."""
     return filter(
-        None, (load_saved_run(path.parent) for path in runs.glob(f"*/*/{TEST}") if path.parent.name != SHRUNK_DIR)
+        None,
+        (
+            load_saved_run(path.parent)
+            for path in runs.glob(f"*/*/{TEST}")
+            if path.parent.name not in (SHRUNK_DIR, EXTENDED_DIR)
+        ),
     )
 
 

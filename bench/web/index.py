@@ -37,7 +37,7 @@ from ..campaign.output.stored_groups import saved_example, tracked_group_row
 from ..campaign.tracking.failure_db import FailureDatabase, Summary, TrackedFailure, headline, in_order, read_failure_db
 from ..exit_codes import INVALID, VALID, exit_code_for
 from ..storage.campaign_directories import Labels, read_labels
-from ..storage.file_names import CAMPAIGN, FAILURE_DB, PAGE, REPORT, RESULTS, ROWS, SHRUNK_DIR, TEST
+from ..storage.file_names import CAMPAIGN, EXTENDED_DIR, FAILURE_DB, PAGE, REPORT, RESULTS, ROWS, SHRUNK_DIR, TEST
 from ..storage.saved_runs import SavedRun, load_saved_run
 
 MAX_LISTED: Final = 50
@@ -373,7 +373,7 @@ class RunIndex:
         for folder in self._folders(TEST, ("", "*/", "*/*/")):
             results = self.find(folder / RESULTS)
             # Skip a shrunk copy of a run, and results that `find` refuses, such as a link out of the root.
-            if folder.name == SHRUNK_DIR or (results is None and (folder / RESULTS).exists()):
+            if folder.name in (SHRUNK_DIR, EXTENDED_DIR) or (results is None and (folder / RESULTS).exists()):
                 continue
             with suppress(OSError):
                 modified_at = (results or folder / TEST).stat().st_mtime_ns

@@ -315,6 +315,8 @@ class Trace(_Record, frozen=True, kw_only=True):
     conclusions: Conclusions = Conclusions()
     can_stop: bool = False
     """Whether `replay --stop-at` applies to the run."""
+    is_short: bool = False
+    """Whether the windows were kept short, because a shrunk run was expected to explain the failure."""
 
     @property
     def key_events(self) -> list[Event]:

@@ -60,6 +60,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
         coverage: Whether to record the branch coverage of the system's code in the result row.
         budget: The checker's limits: seconds, search states and bytes.
         shrink_seconds: The CPU time limit for shrinking a saved failure.
+        short_trace: As for `splitbrain.run`. Campaigns leave it unset.
         wall_seconds: The approximate time limit of the whole job. Shrinking stops early to meet it.
         localizes: Whether to localize the failure of a search run, and replace the run with the simplest failing one.
         skip_localization: The keys of failures for which localization is skipped.
@@ -76,6 +77,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     coverage: bool = False
     budget: tuple[float | None, int | None, int | None] = (None, None, None)
     shrink_seconds: float = 0.0
+    short_trace: bool | msgspec.UnsetType = msgspec.UNSET
     wall_seconds: float | None = None
     localizes: bool = msgspec.field(default=False, name="blames")
     skip_localization: tuple[str, ...] = msgspec.field(default=(), name="unplaced")
@@ -206,6 +208,7 @@ class _JobRunner:
             keep_valid=job.keep_valid,
             keep_data=job.keep_data,
             recording=recording,
+            short_trace=job.short_trace is True,
         )
 
     def _progress_of(self, purpose: str) -> Callable[[Progress], None] | None:

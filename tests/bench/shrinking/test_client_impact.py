@@ -7,9 +7,12 @@ from msgspec.structs import replace
 from seed_search import first, seeds
 
 from splitbrain import Test, run
+from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.investigation import Investigation
-from splitbrain.bench.shrinking import client_impact
+from splitbrain.bench.runner.replay_command import replay_command
+from splitbrain.bench.shrinking import client_impact, stored_run
 from splitbrain.bench.shrinking.client_impact import find_client_impact
+from splitbrain.bench.storage.run_directory import read_results
 from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.compat.former_causes import former_causes
 from splitbrain.errors import UsageError
@@ -54,6 +57,26 @@ def test_an_invariant_is_carried_on_with_faults_that_the_correct_system_survives
     assert carried.record.findings[0] == unseen.record.findings[0]
     assert unseen.found_by[0] in sentence
     assert not run(replace(carried.test, bug=None, plan=carried.plan)).found_by
+
+
+@pytest.mark.slow
+def test_an_extended_run_that_stays_large_gives_way_to_the_shrunk_invariant(unseen, monkeypatch, tmp_path):
+    monkeypatch.setattr(client_impact, "MAX_CPU_SECONDS", inf)
+    recorded = run(unseen.test, tmp_path / "run", trials=False)
+    with monkeypatch.context() as short_of_time:
+        short_of_time.setattr(stored_run, "EXTENDED_TIME_SHARE", 0)
+        short_of_time.setattr(stored_run, "FEW_FAULTS", 0)
+        small, finished = stored_run.shrink_and_save(recorded, recorded.directory, Investigation(TimeBudget(1000)))
+    assert (failure_of(small).kind, finished) == ("invariant", False)
+    assert len(small.history) <= 2
+    extended = recorded.directory / "extended"
+    assert small.record.carried_on.endswith(replay_command(extended))
+    assert command(["replay", str(extended), "--runs-dir", str(tmp_path / "runs")]) == 1
+    assert read_results(extended).violation.kind == "answer"
+
+    # With more time, shrinking continues with the extended run.
+    small, finished = stored_run.shrink_and_save(recorded, recorded.directory, Investigation(TimeBudget(2000)))
+    assert (failure_of(small).kind, finished) == ("answer", True)
 
 
 def test_a_search_in_vain_says_how_far_it_went(monkeypatch):

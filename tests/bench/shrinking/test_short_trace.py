@@ -1,0 +1,63 @@
+"""A run that is about to be shrunk gets a short trace, and a full one if shrinking finds nothing."""
+
+import json
+from pathlib import Path
+
+import pytest
+from seed_search import first, seeds
+
+from splitbrain import run
+from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.storage.run_directory import read_record
+from splitbrain.reports.trace.storage import read_trace
+
+pytestmark = pytest.mark.slow
+LATEST = Path("runs/latest")
+
+
+@pytest.fixture(scope="module")
+def full(tmp_path_factory):
+    tests = seeds("primary_backup", bug="no-dedup")
+    failure = first(tests, lambda result: "linearizable" in result.found_by and result.events > 1_500)
+    return run(failure.test, tmp_path_factory.mktemp("full") / "run", trials=False)
+
+
+@pytest.fixture
+def arguments(full, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    return ["run", "primary_backup", "--bug=no-dedup", f"--seed={full.test.seed}", "--shrink", "-j1"]
+
+
+def test_a_shrunk_run_leaves_all_files_of_the_original(full, arguments):
+    assert command([*arguments, "--shrink-time=1h"]) == 1
+    assert all((LATEST / path.name).exists() for path in full.directory.iterdir())
+    short = read_trace(LATEST)
+    assert len(short.key_events) > 0
+    assert len(short.events) < len(read_trace(full.directory).events)
+    assert not read_trace(LATEST / "smallest").is_short
+
+
+def test_without_a_shrunk_run_the_trace_is_completed(full, arguments, capsys):
+    assert command([*arguments, "--shrink-time=1ms", "--json"]) == 1
+    for name in ("trace.json.gz", "results.json", "report.html"):
+        is_same = (LATEST / name).read_bytes() == (full.directory / name).read_bytes()
+        assert is_same, name
+    printed = json.loads(capsys.readouterr().out)["explanation"]
+    command(["explain", str(full.directory), "--no-shrink", "--json"])
+    assert printed["events"] == json.loads(capsys.readouterr().out)["explanation"]["events"]
+
+
+@pytest.mark.parametrize("options", [[], ["--until-failure"]])
+def test_ctrl_c_before_the_first_attempt_leaves_a_report_with_a_trace(arguments, options, monkeypatch, capsys):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(Investigation, "attempt", interrupt)
+    assert command([*arguments, *options, "--shrink-time=1h"]) == 1
+    assert read_trace(LATEST).is_short
+    assert read_record(LATEST).story.rows
+    assert (LATEST / "report.html").exists()
+    capsys.readouterr()
+    assert command(["explain", "--no-shrink"]) == 1
+    assert "def on_" in capsys.readouterr().out
