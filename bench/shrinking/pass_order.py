@@ -43,7 +43,7 @@ from .keep_interval import (
     requests_before_fault,
 )
 from .many_faults import fault_subsets, unchained_faults, with_one_fault_less
-from .passes import READABILITY_REDUCTIONS, SIZE_REDUCTIONS, Candidates, Reduction
+from .passes import READABILITY_REDUCTIONS, REMOVALS, SIZE_REDUCTIONS, Candidates, Reduction
 from .pinned_test import pinned_tests
 from .rejections import without_rejections
 from .resets import with_frequent_resets
@@ -106,7 +106,7 @@ def ordered_passes(seeds: int) -> list[Pass]:
         _rare_race,
         partial(_reseed_many_faults, seeds=4 * seeds),
         _round((*SIZE_REDUCTIONS, *READABILITY_REDUCTIONS), few),
-        _until_stable(_round((*SIZE_REDUCTIONS, *READABILITY_REDUCTIONS), seeds)),
+        _until_stable(partial(_last_round, seeds=seeds)),
         lambda attempts: attempts.set_budget(POLISH_BUDGET),
         _round(READABILITY_REDUCTIONS, few),
     ]
@@ -218,6 +218,12 @@ def _rare_race(attempts: ShrinkAttempts) -> None:
         is_found = any(attempts.try_in_order(tests, seeds) for tests, seeds in batches)
     if is_found:
         attempts.ensure_budget(RESTART_BUDGET)
+
+
+def _last_round(attempts: ShrinkAttempts, seeds: int) -> None:
+    """Reduce with all seeds. For a few requests without faults, only removals are worth that many attempts."""
+    is_simple = not attempts.smallest.test.schedule and not _is_large(attempts)
+    _round(REMOVALS if is_simple else (*SIZE_REDUCTIONS, *READABILITY_REDUCTIONS), seeds)(attempts)
 
 
 def _reroll(attempts: ShrinkAttempts) -> None:

@@ -219,14 +219,8 @@ MIN_GAP_NS: Final = 50 * MILLISECOND
 """Gaps up to this length are not worth shortening."""
 MAX_RENAMINGS: Final = 4
 """How many choices of other servers are tried for the requests that name removed ones."""
-SIZE_REDUCTIONS: Final[Sequence[Reduction]] = (
-    earlier_end,
-    fewer_servers,
-    fewer_faults,
-    fewer_requests,
-    fewer_clients,
-    shorter_waits,
-)
+REMOVALS: Final[Sequence[Reduction]] = (fewer_servers, fewer_faults, fewer_requests, fewer_clients)
+SIZE_REDUCTIONS: Final[Sequence[Reduction]] = (earlier_end, *REMOVALS, shorter_waits)
 """The reductions that make a test smaller."""
 READABILITY_REDUCTIONS: Final[Sequence[Reduction]] = (
     fewer_keys, shorter_faults, fewer_old_messages, simpler_faults, simpler_values, shorter_texts, rounder_times

@@ -309,9 +309,10 @@ def save_key_events(record: RunRecord, directory: Path) -> None:
     """Replace the key events in a saved run's results with those of the record."""
     path = directory / RESULTS
     with wrap_os_errors(path):
-        results = msgspec.json.decode(path.read_bytes())
-        results["record"]["story"] = record.story
-        output_file.write(path, [_json(results).encode()])
+        results = msgspec.json.decode(path.read_bytes(), type=dict[str, msgspec.Raw])
+        saved = msgspec.json.decode(results["record"], type=RunRecord)
+        updated = {**results, "record": msgspec.structs.replace(saved, story=record.story)}
+        output_file.write(path, [_json(updated).encode()])
 
 
 def read_results(directory: Path) -> Results | None:

@@ -1,6 +1,6 @@
 """Compares the CPU time from a failure to its final report, and the shrunk run, with another Splitbrain version.
 
-    python benchmarks/speed/failure_report.py OTHER_PYTHON [--system sharded] [--seed 6000] [BUG...]
+    python benchmarks/speed/failure_report.py OTHER_PYTHON [--system sharded] [--seed 7000] [BUG...]
 
 OTHER_PYTHON is the interpreter of an environment with version 0.9 or later. For each planted bug, both versions run
 `splitbrain run` on the next failing seed, in alternating time slices and without a time limit for shrinking.
@@ -67,7 +67,7 @@ def summary(reports: list[Report]) -> Report:
 
 @click.command(help=__doc__)
 @click.option("--system", default="sharded", help="A bundled system.")
-@click.option("--seed", default=6000, help="The first seed.")
+@click.option("--seed", default=7000, help="The first seed.")
 @click.argument("other", type=click.Path(exists=True, dir_okay=False, executable=True, path_type=Path))
 @click.argument("bugs", nargs=-1)
 def main(system: str, seed: int, other: Path, bugs: tuple[str, ...]) -> None:

@@ -12,7 +12,7 @@ from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.runner.replay_command import replay_command
 from splitbrain.bench.shrinking import client_impact, stored_run
 from splitbrain.bench.shrinking.client_impact import find_client_impact
-from splitbrain.bench.storage.run_directory import read_results
+from splitbrain.bench.storage.stored_run import read_run
 from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.compat.former_causes import former_causes
 from splitbrain.errors import UsageError
@@ -72,7 +72,7 @@ def test_an_extended_run_that_stays_large_gives_way_to_the_shrunk_invariant(unse
     extended = recorded.directory / "extended"
     assert small.record.carried_on.endswith(replay_command(extended))
     assert command(["replay", str(extended), "--runs-dir", str(tmp_path / "runs")]) == 1
-    assert read_results(extended).violation.kind == "answer"
+    assert failure_of(read_run(extended)).kind == "answer"
 
     # With more time, shrinking continues with the extended run.
     small, finished = stored_run.shrink_and_save(recorded, recorded.directory, Investigation(TimeBudget(2000)))

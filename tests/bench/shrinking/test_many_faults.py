@@ -3,18 +3,17 @@
 import pytest
 from stored_plans import stored
 
-from splitbrain import run
+from splitbrain import Request, run
 from splitbrain.bench.shrinking.failure_hints import hints_of
 from splitbrain.bench.shrinking.many_faults import unchained_faults, with_one_fault_less
-from splitbrain.bench.shrinking.pinned_test import pinned_tests
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.reports.model.failure import has_same_failure
 
 
 def hints_with(schedule):
-    result = run("sharded", seed=0, schedule=schedule, time="2s", operations=10)
-    return hints_of(run(next(pinned_tests(result))))
+    requests = [Request("get", "x", thread=0, at="1500ms")]
+    return hints_of(run("sharded", seed=0, schedule=schedule, requests=requests, time="2s"))
 
 
 @pytest.mark.parametrize("moment", ["before_send", "after_send", "deliver"])
