@@ -11,7 +11,7 @@ import msgspec
 
 from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.checked_run import CheckedRun
-from splitbrain.reports.model.failure import anomaly_of
+from splitbrain.reports.model.failure import anomaly_of, failure_of
 from splitbrain.reports.model.record import Size
 from splitbrain.reports.trace.from_history import summary_of_history
 from splitbrain.reports.trace.storage import TRACE, read_trace, trace_bytes
@@ -171,8 +171,7 @@ def shrink_and_save(
     """
     shrinker = StoredRunShrinker(result, directory, investigation)
     time_budget = investigation.time_budget
-    is_too_long = result.events > time_budget.seconds * EVENTS_PER_SECOND
-    shrunk = ShrinkResult(None, 0) if is_too_long else shrinker.search(processes)
+    shrunk = ShrinkResult(None, 0) if _is_too_long(result, time_budget.seconds) else shrinker.search(processes)
     small = None
     if shrunk.result is not None and (shrunk.finished or size_of(shrunk.result) != size_of(result)):
         investigation.progress(Progress("rerunning the shrunk run to record its logs and trace", 0, 0, INTERRUPT_HINT))
@@ -192,6 +191,13 @@ def shrink_and_save(
 
 def size_of(result: RunResult) -> Size:
     return result.record.size(len(result.history))
+
+
+def _is_too_long(result: RunResult, seconds: float) -> bool:
+    """Liveness failures are exempt. Their events are often retries, which an attempt with few requests avoids."""
+    failure = failure_of(result)
+    is_liveness = failure is not None and failure.kind == "liveness"
+    return not is_liveness and result.events > seconds * EVENTS_PER_SECOND
 
 
 def _is_large(result: RunResult) -> bool:

@@ -47,14 +47,8 @@ class SavedRun:
 
 def list_saved_runs(runs: Path) -> Iterator[SavedRun]:
     """Iterate over the runs in all subfolders of `runs`. A run without results is `interrupted`."""
-    return filter(
-        None,
-        (
-            load_saved_run(path.parent)
-            for path in runs.glob(f"*/*/{TEST}")
-            if path.parent.name not in (SHRUNK_DIR, EXTENDED_DIR)
-        ),
-    )
+    directories = (path.parent for path in runs.glob(f"*/*/{TEST}"))
+    return filter(None, (load_saved_run(path) for path in directories if path.name not in (SHRUNK_DIR, EXTENDED_DIR)))
 
 
 def load_saved_run(directory: Path) -> SavedRun | None:
