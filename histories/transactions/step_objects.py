@@ -46,15 +46,13 @@ def with_steps(data: bytes) -> bytes | None:
         records = [*_lines(data)]
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return None
+    if len(records) == 1 and not fields_suggesting("client", records[0]):
+        return None  # Its lists hold the operations of the whole history.
 
     step_fields = {name for record in records for name, value in record.items() if _holds_steps(record, name, value)}
     are_read_write_sets = all(stem(name) in SETS for name in step_fields)
-    if (
-        not step_fields
-        or (len(step_fields) > 1 and not are_read_write_sets)
-        or (len(records) == 1 and not fields_suggesting("client", records[0]))
-    ):
-        return None  # There are no steps, or the lists hold the operations of a client or of the whole history.
+    if not step_fields or (len(step_fields) > 1 and not are_read_write_sets):
+        return None  # There are no steps, or the lists hold the operations of a client.
     if are_read_write_sets:  # Include the set fields that are always empty.
         step_fields = {name for record in records for name in record if stem(name) in SETS}
 
