@@ -93,7 +93,7 @@ def _before_footer(path: str, data: bytes) -> Frame | None:
 def _inside_wrapper(data: bytes) -> Frame | None:
     try:
         largest = Raw(data)
-        while memoryview(largest)[:1] != b"[":
+        while bytes(memoryview(largest)[:1]) != b"[":
             largest = max(msgspec.json.decode(largest, type=dict[str, Raw]).values(), key=len)
     except UNDECODABLE:
         return None

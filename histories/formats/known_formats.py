@@ -36,7 +36,7 @@ from .error_texts import hints_at_missing, is_silent_on_key
 from .parsers.lines import Record, connect_error_warnings
 from .rows import plain
 from .rows.numbering import recoded
-from .vocabulary import NEMESIS, READ_OPS, UNITS, is_blank, operation
+from .vocabulary import NEMESIS, READ_OPS, UNITS, operation
 
 if TYPE_CHECKING:
     from .rows.table import Table
@@ -306,8 +306,6 @@ def _normalized(columns: Columns, after_unknown: Sequence[int]) -> Columns:
         or (after_unknown[0] and any(map(is_lock_operation, columns.functions)))
     ):
         raise HistoryError("the native reader does not support unnamed operations or lock holders")
-    if any(_is_no_error(columns.values[number]) for number in distinct(columns.error) - {0}):
-        columns = recoded(columns, "error", lambda error: None if _is_no_error(error) else error)
     if plain.has_texts(columns) and all(type(columns.values[key]) in (int, str) for key in distinct(columns.key) - {0}):
         return columns
     from .parsers.forms import key_of, text_of
@@ -315,7 +313,3 @@ def _normalized(columns: Columns, after_unknown: Sequence[int]) -> Columns:
     for name in ("node", "error"):
         columns = recoded(columns, name, lambda value: value if value is None else text_of(value))
     return recoded(columns, "key", key_of)
-
-
-def _is_no_error(error: object) -> bool:
-    return not error or error in ("OK", "ok") or is_blank(error)

@@ -44,7 +44,7 @@ def read(path: str, data: bytes, allow_fixed_mapping: bool = True, options: Opti
     if not allow_fixed_mapping or not all(map(_is_op, client_maps)) or (for_own_model and unused):
         return table_of(_to_record)
     if has_extra_fields("jepsen", unused):
-        from .extra_fields import are_ignored  # Inference is slow to load.
+        from ..extra_fields import are_ignored  # Inference is slow to load.
 
         table = table_of(_to_record)
         if not are_ignored(unused, table, options):

@@ -13,13 +13,13 @@ from ...history import History
 from ...time_limit import check_deadline
 from ..detect import is_edn, maps_fields
 from ..etcd import is_request
+from ..extra_fields import are_ignored
 from ..inference.builder import MappingBuilder
 from ..inference.fields import infer_fields
 from ..inference.layout import infer_layout
 from ..inference.outcomes import infer_outcomes
 from ..inference.responses import infer_responses
 from ..inference.spellings import infer_spellings
-from ..jepsen.extra_fields import are_ignored
 from ..jepsen.history import unused_fields
 from ..known_formats import read_natively
 from ..mapping.apply import apply

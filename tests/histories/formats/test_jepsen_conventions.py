@@ -270,7 +270,10 @@ def recorded_in_json(random: Random) -> str:
             op = {"process": process, "type": random.choice(("ok", "ok", "ok", "info", "fail")), "f": f, "value": value}
             op |= random.choice(({}, {}, {"error": "timeout"}, {"error": ["a", 1]}, {"error": None}))
         else:
-            f, asked = open_[process] = random.choice(FUNCTIONS), random.choice(some)
+            f = random.choice(FUNCTIONS)
+            # A read with an input needs inference, so most have none.
+            asked = None if f in ("read", "get", "dequeue") and random.random() < 0.9 else random.choice(some)
+            open_[process] = f, asked
             op = {"process": process, "type": "invoke", "f": f, "value": asked}
         ops.append(op | extra | {"time": first + 1000 * place - random.choice((0, 0, 0, 0, 0, 0, 1)), "index": place})
     for name in random.choice(((), ("index",), ("time",), ("index", "time"))):
@@ -297,7 +300,7 @@ def same_natively(texts: list[bytes], format: str) -> int:
 @pytest.mark.slow
 def test_native_code_reads_the_same_json() -> None:
     random = Random(2)
-    texts = [recorded_in_json(random).encode() for _ in range(300)]
+    texts = [recorded_in_json(random).encode() for _ in range(700)]
     texts += [damaged(random, [JSON.encode(), texts[0], texts[1]]) for _ in range(200)]
     assert same_natively(texts, "elle") > 60
 
@@ -306,7 +309,7 @@ def test_native_code_reads_the_same_json() -> None:
 @pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
 def test_native_code_reads_the_same_edn() -> None:
     random = Random(1)
-    texts = [recorded(random).encode() for _ in range(200)]
+    texts = [recorded(random).encode() for _ in range(260)]
     texts += [damaged(random, [EDN.encode(), texts[0], texts[1]]) for _ in range(200)]
     assert same_natively(texts, "jepsen") > 60
 

@@ -10,12 +10,14 @@ from random import Random
 import pytest
 from checker_suite.notations import Record, edn_lines, json_lines
 from late_surprises import surprise, use_small_samples
+from msgspec.structs import replace
 from unusual_lines import CASES, events, registers, transactions
 
 import splitbrain
-from splitbrain import HistoryError
+from splitbrain import HistoryError, Operation
 from splitbrain.histories import general_reader
 from splitbrain.histories.formats.rows import plain
+from splitbrain.histories.formats.vocabulary import is_blank
 from splitbrain.histories.store import load_bytes
 from splitbrain.histories.transactions import reader as transaction_reader
 
@@ -62,7 +64,13 @@ def loaded(data: bytes) -> list[object]:
     except HistoryError as error:
         return [str(error)]
     about = history.warnings, history.reading.questions, history.initial, history.nemesis, history.columns.lines
-    return [*about, *map(repr, history)]
+    return [*about, *map(described, history)]
+
+
+def described(operation: Operation) -> str:
+    """An error that says nothing is kept by the fixed native readers, and dropped by the others."""
+    is_empty = is_blank(operation.error) or operation.error in ("ok", "OK", "[]", "0", "false")
+    return repr(replace(operation, error=None) if is_empty else operation)
 
 
 def assert_readers_agree(data: bytes) -> None:

@@ -9,14 +9,14 @@ from itertools import compress
 
 from splitbrain.errors import HistoryError
 
-from ...field_mapping import FieldMapping, Options
-from ..field_names import IGNORABLE_FIELDS, candidate_meanings, stem
-from ..inference.builder import MappingBuilder
-from ..inference.fields import infer_fields
-from ..inference.layout import infer_layout
-from ..known_formats import JEPSEN_CLIENT_FIELDS
-from ..rows.table import Table
-from ..vocabulary import READ_OPS, operation
+from ..field_mapping import FieldMapping, Options
+from .field_names import IGNORABLE_FIELDS, candidate_meanings, stem
+from .inference.builder import MappingBuilder
+from .inference.fields import infer_fields
+from .inference.layout import infer_layout
+from .known_formats import JEPSEN_CLIENT_FIELDS
+from .rows.table import Table
+from .vocabulary import READ_OPS, operation
 
 
 def are_ignored(fields: Sequence[str], table: Table, options: Options) -> bool:
