@@ -11,7 +11,13 @@ from .go_project import GoProject, Lab
 from .kit import Installation, Kit
 
 LAB_PACKAGES: Final = ("kvraft", "shardkv", "kvraft1", "shardkv1")
-HOST: Final = ("labrpc/caller.go", "labrpc/connection.go", "labrpc/disk.go", "labrpc/server.go")
+HOST: Final = (
+    "labrpc/caller.go",
+    "labrpc/connection.go",
+    "labrpc/disk.go",
+    "labrpc/rate_limiter.go",
+    "labrpc/server.go",
+)
 END: Final = {"labrpc/splitbrain.go": "labrpc/end.go"}
 ANNOTATIONS: Final = {
     "tester1/splitbrain_annotations.go": "labrpc/versioned/annotations.go",

@@ -6,8 +6,13 @@ import (
 	"time"
 )
 
-// Many servers adopt only one configuration per tick. After a fault, they must be able to catch up.
-const changeInterval = time.Second
+// The labs promise progress only once the configuration is stable, so a rest follows each series of changes.
+// Otherwise, correct servers might never catch up after a fault.
+const (
+	changeInterval   = time.Second
+	changesPerSeries = 10
+	restLength       = 20 * time.Second
+)
 
 // Admin reconfigures a sharded store. A group's ID is its index in Groups.
 type Admin struct {
@@ -82,7 +87,10 @@ func repeatChange(change func()) {
 	must(err)
 	defer listener.Close()
 	for {
-		time.Sleep(changeInterval)
-		change()
+		for i := 0; i < changesPerSeries; i++ {
+			time.Sleep(changeInterval)
+			change()
+		}
+		time.Sleep(restLength)
 	}
 }

@@ -34,6 +34,7 @@ def lab(
         client=clerk,
         groups=groups,
         port=7000,
+        failover="2s",
         fields={"host": lambda site: host(name), "role": role, "endpoints": endpoints},
         options={"maxraftstate": maxraftstate} if maxraftstate else {},
         defaults={"clients": 3, "rate": 15, "time": 10 * SECOND},

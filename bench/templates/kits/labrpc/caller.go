@@ -17,14 +17,14 @@ const (
 	failurePause = 50 * time.Millisecond // labrpc also takes time to report an unreachable server.
 	maxIdle      = 8
 
-	callInterval = 20 * time.Millisecond
-	maxBurst     = 20
+	raftInterval  = 5 * time.Millisecond  // Between calls to one Raft peer.
+	clerkInterval = 20 * time.Millisecond // Between all other calls of this process.
 )
 
 var (
-	ends      sync.Map // By endpoint.
-	callCount uint64
-	limiter   rateLimiter
+	ends         sync.Map // By endpoint.
+	callCount    uint64
+	clerkLimiter rateLimiter
 )
 
 // End returns an end that calls a server over TCP. As in labrpc, a failed call may or may not be executed, and no call
@@ -32,7 +32,7 @@ var (
 func End(endpoint string) *labrpc.ClientEnd {
 	end, exists := ends.Load(endpoint)
 	if !exists {
-		server := &remote{endpoint, make(chan *connection, maxIdle)}
+		server := &remote{endpoint: endpoint, idle: make(chan *connection, maxIdle)}
 		end, _ = ends.LoadOrStore(endpoint, labrpc.SplitbrainEnd(server.call))
 	}
 	return end.(*labrpc.ClientEnd)
@@ -51,13 +51,16 @@ func Ends(group int) (result []*labrpc.ClientEnd) {
 }
 
 type remote struct {
-	endpoint string
-	idle     chan *connection
+	endpoint    string
+	idle        chan *connection
+	raftLimiter rateLimiter
 }
 
 func (r *remote) call(method string, args []byte) (reply []byte, ok bool) {
-	if !strings.HasPrefix(method, "Raft.") {
-		time.Sleep(limiter.delay())
+	if strings.HasPrefix(method, "Raft.") {
+		time.Sleep(r.raftLimiter.delay(raftInterval))
+	} else {
+		time.Sleep(clerkLimiter.delay(clerkInterval))
 	}
 	disk.save()
 	start := time.Now()
@@ -112,24 +115,4 @@ func (r *remote) closeIdle() {
 	for link := r.takeIdle(); link != nil; link = r.takeIdle() {
 		link.Close()
 	}
-}
-
-// rateLimiter slows down a clerk that retries without a pause, which is expensive to simulate. It is a token bucket
-// without a queue: no call waits longer than callInterval, so a clerk's own timeout cannot starve it.
-type rateLimiter struct {
-	mu        sync.Mutex
-	nextToken time.Time
-}
-
-func (l *rateLimiter) delay() time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	wait := time.Until(l.nextToken)
-	if wait > callInterval {
-		wait = callInterval
-	} else if wait < -maxBurst*callInterval {
-		wait = -maxBurst * callInterval
-	}
-	l.nextToken = time.Now().Add(wait + callInterval)
-	return wait
 }

@@ -1,6 +1,6 @@
 """The sharded lab: `splitbrain run splitbrain_sharded.py`.
 
-The admin lets a replica group leave or join every second. For a third group, add "g3".
+The admin lets the replica groups leave and join in turn. For a third group, add "g3".
 """
 
 from splitbrain import Group, Tolerance

@@ -1,6 +1,6 @@
 """The sharded lab: `splitbrain run splitbrain_sharded.py`.
 
-The admin moves a shard every second. For a third replica group, add "g3".
+The admin moves one shard at a time. For a third replica group, add "g3".
 """
 
 from splitbrain import Group, Tolerance
