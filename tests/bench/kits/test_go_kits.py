@@ -1,6 +1,7 @@
 """The labrpc and unixrpc kits, on stand-ins for each layout."""
 
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -174,4 +175,6 @@ class TestRuns:
         solution = Solution(tmp_path, layout)
         solution.build(lab)
         done = solution.splitbrain(f"run splitbrain_{lab}.py --seed 1 --seeds 3 --until-failure -j 1")
-        assert done.returncode == 0, done.stdout
+        # The stand-in has no failover, so a run that isolates its first server can be inconclusive.
+        assert done.returncode in (0, 2), done.stdout
+        assert re.search(r"(?m)^[1-3] passed", done.stdout), done.stdout
