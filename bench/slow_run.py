@@ -32,7 +32,7 @@ FAST_SPEED: Final = 2.0
 BUSY_RATE: Final = 300
 """This many messages on a link, or wake-ups of a node, per simulated second are more than heartbeats explain."""
 MESSAGES_PER_OPERATION: Final = 10
-WAKEUPS_PER_EVENT: Final = 10
+WAKEUPS_PER_EVENT: Final = 5
 """Up to these ratios, the workload explains a link's messages, and operations and messages explain wake-ups."""
 
 _LISTENER: Final[ContextVar[Callable[[str], None] | None]] = ContextVar("slow run listener", default=None)
@@ -70,7 +70,7 @@ def slow_run_note(earlier: Sample, latest: Sample) -> str:
     seconds = (latest.now - earlier.now) / SECOND
     if seconds >= FAST_SPEED * (latest.cpu_seconds - earlier.cpu_seconds):
         return ""
-    return f"{cost} for {latest.now / SECOND:.1f} s of simulated time. {_reason(earlier, latest, seconds)}"
+    return f"{cost} for {latest.now / SECOND:.1f} s of simulated time; {_reason(earlier, latest, seconds)}"
 
 
 class SlowRunWatcher:
@@ -132,7 +132,7 @@ class SlowRunWatcher:
 def _reason(earlier: Sample, latest: Sample, seconds: float) -> str:
     """Name the largest avoidable cost between two samples, which are `seconds` of simulated time apart."""
     if seconds <= 0:
-        return "Simulated time is not advancing: look for a long computation, or a loop that never waits."
+        return "that time is not advancing: look for a long computation, or a loop that never waits"
     operations = latest.operations - earlier.operations
     messages = latest.activity.messages - earlier.activity.messages
     wakeups = latest.activity.wakeups - earlier.activity.wakeups
@@ -143,13 +143,14 @@ def _reason(earlier: Sample, latest: Sample, seconds: float) -> str:
             exchanged = sum(messages[link] for link in {(sender, receiver), (receiver, sender)})
             return (
                 f"{' and '.join(sorted((sender, receiver)))} exchange {exchanged / seconds:,.0f} messages per "
-                "simulated second: if one of them retries or polls, add a pause."
+                "simulated second: if one of them retries or polls, add a pause"
             )
     for node, count in wakeups.most_common(1):
-        received = sum(each for (_, receiver), each in messages.items() if receiver == node)
-        if count > max(busy, WAKEUPS_PER_EVENT * (operations + received)):
-            return f"{node} wakes up {count / seconds:,.0f} times per simulated second: if it polls, sleep longer."
+        if count > max(busy, WAKEUPS_PER_EVENT * (operations + messages.total())):
+            return f"{node} wakes up {count / seconds:,.0f} times per simulated second: if it polls, sleep longer"
+    if not operations:
+        return "the clients are waiting, while the servers keep running: to wait less, lower --timeout or --time"
     return (
-        f"The last {latest.cpu_seconds - earlier.cpu_seconds:.0f} s went into {pluralize(operations, 'operation')} and "
-        f"{pluralize(messages.total(), 'message')}: lower --time, --rate, --clients or --servers."
+        f"the last {latest.cpu_seconds - earlier.cpu_seconds:.0f} s went into {pluralize(operations, 'operation')} and "
+        f"{pluralize(messages.total(), 'message')}: lower --time, --rate, --clients or --servers"
     )

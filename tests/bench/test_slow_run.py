@@ -45,8 +45,8 @@ def note_after(seconds: float = 2, operations: int = 20, messages: int = 40, wak
 
 def test_a_retry_storm_names_its_link() -> None:
     assert note_after(messages=4000, wakeups=9000) == (
-        "20 s of CPU time for 3.0 s of simulated time. c1 and n2 exchange 4,000 messages per simulated second: "
-        "if one of them retries or polls, add a pause."
+        "20 s of CPU time for 3.0 s of simulated time; c1 and n2 exchange 4,000 messages per simulated second: "
+        "if one of them retries or polls, add a pause"
     )
 
 
@@ -59,8 +59,12 @@ def test_a_heavy_workload_is_not_blamed_on_a_node() -> None:
     assert "4,000 operations and 8,000 messages: lower --time" in note
 
 
+def test_wakeups_that_the_traffic_explains_are_no_polling_loop() -> None:
+    assert "lower --time, --rate" in note_after(messages=500, wakeups=3000)
+
+
 def test_a_few_messages_in_a_short_time_are_no_storm() -> None:
-    assert "lower --time" in note_after(seconds=0.001, operations=0)
+    assert "the clients are waiting" in note_after(seconds=0.001, operations=0)
 
 
 def test_a_stopped_clock_and_a_slow_startup_are_named() -> None:

@@ -33,8 +33,7 @@ final class Envelope implements Serializable {
   String toLine() {
     StringBuilder line = new StringBuilder();
     for (StackTraceElement frame : new Throwable().getStackTrace()) {
-      String name = frame.getClassName();
-      if (name.startsWith("dslabs.") && !name.startsWith("dslabs.framework.")) {
+      if (Labs.isInSolution(frame)) {
         line.append(frame.getFileName()).append(':').append(frame.getLineNumber());
         break;
       }

@@ -6,6 +6,7 @@ import dslabs.kvstore.KVStore;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.util.Arrays;
 
 /**
  * Runs one node of a lab as a process, for Splitbrain.
@@ -32,6 +33,12 @@ public final class Host {
 
   /** Ends the process. An exception in a handler also fails the course's tests. */
   static void crash(Throwable error) {
+    // Reports quote the end of the stack trace, which would be only the host and the framework.
+    StackTraceElement[] frames = error.getStackTrace();
+    frames = Arrays.stream(frames).filter(Labs::isInSolution).toArray(StackTraceElement[]::new);
+    if (frames.length > 0) {
+      error.setStackTrace(frames);
+    }
     System.err.print("Exception in thread \"" + Thread.currentThread().getName() + "\" ");
     error.printStackTrace();
     Runtime.getRuntime().halt(1);

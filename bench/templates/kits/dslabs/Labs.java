@@ -41,6 +41,11 @@ final class Labs {
         name + " has no constructor for " + Arrays.deepToString(arguments) + ": adapt Labs.java");
   }
 
+  static boolean isInSolution(StackTraceElement frame) {
+    String name = frame.getClassName();
+    return name.startsWith("dslabs.") && !name.startsWith("dslabs.framework.");
+  }
+
   private static Object primaryBackup(Name self, Cluster cluster) throws Exception {
     Address viewServer = Name.of("viewserver");
     if (self.equals(viewServer)) {
