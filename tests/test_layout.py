@@ -51,6 +51,7 @@ ORDERS = {
     "bench.runtimes": (
         *(
             "actions",
+            "activity",
             "traceback_lines",
             "file_limit",
             "file_usage",
