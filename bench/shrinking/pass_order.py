@@ -158,8 +158,8 @@ def _find_churn_excerpt(attempts: ShrinkAttempts, seeds: int) -> None:
 
 
 def _halve_faults(attempts: ShrinkAttempts, seeds: int) -> None:
-    """If attempts are cheap, make the faults independent, and halve a long schedule with the help of other seeds."""
-    if not seeds or not _has_more_faults(attempts, FEW_FAULTS):
+    """If attempts are cheap, unchain the faults of a long schedule, and halve it with the help of other seeds."""
+    if not seeds or not _has_more_faults(attempts, guided_passes.MAX_INDIVIDUAL_ITEMS):
         return
     _cuts(unchained_faults)(attempts)
     with attempts.separate_budget(HALVING_BUDGET):
