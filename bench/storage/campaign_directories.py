@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from .file_names import CAMPAIGN, ROWS
+from .file_names import CAMPAIGN, FAILURE_DB, ROWS
 from .saved_runs import decoded
 
 _NUMBER: Final = r"-([2-9]|[1-9]\d+)"  # The first campaign run has no suffix.
@@ -51,7 +51,9 @@ def directories_by_number(runs: Path, name: str) -> dict[int, Path]:
     """Map run numbers to the directories of this campaign. `etcd-3` may instead be the name of another campaign."""
     pattern = re.compile(rf"{re.escape(name)}(?:{_NUMBER})?")
     candidates = ((pattern.fullmatch(path.parent.name), path.parent) for path in runs.glob(f"*/{CAMPAIGN}"))
-    return {int(match[1] or 1): path for match, path in candidates if match and read_labels(path).name in ("", name)}
+    found = {int(match[1] or 1): path for match, path in candidates if match and read_labels(path).name in ("", name)}
+    backups = _backups(set(found.values()))
+    return {number: path for number, path in found.items() if path not in backups}
 
 
 def newer_campaigns(directory: Path) -> list[Path]:
@@ -69,13 +71,48 @@ def newer_campaigns(directory: Path) -> list[Path]:
 def start_time(directory: Path) -> float:
     """Return when a campaign run started, in Unix time; 0 if none of its runs has finished."""
     try:
-        with open(directory / ROWS, "rb") as rows:
-            recorded = msgspec.json.decode(rows.readline(), type=_Row).started
         # Either time can be too late: a worker's clock may be ahead, and copying a file updates its time.
-        return min(recorded, (directory / CAMPAIGN).stat().st_mtime)
+        return min(_recorded_start(directory), (directory / CAMPAIGN).stat().st_mtime)
+    except OSError:
+        return 0.0
+
+
+def _backups(directories: set[Path]) -> set[Path]:
+    """Return the copies whose suffix only looks like a run number, as in `nightly-2025`.
+
+    A renamed directory that started after all the others is no backup. It may have been downloaded from CI.
+    """
+    renamed = {path for path in directories if _original_name(path) != path.name}
+    if not renamed or renamed == directories:
+        return set()
+    last_start = max(map(_recorded_start, directories - renamed))
+    return {path for path in renamed if _recorded_start(path) <= last_start}
+
+
+def _original_name(directory: Path) -> str:
+    """Return the name that the directory had when its campaign ended, or else its current name."""
+    database = decoded(directory / FAILURE_DB, _FailureDatabase)
+    return database.campaign_runs[-1].directory if database and database.campaign_runs else directory.name
+
+
+def _recorded_start(directory: Path) -> float:
+    try:
+        with open(directory / ROWS, "rb") as rows:
+            return msgspec.json.decode(rows.readline(), type=_Row).started
     except (OSError, UnicodeError, msgspec.DecodeError):
         return 0.0
 
 
+# The fields of `results.jsonl` and `causes.json` that are needed here.
+
+
 class _Row(msgspec.Struct):
     started: float = 0.0
+
+
+class _CampaignRun(msgspec.Struct):
+    directory: str
+
+
+class _FailureDatabase(msgspec.Struct):
+    campaign_runs: tuple[_CampaignRun, ...] = msgspec.field(default=(), name="nights")

@@ -62,7 +62,7 @@ def resolve_run(argument: str | None, runs: Path) -> Choice:
 
 
 def resolve_campaign(argument: str | None, runs: Path) -> Path:
-    """Like `resolve_result`, but ignore single runs. A path is returned even if it is not a campaign."""
+    """Like `resolve_result`, but ignore single runs. Any other existing path is returned, even if damaged."""
     if argument is None or argument == LATEST:
         if campaign := _newest_campaign(runs):
             return campaign
@@ -71,6 +71,8 @@ def resolve_campaign(argument: str | None, runs: Path) -> Path:
         return choice.directory
     if not os.path.exists(argument):
         raise RunDirectoryError(f"{argument}: no such campaign: pass its directory, or the name of one in {runs}")
+    if os.path.isfile(Path(argument) / TEST):
+        raise RunDirectoryError(f"{argument} is a single run: pass the name or directory of a campaign")
     return Path(argument)
 
 

@@ -33,6 +33,7 @@ def stored_campaign(directory, name, started=1):
     path.mkdir(parents=True)
     (path / "campaign.json").write_text(json.dumps({"name": name}))
     (path / "results.jsonl").write_text(json.dumps({"started": started}) + "\n")
+    (path / "causes.json").write_text(json.dumps({"nights": [{"directory": directory}]}))
     return path
 
 
@@ -75,6 +76,30 @@ def test_a_renamed_copy_is_compared_by_its_recorded_start():
     newest = stored_campaign("nightly-2", "nightly", started=2)
     assert result("backup") == backup
     assert str(newest) in outdated_warning(backup)
+
+
+@pytest.mark.slow
+def test_a_backup_with_a_year_in_its_name_is_not_the_newest_campaign():
+    assert cli(f"campaign {PASSING} --seeds 1 --keep 0 --name nightly") == 0
+    backup = shutil.copytree(RUNS / "nightly", RUNS / "nightly-2025")
+    assert result("nightly") == RUNS / "nightly"
+    assert cli(f"campaign {FAILING} --seeds 1 --keep 0 --name nightly") == 1
+    assert result() == result("nightly") == RUNS / "nightly-2"
+    assert not campaign_results("nightly").passed.any()
+    assert result("nightly-2025") == backup
+    assert outdated_warning(backup).endswith("nightly-2")
+
+
+def test_a_newer_campaign_from_elsewhere_keeps_the_number_that_it_was_given():
+    downloaded = stored_campaign("nightly", "nightly", started=2).rename(RUNS / "nightly-7")
+    assert result("nightly") == downloaded
+    stored_campaign("nightly", "nightly", started=1)
+    assert result("nightly") == downloaded
+
+
+def test_campaign_results_refuses_a_single_run():
+    with pytest.raises(RunDirectoryError, match="is a single run"):
+        campaign_results(stored_run(stored_campaign("nightly", "nightly") / "abc123"))
 
 
 @pytest.mark.parametrize("symlinks", [True, False])
