@@ -100,12 +100,13 @@ def _read_fast(name: str, data: bytes, format: str, options: Options) -> History
     if format in ("jepsen-log", "etcd"):
         return None
     frame = frame_of(name, data)
-    history = plain_history(frame.records, format, options) or _read_by_sample(name, frame.records, format, options)
+    history = plain_history(frame.records, format, options) or read_by_sample(name, frame.records, format, options)
     return frame.applied_to(history) if history else None
 
 
-def _read_by_sample(name: str, data: bytes, format: str, options: Options) -> History | None:
-    if len(data) < MIN_SAMPLED_BYTES:
+def read_by_sample(name: str, data: bytes, format: str, options: Options) -> History | None:
+    """Read a large file natively, with a mapping inferred from a sample. Return None if that is not possible."""
+    if not NATIVE or len(data) < MIN_SAMPLED_BYTES:
         return None
     from .formats.sampled.reader import try_read
 

@@ -9,6 +9,7 @@ from splitbrain.errors import HistoryError
 
 from . import files
 from .field_mapping import Options
+from .general_reader import read_by_sample
 from .history import History
 
 MAX_REREAD_BYTES: Final = 20_000_000
@@ -28,11 +29,20 @@ class LineNumbers:
 
     def of(self, index: int, *, completion: bool) -> int | None:
         """Return the line of an operation's invocation, or of its `completion`, or None if unknown."""
+        column = self._column(completion=completion)
+        return (column[index] or None) if column else None
+
+    def of_response(self, index: int) -> int | None:
+        """Return the line of an operation's response, unless it is shared, as by all records nested in one object."""
+        line = self.of(index, completion=True)
+        return line if line and self._column(completion=True).count(line) == 1 else None
+
+    def _column(self, *, completion: bool) -> Sequence[int]:
+        if not self.history.source.has_original_lines:
+            return ()
         invocation_lines, completion_lines = self.history.columns.lines or self._reread
         column = completion_lines if completion else invocation_lines
-        if len(column) != len(self.history):
-            return None
-        return column[index] or None
+        return column if len(column) == len(self.history) else ()
 
     @cached_property
     def _reread(self) -> tuple[Sequence[int], Sequence[int]]:
@@ -51,6 +61,9 @@ class LineNumbers:
             format = self._format or detect(self._path, data)
             if format == "splitbrain":
                 return jsonl.operation_lines(self._path, data)
+            sampled = read_by_sample(self._path, data, format, self._options)
+            if sampled and sampled.columns.lines:
+                return sampled.columns.lines
             records = records_in(self._path, data, format, self._options, native=False)
             return apply(infer(records, self._options), records).columns.lines or _NO_LINES
         except HistoryError:

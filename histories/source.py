@@ -35,6 +35,8 @@ class Source(Struct, Generic[H], frozen=True):
     """Describes missing data that could hide a violation. If set, the history cannot be reported as valid."""
     process_splits: ProcessSplits = ProcessSplits()
     """The operations that the reader moved to new processes."""
+    has_original_lines: bool = True
+    """False if the records were generated from another text, so that their line numbers are not those of the file."""
 
 
 def is_part(part: Sequence[Operation], whole: Sequence[Operation]) -> bool:

@@ -76,6 +76,8 @@ def _load_excerpt(name: str, data: bytes, format: str | None, options: Options) 
 
     excerpt = extract_excerpt(name, data)  # Converts a fragment, as pasted into a bug report, to records.
     history = load_bytes(name, excerpt.records, format, options)
+    if not excerpt.has_original_lines:
+        history = history.with_source(has_original_lines=False)
     if excerpt.warning:
         history = history.with_warnings((excerpt.warning, *history.warnings))
     return history.with_source(unjudged=excerpt.inconclusive_reason) if excerpt.inconclusive_reason else history

@@ -11,7 +11,7 @@ from splitbrain.histories.line_numbers import LineNumbers
 
 from .check_result import CheckResult
 
-MAX_REREAD_OPERATIONS: Final = 2_000
+MAX_REREAD_OPERATIONS: Final = 50_000
 """Some readers record no lines. A longer file is then read again only if its violation has no short proof."""
 
 
@@ -23,7 +23,7 @@ def with_culprit_lines(result: CheckResult, lines: LineNumbers) -> CheckResult:
     def located(evidence: Evidence) -> Evidence:
         is_cheap = len(loaded) <= MAX_REREAD_OPERATIONS or loaded.columns.lines is not None
         if (is_cheap or evidence.stuck) and _has_culprit(loaded, evidence):
-            return replace(evidence, line=lines.of(evidence.culprit, completion=True))
+            return replace(evidence, line=lines.of_response(evidence.culprit))
         return evidence
 
     def with_lines(verdict: Verdict) -> Verdict:

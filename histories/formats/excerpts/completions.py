@@ -59,7 +59,7 @@ def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> His
     """Build a history from completions. `read` parses events in JSON Lines. Raises `HistoryError`."""
     if (order := ordering_field(events)) is not None:
         history = read(as_lines(with_invocations(events, order)))
-        return history.with_warnings((_NO_CALLS_WARNING, *history.warnings))
+        return history.with_warnings((_NO_CALLS_WARNING, *history.warnings)).with_source(has_original_lines=False)
     invocations = [*invocations_of(events)]
     # With equal times, only each process's own order remains, which `coarse` tells the checkers. In `event_order`, `n`
     # is the invocation of operation n, and `~n` is its completion.
@@ -69,7 +69,7 @@ def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> His
     labels = Labels("none", clients=history.labels.clients)
     warnings = (_NO_ORDER_WARNING, *history.warnings)
     unordered = History.from_columns(history.columns, history.nemesis, warnings, coarse=coarse, initial=history.initial)
-    return unordered.with_labels(labels).with_source(reading=history.reading)
+    return unordered.with_labels(labels).with_source(reading=history.reading, has_original_lines=False)
 
 
 def ordering_field(events: Sequence[Event]) -> str | None:

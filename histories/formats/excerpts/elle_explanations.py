@@ -55,7 +55,7 @@ def records(path: str, text: str) -> Excerpt:
         all_events = [*invocations_of(synthetic), *with_invocations(events, order, calls), *synthetic]
     else:
         all_events = synthetic + events
-    return Excerpt(as_lines(all_events), _WARNING.format(len(events)), _INCONCLUSIVE_REASON)
+    return Excerpt(as_lines(all_events), _WARNING.format(len(events)), _INCONCLUSIVE_REASON, has_original_lines=False)
 
 
 def _transaction(path: str, line: int, text: str) -> Event:

@@ -16,6 +16,7 @@ class Excerpt(Struct, frozen=True):
     records: bytes
     warning: str = ""
     inconclusive_reason: str = ""
+    has_original_lines: bool = True
 
 
 def require_no_ellipsis(path: str, text: str, line: int = 1) -> None:

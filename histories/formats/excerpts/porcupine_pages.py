@@ -55,7 +55,7 @@ def records(path: str, text: str) -> Excerpt:
         record = {"client": entry.client_id, "op": f, "key": key, **fields}
         lines.append(msgspec.json.encode(record | {"call": entry.start, "return": entry.end}))
     warning = "the operations were taken from the descriptions on Porcupine's page, without its model"
-    return Excerpt(b"\n".join(lines), warning)
+    return Excerpt(b"\n".join(lines), warning, has_original_lines=False)
 
 
 def _partitions(path: str, text: str) -> list[_Partition]:
