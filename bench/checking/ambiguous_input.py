@@ -82,11 +82,15 @@ class _Interpretation(Struct, frozen=True):
         return self.grade not in ("", "vacuous", grade)
 
     def options_with_defaults(self, count: int) -> Options:
-        """Return the options, extended with the default choices for the first `count` ambiguities."""
+        """Return the options, extended with the default choices for the first `count` ambiguities.
+
+        An ambiguity that the search skipped for this verdict stays open, because it may matter after another choice.
+        """
         options = dict(self.options)
         for ambiguity in self.ambiguities[:count]:
-            default_choice = next(iter(ambiguity.choices.values()))
-            options.update(default_choice)
+            if _can_change(ambiguity, self.grade):
+                default_choice = next(iter(ambiguity.choices.values()))
+                options.update(default_choice)
         return {key: value for key, value in options.items() if key not in self.unused}
 
 

@@ -260,7 +260,8 @@ def _http_meaning(status: int) -> str:
         return "ok"
     if status in (404, 410):
         return "absent"
-    is_rejected = 400 <= status < 452 and status not in (408, 425)  # Request Timeout, Too Early
+    is_standard = 400 <= status <= 431 or status == 451  # Proxies use other codes, such as 444, for lost connections.
+    is_rejected = is_standard and status not in (408, 425)  # Request Timeout, Too Early
     return "fail" if is_rejected else "info"
 
 

@@ -47,7 +47,8 @@ def with_alternatives(meanings: Sequence[str], token: Any, kind: str, *, may_ack
     default = meanings[0]
     alternatives = []
     is_guessed_failure = default == "fail" and kind not in READ_ONLY_OPS and not _states_rejection(token, kind)
-    if is_guessed_failure or (default == "false" and is_lost(token)):
+    may_be_queued = default == "ok" and str(token).partition(" ")[0] == "202"  # Accepted
+    if is_guessed_failure or may_be_queued or (default == "false" and is_lost(token)):
         alternatives.append("info")
     lacks_success = default in ("fail", "info") and {"ok", "null", "value"}.isdisjoint(meanings)
     if lacks_success and (may_acknowledge or _begins_with_success(token)):

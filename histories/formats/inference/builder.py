@@ -198,7 +198,8 @@ class MappingBuilder:
         key = f"{option_token(f)}:{token}" if f else token
         choices = {MEANINGS.get(meaning, meaning): {("answers", key): meaning} for meaning in meanings}
         # An unknown outcome includes both a rejection and a success.
-        only_excuses = [*meanings] in (["false", "info"], ["fail", "info"], ["value", "info"]) and not unsupported
+        default, *others = meanings
+        only_excuses = default in ("false", "fail", "value", "ok") and others == ["info"] and not unsupported
         only_adds = [*meanings] == ["info", "ok"] and not unsupported
         self.ambiguities.setdefault(subject, Ambiguity(subject, choices, unsupported, only_excuses, only_adds))
-        return meanings[0]
+        return default

@@ -87,6 +87,8 @@ def _is_request_id(field: Field, update_kinds: set[str]) -> bool:
 
 def _may_identify_transactions(sample: Sample, field: Field) -> bool:
     """Whether each value of the field marks a few consecutive operations of a client."""
+    if field.name == "process" and sample.builder.invocations == ("invoke",):
+        return False  # In Jepsen's events, a client becomes a new process after each unknown outcome.
     runs = _Runs(sample, field)
     if max(runs.sizes, default=0) <= 1 or not sample.present_kinds.isdisjoint(_LOCKING):
         return False

@@ -43,7 +43,7 @@ from .hints import types
 from .kinds import rename_by_context, rename_by_responses
 from .read_responses import meanings_for_read
 from .response_index import MAX_STATUS_TOKENS, TESTING_OPS, ResponseIndex, known_text_meaning
-from .write_responses import meanings_for_update, possible_error_codes
+from .write_responses import has_inverted_codes, meanings_for_update, possible_error_codes
 
 _SPECIAL: Final = frozenset((None, 0, 1, -1, ()))
 """Non-string responses that may be status tokens. 0 and 1 also match false and true."""
@@ -276,6 +276,8 @@ def _decide_response(index: ResponseIndex, f: str, value: Any, meanings: Sequenc
     # For an operation that can be refused, false and null are the usual refusals.
     can_be_refused = kind in REFUSABLE | {"enqueue"}
     may_acknowledge = kind in MUTATING_OPS and not can_be_refused and not states_failure(value)
+    if has_inverted_codes(index, f):
+        meanings = [*meanings, "ok" if meanings[0] == "info" else "info"]
     meanings = with_alternatives(meanings, value, kind, may_acknowledge=may_acknowledge)
     index.decide(f, option_token(value), meanings, anywhere=anywhere)
 

@@ -42,11 +42,27 @@ def possible_error_codes(index: ResponseIndex, f: str) -> set[int]:
     if index.names[f] not in ("write", "put") or index.has_outcomes or not 1 < len(responses) <= MAX_STATUS_TOKENS:
         return set()
     numbers = {value for value in responses if type(value) is int}
-    unwritten = numbers - index.written
+    # Among many written values, one may equal a code by chance.
+    codes = numbers if len(index.written) > MAX_STATUS_TOKENS else numbers - index.written
     if numbers & {200, 201, 204} or "ok" in map(known_text_meaning, responses):
-        return {number for number in unwritten if known_meaning(number) != "ok"}
+        return {number for number in codes if known_meaning(number) != "ok"}
     # Versions are consecutive.
-    return {number for number in unwritten - {0} if number < 0 or (0 in numbers and number - 1 not in numbers)}
+    return {number for number in codes - {0} if number < 0 or (0 in numbers and number - 1 not in numbers)}
+
+
+def has_inverted_codes(index: ResponseIndex, f: str) -> bool:
+    """Whether most plain writes return what usually means a failure, as in false beside true.
+
+    Most writes succeed in most tests, so the response may be a flag such as "timed out".
+    """
+    if index.names[f] not in ("write", "put") or index.has_outcomes:
+        return False
+    for failure, success in ((False, True), (None, 1), (-1, 0), (-1, 1)):
+        if index.responses[f] == {failure, success}:
+            columns = index.columns
+            responses = [columns.values[cell] for cell in index.cells_of(f, columns.output)]
+            return responses.count(failure) > responses.count(success)
+    return False
 
 
 class _UpdateResponse(DistinctResponse):

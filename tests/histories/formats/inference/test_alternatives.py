@@ -88,7 +88,7 @@ STATUSES = (
         ("status", "ok", word)
         for word in ["error", "unknown", "failed", "aborted", "stopped", "killed", "abandoned", "retry"]
     ),
-    *(("status", 200, code) for code in (0, -1, 408, 499, 504, None)),
+    *(("status", 200, code) for code in (0, -1, 202, 408, 444, 499, 504, None)),
     *(("ok", True, False), ("ok", 1, 0), ("rc", 0, 1), ("rc", 0, 124), ("code", 0, 4), ("code", "OK", "Unavailable")),
     ("success", "Y", "N"),
     *(("error", None, text) for text in ERRORS),
@@ -97,6 +97,7 @@ RESULTS = (
     *((0, 1), (1, 0), (0, -1), (0, 110), (0, -110), (1, -1), (200, 504), ("OK", None), (True, False)),
     *((None, "timeout"), (True, None), ("OK", "E504"), (1, None)),
     *((0, 255), (201, 0), ("0", "1"), ("OK", "exited"), ("OK", "retry rejected"), (False, "timeout")),
+    *((False, True), (None, 1), (None, True), (-1, 0), (-1, 1)),
 )
 NOTATIONS = {
     **{f"server in {name}": (OK, server(name)) for name in SERVERS.split()},
@@ -186,6 +187,30 @@ def test_the_sampled_reader_checks_the_alternatives(notation, tmp_path, monkeypa
     monkeypatch.setattr(general_reader, "records_in", lambda *_, **__: pytest.fail("the file was not sampled"))
     assert verdicts(tmp_path, notation, 1200) == expected
     assert "unknown" in expected
+
+
+def test_an_error_code_may_equal_a_written_value(tmp_path):
+    code = next(record["value"] for record, _ in operations(None) if record["op"] == "write")
+    assert verdicts(tmp_path, (result(0, code),), 200) == ["unknown", "invalid", "invalid"]
+
+
+@pytest.mark.parametrize("min_sampled_bytes", [0, 10**9])
+@pytest.mark.parametrize(("word", "warning_count"), [("ok", 1), ("timeout", 0)])
+def test_a_success_without_an_end_gets_a_warning(word, warning_count, min_sampled_bytes, tmp_path, monkeypatch):
+    monkeypatch.setattr(general_reader, "MIN_SAMPLED_BYTES", min_sampled_bytes)
+    history = splitbrain.load(write(tmp_path, (status("status", "ok", word), no_end), None, 1200))
+    assert sum("unknown outcomes (the first is on line 1203)" in each for each in history.warnings) == warning_count
+
+
+def test_a_jepsen_process_is_no_transaction_id(tmp_path):
+    steps = [(0, "write", "ok"), (1, "read", "ok"), (0, "write", "info"), (2, "read", "ok"), (2, "read", "ok")]
+    events = (
+        f'{{:process {process} :client "c{process % 2}" :type :{type_} :f :{f} :value {value}}}\n'
+        for process, f, outcome in steps
+        for type_, value in (("invoke", 5 if f == "write" else "nil"), (outcome, 5))
+    )
+    (tmp_path / "history.edn").write_text("".join(events))
+    assert splitbrain.check(tmp_path / "history.edn").grade == "valid"
 
 
 def test_the_valid_line_counts_unknown_outcomes(tmp_path, capsys):
