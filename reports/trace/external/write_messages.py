@@ -117,10 +117,13 @@ class WriteMessages:
             set(map(self._network.messages.last_piece, self._tracker.transfers_with(op, op.node or "")))
             for op in (previous, write)
         )
+        if not with_missed:  # The search cannot recognize this value, so it cannot show its absence either.
+            return
         last_by_link: dict[Hashable, Ref] = {}
         for copy in reversed(self._between_servers(with_previous - with_missed)):
             is_after_write = copy.arrived > write.invoked and self._network.has_arrived(copy, self._observed.failed_at)
-            if is_after_write and len(copy.data) == copy.size:
+            pieces = (*self._network.messages.earlier_pieces.get(copy, ()), copy)
+            if is_after_write and all(len(piece.data) == piece.size for piece in pieces):
                 last_by_link.setdefault((copy.src, copy.dst), refs.delivery(copy))
         for ref in islice(last_by_link.values(), MAX_LINKS):
             self.selected.append((ref, KeyEventReason("contains an earlier value", IMPORTANT)))

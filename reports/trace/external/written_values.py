@@ -76,10 +76,11 @@ class WrittenValues:
         writer_of_seen = [op for op in earlier if written(op) == seen_value][-1:]
         counterexample = observed.failure.operations if observed.failure else ()
         others = (observed.operations.get(op.index) for op in reversed(counterexample))
-        candidates = filter(
-            None, (observed.duplicated_write, observed.missed_write, observed.contradicted, *writer_of_seen, *others)
-        )
-        writes = {op.index: op for op in candidates if written(op) is not None and op != culprit}
+        suspect = observed.duplicated_write or observed.missed_write
+        candidates = [suspect, observed.contradicted, *writer_of_seen, *others]
+        if suspect and suspect.f == "append":  # The counterexample's other writes only supply the rest of the string.
+            candidates = [suspect]
+        writes = {op.index: op for op in candidates if op and written(op) is not None and op != culprit}
         flows = (self.tracker.follow(op, op.node or "") for op in list(writes.values())[:MAX_FOLLOWED])
         return list(filter(None, flows))
 

@@ -115,6 +115,25 @@ def test_a_lost_append_shows_the_snapshot_that_lacked_it() -> None:
     assert table(run)[-1] == 'n1 → n2: state 11 . (sent 900 ms earlier) (has "11 ", but not "23 ")'
 
 
+def test_a_value_that_the_search_cannot_recognize_is_not_called_absent() -> None:
+    run = MadeRun("n1", "n2")
+    run.operation("c0", "n1", "write", "old", 10, 20)
+    run.operation("c0", "n1", "write", "7", 100, 200)
+    run.operation("c1", "n2", "read", "old", 5000, 5010)
+    run.send("n1", "n2", 150, b"log old 7")
+    assert not any("but not" in row for row in table(run))
+
+
+def test_only_the_lost_append_is_followed() -> None:
+    run = appended("")
+    for number in (17, *range(20, 28)):
+        run.send("c0" if number == 17 else "c1", "n1", number * 100, b"add %d_" % number)
+        run.send("n1", "n2", number * 100 + 2, b"forward %d_" % number)
+    run.rows()
+    (flow,) = run.story.trails
+    assert '"17 "' in flow.heading
+
+
 def test_a_lost_append_shows_the_messages_between_serving_groups() -> None:
     run = appended("")
     run.send("n1", "n2", 4000, b"shard {}")
