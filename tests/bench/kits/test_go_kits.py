@@ -151,13 +151,18 @@ class TestRuns:
         assert done.returncode == 1, done.stdout
         assert "not linearizable" in done.stdout
 
-    def test_a_controller_that_moves_nothing_does_not_pass(self, tmp_path: Path) -> None:
+    @pytest.mark.parametrize(
+        ("omitted", "error"),
+        [("c.Shards[shard] = gid", "assigns it no shard"), ("c.Move(gid-1, 3-gid)", "moved no shard")],
+        ids=["join", "leave"],
+    )
+    def test_a_controller_that_moves_nothing_does_not_pass(self, tmp_path: Path, omitted: str, error: str) -> None:
         solution = Solution(tmp_path, "classic")
-        solution.replace("c.Shards[shard] = gid", "")
+        solution.replace(omitted, "")
         solution.build("sharded")
         done = solution.run("sharded", [])
         assert done.returncode == 254
-        assert "assigns it no shard" in done.stdout
+        assert error in done.stdout
 
     @pytest.mark.parametrize(("layout", "lab"), [("classic", "raft"), ("unixrpc", "paxos")])
     def test_retries_without_a_pause_are_slowed_down(self, tmp_path: Path, layout: str, lab: str) -> None:

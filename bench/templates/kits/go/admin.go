@@ -3,6 +3,7 @@ package host
 import (
 	"log"
 	"net"
+	"reflect"
 	"time"
 )
 
@@ -37,7 +38,7 @@ func (admin Admin) JoinAll() {
 // RotateGroups lets each group in turn leave and join again, so that every shard moves.
 func (admin Admin) RotateGroups() {
 	leaving := 0
-	repeatChange(func() {
+	admin.repeatChange(func() {
 		for gid := 1; gid < len(Groups); gid++ {
 			if !admin.hasShards(gid) {
 				admin.join(gid)
@@ -55,7 +56,7 @@ func (admin Admin) RotateGroups() {
 func (admin Admin) MoveShards() {
 	const initials = "xyzk" // A key's first letter determines its shard. Splitbrain uses x, y, z, k3, k4 and so on.
 	turn := 0
-	repeatChange(func() {
+	admin.repeatChange(func() {
 		owners := admin.Owners()
 		shard := int(initials[turn%len(initials)]) % len(owners)
 		target := nextGroup(owners[shard])
@@ -81,7 +82,15 @@ func (admin Admin) hasShards(gid int) bool {
 
 func nextGroup(gid int) int { return gid%(len(Groups)-1) + 1 }
 
-func repeatChange(change func()) {
+// repeatChange exits if the first change moves no shard. Only that one is checked: under faults, a late duplicate of an
+// earlier request may undo a change.
+func (admin Admin) repeatChange(change func()) {
+	before := admin.Owners()
+	change()
+	if reflect.DeepEqual(before, admin.Owners()) {
+		log.Fatalf("this change moved no shard: Query still returns %v", before)
+	}
+
 	// The open port tells Splitbrain that the store is configured, and clerks may start.
 	listener, err := net.Listen("tcp", Endpoint)
 	must(err)
