@@ -129,4 +129,5 @@ def _may_have_source(files: Sequence[str], tables: LineTables) -> bool:
 def _missing_source(tables: LineTables) -> str:
     """Libraries rarely belong to the project, so a missing `-g` is reported only for programs."""
     problems = (table.problem for path, table in tables.by_path.items() if ".so" not in Path(path).suffixes)
-    return next(filter(None, problems), "the servers ran no Go, C, C++, Rust or Python code of this project")
+    unsupported = "executed lines are recorded only for Go, C, C++, Rust or Python code of this project"
+    return next(filter(None, problems), unsupported)

@@ -290,7 +290,8 @@ def _payload(carrier: Transfer | FileCall, offset: int) -> str:
 def _focused(data: bytes, offset: int) -> str:
     """Format the data around `offset`. Skip the earlier lines of a batch, because a table shows only the start."""
     offset = len(_SERIALIZED.sub(b"", data[:offset]))
-    data = _SERIALIZED.sub(b"", data)
+    if _SERIALIZED.search(data):
+        data = _SERIALIZED.sub(b"", data).removesuffix(b"\n")
     start = data.rfind(b"\n", 0, offset) + 1
     line = data[start:].partition(b"\n")[0]
     if start and len(line) >= LONG_LINE_BYTES and is_text(data):

@@ -156,7 +156,7 @@ def test_a_batch_is_shown_from_the_message_with_the_value() -> None:
     lines = (b"Server.java:%d Forward(Append(key=x, value=%d_))\trO0ABxyz\n" % (n, n) for n in range(10, 18))
     run.send("n1", "n2", 110, b"".join(lines))
     drop_last(run)
-    assert table(run) == [r"n1 → n2: dropped … Server.java:17 Forward(Append(key=x, value=17_))\n"]
+    assert table(run) == ["n1 → n2: dropped … Server.java:17 Forward(Append(key=x, value=17_))"]
 
 
 def test_a_late_response_to_an_earlier_request_is_shown() -> None:
