@@ -124,6 +124,12 @@ class TestRuns:
         done = run_lab(project, "sharded", "--servers 1 --faults none")
         assert done.returncode == 1, done.stdout
 
+    def test_a_shard_master_that_rejects_moves_does_not_pass(self, project: Path) -> None:
+        touch(project, "out/src/rejected-move")
+        done = run_lab(project, "sharded", "--servers 1 --clients 1 --faults none")
+        assert done.returncode == 1, done.stdout
+        assert "rejected a valid Move" in done.stdout
+
     @pytest.mark.long
     @pytest.mark.parametrize("lab", ["primary_backup", "paxos", "sharded"])
     def test_search_raises_no_false_alarm(self, project: Path, lab: str) -> None:

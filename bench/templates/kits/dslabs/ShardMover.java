@@ -34,21 +34,29 @@ final class ShardMover {
       }
       int group = 1 + random.nextInt(groups);
       Thread.sleep(PAUSE_MILLIS);
-      execute("Leave", group);
+      require("Leave", group);
       Thread.sleep(PAUSE_MILLIS);
       join(group);
     }
   }
 
   private void join(int group) throws Exception {
-    execute("Join", group, new HashSet<>(Arrays.asList(cluster.group(group))));
+    require("Join", group, new HashSet<>(Arrays.asList(cluster.group(group))));
   }
 
   private void moveRandomShard() throws Exception {
     int shard = 1 + random.nextInt(Labs.SHARDS);
     int group = 1 + random.nextInt(groups);
     if (!execute("Move", group, shard)) { // The group has that shard already.
-      execute("Move", group % groups + 1, shard);
+      require("Move", group % groups + 1, shard);
+    }
+  }
+
+  /** A run in which the shard master rejects valid changes would test no migration. */
+  private void require(String type, Object... arguments) throws Exception {
+    if (!execute(type, arguments)) {
+      throw new IllegalStateException(
+          "the shard master rejected a valid " + type + " " + Arrays.toString(arguments));
     }
   }
 

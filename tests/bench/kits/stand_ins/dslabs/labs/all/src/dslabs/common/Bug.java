@@ -4,6 +4,7 @@ package dslabs.common;
 public class Bug {
   public static final boolean NO_DEDUPLICATION = isPlanted("no-deduplication");
   public static final boolean EMPTY_SHARD = isPlanted("empty-shard");
+  public static final boolean REJECTED_MOVE = isPlanted("rejected-move");
 
   private static boolean isPlanted(String name) {
     return ClassLoader.getSystemResource(name) != null;

@@ -1,5 +1,6 @@
 package dslabs.shardmaster;
 
+import dslabs.common.Bug;
 import dslabs.framework.Address;
 import dslabs.framework.Application;
 import dslabs.framework.Command;
@@ -19,6 +20,7 @@ public class ShardMaster implements Application {
   public record Move(int group, int shard) implements Command {}
   public record Query() implements Command {}
   public record Ok() implements Result {}
+  public record Rejected() implements Result {}
   public record Configs(List<Address[]> owners) implements Result {}
 
   private final Map<Integer, Address> groups = new TreeMap<>();
@@ -37,6 +39,9 @@ public class ShardMaster implements Application {
       groups.remove(leave.group);
       rebalance();
     } else if (command instanceof Move move) {
+      if (Bug.REJECTED_MOVE) {
+        return new Rejected();
+      }
       owners[move.shard - 1] = groups.get(move.group);
     } else {
       return new Configs(configs.subList(0, configs.size())); // a view, which needs a copy
