@@ -16,7 +16,6 @@ from splitbrain.reports.formatting.text import printable
 from splitbrain.support import output_file, shell
 
 from ..kits.catalogue import KITS
-from ..kits.kit import Hook
 
 TEMPLATES: Final = Path(__file__).parents[1] / "templates"
 PYTEST: Final = "pytest"
@@ -132,17 +131,15 @@ def _add_kit(kind: str, project: Path) -> None:
     except OSError as error:
         raise UsageError(f"{error.filename}: cannot be read: {error.strerror}") from None
     _create_files(project, missing, advice="it differs from the kit's file, so rename or delete it")
-    _print_summary(project, list(missing), installation.commands, installation.hooks)
+    _print_summary(project, list(missing), installation.commands)
 
 
 def _has_content(path: Path, content: bytes) -> bool:
     return path.is_file() and path.read_bytes() == content
 
 
-def _print_summary(directory: Path, written: list[str], commands: Sequence[str], hooks: Sequence[Hook] = ()) -> None:
+def _print_summary(directory: Path, written: list[str], commands: Sequence[str]) -> None:
     lines = [f"Written to {directory}: {_file_list(written)}" if written else "The kit's files are up to date."]
-    for hook in hooks:
-        lines += ["", f"Add this line to {directory / hook.file}, {hook.where}:", f"  {hook.line}"]
     steps = list(commands)
     if directory.resolve() != Path.cwd():
         steps[0] = f"cd {shell.quote(str(directory))} && {steps[0]}"

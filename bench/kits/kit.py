@@ -16,21 +16,11 @@ MAX_DEPTH: Final = 7
 
 
 @dataclass(frozen=True)
-class Hook:
-    """A line that the user must add to the course's framework. `where` is a phrase such as "at the end of Save"."""
-
-    file: Path
-    where: str
-    line: str
-
-
-@dataclass(frozen=True)
 class Installation:
-    """The new files' contents, the missing hooks, and the next commands. All paths are relative to the project."""
+    """The new files' contents, and the next commands. All paths are relative to the project."""
 
     files: Mapping[Path, str]
     commands: Sequence[str]
-    hooks: Sequence[Hook] = ()
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,7 @@ import pytest
 
 from splitbrain.bench.cli import main
 from splitbrain.bench.kits.catalogue import KITS
-from splitbrain.bench.kits.kit import Hook, Installation, Kit, find_files
+from splitbrain.bench.kits.kit import Installation, Kit, find_files
 
 NEW = ["new", "project", "--kind", "course"]
 
@@ -16,7 +16,7 @@ def detect(project: Path) -> Installation | None:
     if not found:
         return None
     files = {found[0].with_name("host.go"): "host", Path("lab.py"): "declaration"}
-    return Installation(files, ["make", "splitbrain run lab.py"], [Hook(found[0], "at the end of Save", "flush()")])
+    return Installation(files, ["make", "splitbrain run lab.py"])
 
 
 @pytest.fixture(autouse=True)
@@ -30,12 +30,10 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "project"
 
 
-def test_hooks_are_printed_but_not_applied(project: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_new_files_and_next_commands_are_printed(project: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run(NEW) == 0
     assert capsys.readouterr().out == (
-        "Written to project: src/rpc/host.go, lab.py\n\n"
-        f"Add this line to {Path('project/src/rpc/rpc.go')}, at the end of Save:\n  flush()\n\n"
-        "Next:\n  cd project && make\n  splitbrain run lab.py\n"
+        "Written to project: src/rpc/host.go, lab.py\n\nNext:\n  cd project && make\n  splitbrain run lab.py\n"
     )
     assert (project / "src/rpc/host.go").read_text() == "host"
     assert (project / "src/rpc/rpc.go").read_text() == "framework"
