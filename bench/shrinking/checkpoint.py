@@ -40,7 +40,7 @@ class Checkpoint(msgspec.Struct, kw_only=True):
     tried: set[str] = set()
     """The run ids of the candidate tests so far, whether they failed or passed."""
     seconds: float = 0.0
-    """The largest `--shrink-time` so far. `splitbrain explain` shrinks the run again only if it has more time."""
+    """The largest `--shrink-time` so far, or the time used until Ctrl-C. `explain` continues only with more time."""
     finished: bool = False
     """Whether all passes completed, so that more time would not help."""
 

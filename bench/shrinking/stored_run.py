@@ -183,8 +183,10 @@ def shrink_and_save(
     elif not shrunk.interrupted:
         _complete_trace(result, directory, investigation)
     checkpoint = shrinker.checkpoint
-    checkpoint.seconds = max(checkpoint.seconds, time_budget.seconds)
-    checkpoint.finished = shrunk.finished
+    # After Ctrl-C the shrunk run has no trace, so leave the remaining time to `explain`, which records one.
+    is_interrupted = shrunk.interrupted or (small is not None and small.interrupted)
+    checkpoint.seconds = max(checkpoint.seconds, time_budget.spent if is_interrupted else time_budget.seconds)
+    checkpoint.finished = shrunk.finished and not is_interrupted
     checkpoint.save(directory)
     return small, shrunk.finished
 
@@ -227,7 +229,7 @@ def _save_smallest(
         if not saved.interrupted:
             return None
     stored = shrinker.store(destination)
-    return None if stored.unwritten else stored
+    return None if stored.unwritten else replace(stored, interrupted=True)
 
 
 @breakpoints_disabled()
