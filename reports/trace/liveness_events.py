@@ -36,7 +36,7 @@ class Choice(NamedTuple):
 
 
 def repetitions(index: Index, context: RowContext) -> dict[int, str]:
-    """Return a count such as `×20` for the id of each key event that recurs during the stall.
+    """Return a count such as `×20` for each recurring event of the stall, by the id of one of its key events.
 
     A client's messages and timers count per operation, so that three operations do not look like two retries.
     """
@@ -57,7 +57,11 @@ def repetitions(index: Index, context: RowContext) -> dict[int, str]:
     }
     counts = Counter(keys.values())
     suffix = "" if index.is_complete(first, last) else "+"  # With gaps, the counts are lower bounds.
-    return {id: f"×{counts[key]}{suffix}" for id, key in keys.items() if index.by_id[id].key and counts[key] > 1}
+    # A count on two rows would look like twice as many events. The table prefers the best rank, then the latest event.
+    ranks = {event.id: event.key.rank for event in index.trace.events if event.key and event.id in keys}
+    preferred_last = sorted(ranks, key=lambda id: (-ranks[id], id))
+    counted_at = {keys[id]: id for id in preferred_last}
+    return {id: f"×{counts[key]}{suffix}" for key, id in counted_at.items() if counts[key] > 1}
 
 
 def suspected_servers(index: Index, start: Event, failure: Event, keys: Sequence[str]) -> set[str]:

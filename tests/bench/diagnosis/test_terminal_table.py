@@ -165,3 +165,11 @@ def test_a_row_names_the_function_of_the_store_instead_of_the_timer_of_its_log(t
     rows = [row.cells for row in traced_run(result.test, tmp_path).record.story.main_rows]
     assert any(row.label == "Store.execute" and row.code.endswith(" execute") for row in rows)
     assert not any("alone" in row.code + row.note for row in rows)
+
+
+def test_a_repeated_event_with_two_rows_is_counted_once(tmp_path, monkeypatch):
+    monkeypatch.setattr(Server.on_Forward, "__code__", refuse.__code__)
+    rows = traced_run(NO_FAULTS, tmp_path).record.story.main_rows
+    notes = [row.cells.note for row in rows if row.cells.label == "Refuse"]
+    assert len(notes) > 1
+    assert sum(note.startswith("×") for note in notes) == 1

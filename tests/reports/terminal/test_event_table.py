@@ -134,4 +134,4 @@ def test_the_requests_of_different_operations_do_not_count_as_retries():
     numbered = tuple(replace(each, id=id, time=id) for id, each in enumerate(events))
     nodes = Node("c0", "client"), Node("s1", "server")
     summary = summarize_trace(Trace(format=1, nodes=nodes, events=numbered, total=6, stall_start=0, failure=5))
-    assert [row.cells.note for row in summary.main_rows if row.kind == "drop"] == ["×2", "×2", ""]
+    assert [row.cells.note for row in summary.main_rows if row.kind == "drop"] == ["", "×2", ""]
