@@ -34,7 +34,7 @@ class VerdictGuard:
             return False
         self.interrupted = isinstance(error, KeyboardInterrupt)
         ending = "was interrupted" if self.interrupted else f"did not finish: {_reason(error)}"
-        self.notes += (f"the verdict holds, but {self._work} {ending}",)
+        self.notes += (f"the failure is kept, but {self._work} {ending}",)
         if not self.interrupted and os.environ.get(TRACEBACK):
             _print_traceback(error)
         return True

@@ -350,6 +350,8 @@ def _events(directory: Path, record: RunRecord, event_filter: Filter) -> Iterato
         if event_filter != KEY_EVENTS:
             raise UsageError(f"{directory} has no trace to filter: record one with `{replay_command(directory)}`")
         yield from (*key_event_lines(record, table_width()), *event_lines(record))
+        if record.story is None and record.event_log:
+            yield Line(f"This run has no trace. Record one with: {replay_command(directory)}", "command")
     else:
         yield from raw_response_lines(record)
         if record.story is not None:

@@ -139,6 +139,16 @@ def test_a_run_without_a_readable_trace_is_explained_from_its_results(
     assert main.run(["explain", "--all"]) == 254
 
 
+def test_a_failure_without_events_says_how_to_record_them(ask: Ask, capsys: pytest.CaptureFixture[str]) -> None:
+    directory = Path(ask(f"run {TWICE} --no-shrink")["run"])
+    (directory / "trace.json.gz").unlink()
+    results = json.loads((directory / "results.json").read_text())
+    results["record"]["story"] = None
+    (directory / "results.json").write_text(json.dumps(results))
+    assert main.run(["explain", "--shrink-time", "0"]) == 1
+    assert "no trace. Record one with: splitbrain replay" in capsys.readouterr().out
+
+
 def test_seeds_are_not_shrunk_until_one_is_explained(ask: Ask) -> None:
     series = ask("run ping_pong --bug previous-ping --seed 0 --seeds 2 --operations 5 --shrink")
     assert (series["verdicts"], series["failure"]) == ({"invalid": 2}, None)
