@@ -108,7 +108,8 @@ class WriteMessages:
 
     def _add_outdated_copies(self, write: Operation) -> None:
         """Select the last messages between servers that had the key's earlier string, such as an old snapshot."""
-        earlier = (op for op in self._observed.operations.values() if op.key == write.key and op.precedes(write))
+        on_key = (op for op in self._observed.operations.values() if op.key == write.key)
+        earlier = (op for op in on_key if op.precedes(write) or (op.outcome == "info" and op.invoked < write.invoked))
         visible = [op for op in earlier if isinstance(written(op), str) and mentions(self._culprit.output, written(op))]
         if not visible:
             return

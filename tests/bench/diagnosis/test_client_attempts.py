@@ -105,9 +105,10 @@ def test_a_lost_append_shows_the_failed_connection_to_a_replica() -> None:
     assert table(run) == ["n1: connection to n2 refused"]
 
 
-def test_a_lost_append_shows_the_snapshot_that_lacked_it() -> None:
+@pytest.mark.parametrize("outcome", ["ok", "info"])
+def test_a_lost_append_shows_the_snapshot_that_lacked_it(outcome: str) -> None:
     run = MadeRun("n1", "n2")
-    run.operation("c0", "n1", "append", "11 ", 10, 20)
+    run.operation("c2", "n1", "append", "11 ", 10, 20, outcome=outcome)
     run.operation("c0", "n1", "append", "23 ", 100, 200)
     run.operation("c1", "n2", "read", "11 ", 5000, 5010)
     run.send("n1", "n2", 50, b"state 11 .", takes=900)
