@@ -205,6 +205,8 @@ def _required_faults(observed: ExternalTimeline, until: int) -> Selected:
     localized = [fault for fault in faults if fault.is_localized]
     for fault in localized:
         yield fault.ref, KeyEventReason("race location" if fault.family == "stall" else "crash point", ESSENTIAL)
+    # Without reruns, as in a regression test, no fault is localized. The last one may still be at the crash point.
+    for fault in localized or faults[-1:]:
         if fault.family in KILLS and fault.location:
             yield from _calls_around(observed, fault, fault.location.server)
     # Faults that ended long ago matter if shrinking could remove none, or if each prepared the next (quorum churn).
