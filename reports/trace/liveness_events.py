@@ -149,7 +149,8 @@ def _server_events(
     yield Choice(_distinct(_idle_server_events(index, suspects, stall)), IMPORTANT, "last event of an idle server")
     if not any(event.id < start.id for event in index.completions.values()):
         first_events = (event for server in contacted for event in index.at(server, 0, failure.id)[:1])
-        starts = sorted((event for event in first_events if event.code), key=lambda event: event.id)
+        starts = [event for event in first_events if event.kind == "start" and event.code]
+        starts.sort(key=lambda event: event.id)
         yield Choice(_distinct(starts), IMPORTANT, "startup before the first operation got stuck")
 
     peers = {node for event in messages for node in (event.sender, event.node)}
