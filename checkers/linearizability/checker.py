@@ -59,9 +59,6 @@ EXPLAIN_BUDGET_DIVISOR = 30
 fraction of the time budget.
 """
 
-LOCATE_BUDGET_DIVISOR = 6
-"""Without a short proof, finding the first invalid response gets at least this fraction of the time budget."""
-
 MAX_LISTED_KEYS = 1_000
 """Maximum number of keys listed in a verdict's details."""
 
@@ -332,8 +329,7 @@ def _add_counterexamples(
 
     seconds = _explain_seconds(clock.budget, sum(map(len, relevant_by_key.values())))
     # `clock` limits the search for a short proof. `overall` also covers the fallback: where the search got stuck.
-    overall = clock.share(max(2 * (seconds + verdict_seconds), (clock.budget.seconds or 0) / LOCATE_BUDGET_DIVISOR))
-    clock = clock.share(seconds)
+    overall, clock = clock.share(2 * (seconds + verdict_seconds)), clock.share(seconds)
     invalid = [key for key, result in results.items() if result.validity is Validity.INVALID and key not in evidence]
     culprits = {
         key: _culprit(model, relevant_by_key[key], results[key], clock) for key in invalid[:MAX_LOCATED_VIOLATIONS]
