@@ -256,13 +256,13 @@ class _Selection:
     def _promote_other_functions(self) -> None:
         """Promote the last relevant state changes that ran a function which no better-ranked event shows."""
         ranked = [(self._index.by_id[id], key) for id, key in sorted(self._reasons.items(), reverse=True)]
-        shown = {call.function for event, key in ranked if key.rank <= IMPORTANT for call in event.code}
+        shown_functions = {call.function for event, key in ranked if key.rank <= IMPORTANT for call in event.code}
         promoted = []
         for event, key in ranked:
             functions = {call.function for call in event.code}
-            if key.rank == RELEVANT and event.changes and not functions <= shown:
+            if key.rank == RELEVANT and event.changes and not functions <= shown_functions:
                 promoted.append((event, key.reason))
-                shown |= functions
+                shown_functions |= functions
         for event, reason in promoted[:RECENT_COUNT]:
             self._add([event], IMPORTANT, reason)
 

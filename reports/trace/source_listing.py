@@ -19,20 +19,22 @@ CONTEXT_LINES: Final = 2
 def source_lines(trace: Trace, events: Sequence[Event], width: int, *, is_complete: bool) -> Iterator[Line]:
     """Yield the functions in the order of their first calls. `is_complete` includes all those of external programs."""
     executions: dict[int, list[tuple[Event, Call]]] = {}
+    listed_functions: set[int] = set()
     for event in events:
+        listed_calls = event.code if is_complete else _main_calls(event)
+        listed_functions.update(call.function for call in listed_calls)
         for call in event.code:
             if trace.functions[call.function].source:
                 executions.setdefault(call.function, []).append((event, call))
-    shown = {call.function for event in events for call in (event.code if is_complete else _main_calls(event))}
 
     for number, pairs in executions.items():
-        if number in shown:
+        if number in listed_functions:
             function = trace.functions[number]
             times = _times([event.time - trace.origin for event, _ in pairs])
             yield Line("")
             yield Line(f"{function.file}:{function.first_line} {function.name}  (* ran at {times})", "strong")
             yield from _excerpt(function, {line for _, call in pairs for line in call.lines}, width)
-    if omitted := len(executions.keys() - shown):
+    if omitted := len(executions.keys() - listed_functions):
         yield Line("")
         yield Line(
             f"{pluralize(omitted, 'more function')} ran. To see all of an event's, pass --since and --until.", "dim"
@@ -53,14 +55,14 @@ def _times(times: Sequence[int]) -> str:
 
 def _excerpt(function: Function, executed: Collection[int], width: int) -> Iterator[Line]:
     """Yield the function's first line and the lines near the executed ones, with an ellipsis for each gap."""
-    shown = {number + offset for number in executed for offset in range(-CONTEXT_LINES, CONTEXT_LINES + 1)}
-    shown.add(function.first_line)
+    nearby_lines = {number + offset for number in executed for offset in range(-CONTEXT_LINES, CONTEXT_LINES + 1)}
+    nearby_lines.add(function.first_line)
     for number, line in enumerate(dedent("\n".join(function.source)).split("\n"), function.first_line):
-        is_only_gap = {number - 1, number + 1} <= shown  # An ellipsis would take the same room.
-        if number in shown or is_only_gap:
+        is_only_gap = {number - 1, number + 1} <= nearby_lines  # An ellipsis would take the same room.
+        if number in nearby_lines or is_only_gap:
             has_run = number in executed
             numbered = f"  {'*' if has_run else ' '} {number:4}  {line.expandtabs(4)}".rstrip()
             # The end of an executed line can be the bug, so it may wrap once.
             yield Line(truncate_text(numbered, 2 * width if has_run else width), "plain" if has_run else "dim")
-        elif number - 1 in shown:
+        elif number - 1 in nearby_lines:
             yield Line("       …", "dim")

@@ -96,7 +96,8 @@ class _FiredFaults:
     names: set[str] = field(default_factory=set)
 
     def add(self, row: ResultRow) -> None:
-        for fault_type in row.tested.episodes if row.tested else ():
+        fault_types = row.tested.episodes if row.tested else ()
+        for fault_type in fault_types:
             self.names |= {fault_type, fault_type.partition(".")[0]}  # `messages.drop` also satisfies `messages`.
         requested = {name.strip() for name in row.faults.split(",")}
         # Rows do not count patterns or scheduled faults, so these must all fire in one run. A run whose faults a search
