@@ -7,6 +7,7 @@ from random import Random
 from typing import cast
 
 import pytest
+from paced_faults import paced_faults
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
@@ -133,8 +134,10 @@ def test_a_program_that_is_not_there_is_an_error_of_one_line() -> None:
 @linux
 @pytest.mark.slow
 def test_a_bundled_system_as_a_node() -> None:
-    result = ran(f"{sys.executable} -m splitbrain maelstrom-node raft", "lin_kv", rate=100, faults="partition")
-    assert result.record.grade == "valid"
+    command = f"{sys.executable} -m splitbrain maelstrom-node raft"
+    record = ran(command, "lin_kv", rate=100, **paced_faults("partition", "partition")).record
+    assert record.grade == "valid", record.sentence
+    assert "partition" in record.tested.episodes
 
 
 def test_errors_say_whether_the_operation_has_happened() -> None:

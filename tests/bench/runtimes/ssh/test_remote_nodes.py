@@ -14,6 +14,7 @@ import pytest
 import sshd
 from msgspec.structs import replace
 from note_servers import Driver, deploy, example, system
+from paced_faults import paced_faults
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import Progress, run
@@ -60,20 +61,32 @@ def until(done: Callable[[], bool]) -> None:
         os.sched_yield()
 
 
-@pytest.mark.slow
-def test_raft_on_five_hosts_is_linearizable_under_partitions_kills_and_pauses(made: sshd.Hosts, tmp_path: Path) -> None:
-    test = Test(
+def raft_on_five_hosts(made: sshd.Hosts, **faults: object) -> Test:
+    return Test(
         system="raft",
         workload="register",
         seed=1,
-        faults="partition,kill,pause",
         world="remote",
         network="nftables",
         remote=sshd.reached(made),
         servers=5,
-        operations=100,
         rate=50,
+        **faults,
     )
+
+
+@pytest.mark.slow
+def test_generated_faults_on_five_hosts_raise_no_false_alarm(made: sshd.Hosts) -> None:
+    """They overlap and stop a majority, so whether an operation succeeds during one depends on the machine's speed."""
+    result = run(raft_on_five_hosts(made, faults="partition,kill,pause", operations=100))
+    assert any(effect.count for effect in result.record.effects)
+    assert all(result.verdicts), result.record.sentence
+    assert result.record.grade in ("valid", "vacuous"), result.record.sentence
+
+
+@pytest.mark.slow
+def test_raft_on_five_hosts_is_linearizable_under_partitions_kills_and_pauses(made: sshd.Hosts, tmp_path: Path) -> None:
+    test = raft_on_five_hosts(made, **paced_faults("partition", "kill", "pause"))
     result = run(test, tmp_path / "run")
     assert result.record.grade == "valid", result.record.sentence
     had = {effect.family: effect for effect in result.record.effects if effect.count}
