@@ -126,6 +126,34 @@ def copy(record, error):
         os.sendfile(target.fileno(), source.fileno(), 0, SIZE)
 
 
+def replace_after_probe(record):
+    """Like Go's renameio, try whether /tmp will do for the temporary file."""
+    number = len(read())
+    source, target = "/tmp/located.probe", f"{path}.{number}"
+    opened(source).close()
+    opened(target).close()
+    try:
+        os.rename(source, target)
+        temporary = source
+    except OSError:
+        temporary = f"{path}.{number + 1}"
+    os.unlink(target)
+    replace(record, temporary)
+
+
+def remove_and_copy(record, error):
+    """As `mv` does."""
+    os.unlink(path)
+    copy(record, error)
+
+
+def remove_and_give_up(record, error):
+    os.unlink(path)
+    opened("status.new").close()
+    os.rename("status.new", "status")
+    sys.exit(str(error))
+
+
 FORMATS = {
     "log": (read, append),
     "pread": (pread, append),
@@ -140,6 +168,9 @@ FORMATS = {
     "rename-or-exit": (read, from_tmp(lambda record, error: sys.exit(str(error)))),
     "rename-or-copy": (read, from_tmp(copy)),
     "rename-or-replace": (read, from_tmp(lambda record, error: replace(record))),
+    "rename-or-move": (read, from_tmp(remove_and_copy)),
+    "rename-or-give-up": (read, from_tmp(remove_and_give_up)),
+    "probe": (read, replace_after_probe),
 }
 
 

@@ -7,7 +7,7 @@ from typing import Final, cast
 
 from msgspec.structs import replace
 
-from splitbrain.nemesis.injection.file_points import step_of
+from splitbrain.nemesis.injection.file_points import FileStep, step_of, without_numbers
 
 from ..file_usage import Fallback, FileUsage, FileUse, Location, RefusedMove
 from .environment import LINKED_PATHS
@@ -28,6 +28,10 @@ class DataFlow:
         """For each server, the targets of its refused moves that it has not changed since."""
         self._fallbacks: dict[tuple[str, str], Fallback] = {}
         """By server and target. It holds for all such moves, because a kill can precede the fallback of one."""
+        self._removed_series: defaultdict[str, set[str]] = defaultdict(set)
+        """For each server, the series of the pending targets that it has removed."""
+        self._probe_series: set[str] = set()
+        """They hold for all servers, because a kill can interrupt a probe."""
         self._flushed_at: dict[str, int] = {}
 
     @property
@@ -51,6 +55,7 @@ class DataFlow:
 
     def on_start(self, server: str) -> None:
         self._pending_targets[server].clear()
+        self._removed_series[server].clear()
 
     def on_flush(self, server: str, time: int) -> None:
         """Record that all the server's changes became durable without a sync."""
@@ -62,6 +67,7 @@ class DataFlow:
         if not pending:
             return
         step, _ = step_of(details)
+        self._detect_probe(server, step)
         target = step.new_path or step.path
         if target in pending and step.call in ("create", "truncate", "write", "rename"):
             pending.remove(target)
@@ -78,10 +84,23 @@ class DataFlow:
             flushed=frozenset(server for server, time in self._flushed_at.items() if time >= origin),
         )
 
+    def _detect_probe(self, server: str, step: FileStep) -> None:
+        """Recognize a move that only tested where temporary files can go, so that its refusal does no harm.
+
+            rename /tmp/.state17 .state42 (refused); remove .state42; rename .state93 state
+
+        The removal alone is not enough: `mv` also removes its target, before it copies.
+        """
+        if step.call == "remove" and step.path in self._pending_targets[server]:
+            self._removed_series[server].add(without_numbers(step.path))
+        elif step.call == "rename" and without_numbers(step.path) in self._removed_series[server]:
+            self._probe_series.add(without_numbers(step.path))
+
     def _moves_since(self, origin: int) -> Iterator[RefusedMove]:
         for move in self._moves:
-            if move.time >= origin:
-                fallback = self._fallbacks.get((move.server, move.target), move.fallback)
+            fallback = self._fallbacks.get((move.server, move.target), move.fallback)
+            is_probe = fallback == "none" and without_numbers(move.target) in self._probe_series
+            if move.time >= origin and not is_probe:
                 yield replace(move, time=move.time - origin, fallback=fallback)
 
     def _files(self, use: str) -> tuple[FileUse, ...]:

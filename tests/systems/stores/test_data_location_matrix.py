@@ -118,6 +118,10 @@ def test_data_on_both_sides_gets_a_caveat(run_store: Run) -> None:
         ("rename-or-copy", False, ("unknown", "cross-device-rename")),
         ("rename-or-replace", True, ("valid", "cross-device-rename")),
         ("rename-or-replace", False, ("invalid",)),
+        ("rename-or-move", True, ("unknown", "cross-device-rename")),
+        ("rename-or-give-up", True, ("unknown", "cross-device-rename")),
+        ("probe", True, ("valid",)),
+        ("probe", False, ("invalid",)),
     ],
 )
 def test_temporary_files(run_store: Run, format_name: str, syncs: bool, expected: tuple[str, ...]) -> None:
