@@ -13,6 +13,7 @@ from note_servers import Driver, deploy, example, system
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
+from splitbrain.bench.runtimes.actions import Undo
 from splitbrain.bench.runtimes.local.runtime import LocalRuntime
 from splitbrain.bench.runtimes.processes import workspace as owned
 from splitbrain.bench.runtimes.processes.networks.network import missing
@@ -167,3 +168,15 @@ def test_a_run_is_kept_and_judged_as_in_the_simulated_world(tmp_path: Path) -> N
         "test.json",
     ]
     assert {"s1.log", "s2.log", "s3.log"} <= {path.name for path in (tmp_path / "run" / "nodes").iterdir()}
+
+
+@pytest.mark.slow
+def test_many_faults_during_a_pause_do_not_block_the_bench() -> None:
+    with world() as runtime:
+        driver = Driver(runtime)
+        pause = driver.begin("pause", "s2")
+        for _ in range(200):
+            loss = driver.begin("messages.loss", "all", rate=1.0)
+            runtime.perform(Undo(loss.fault.unit))
+        runtime.perform(Undo(pause.fault.unit))
+        assert driver.notes("s2") == (0, "")
