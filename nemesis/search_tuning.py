@@ -202,7 +202,7 @@ KILLS_AT_SUSPECT: Final = 6
 RECOVERY_TIMEOUT_NS: Final = 20 * SECOND
 """The time that a system gets to elect a leader or to serve again, unless it declares a different one."""
 INSTANT_NS: Final = 1000
-"""Shorter than any step of a server. A power failure has this delay, so the sync that it interrupts does not end."""
+"""Shorter than any step of a server. An immediate power failure has this delay, in which no sync ends."""
 
 # Executing a churn run (bench/runner/controllers/churn.py)
 
@@ -266,6 +266,8 @@ MESSAGE_FAULTS: Final[dict[MessageFault, MessageFaultSettings]] = {
 
 DOWNTIME_NS: Final = 100 * MILLISECOND
 """How long a server stays down. It usually repeats its operation after the restart, and gets one step further."""
+SYNC_STALL_RANGE_NS: Final = (20 * MILLISECOND, 400 * MILLISECOND)
+"""How long a sync hangs before the power fails. A response that does not wait for the sync is sent meanwhile."""
 FAULT_START_WINDOW_NS: Final = 10 * MILLISECOND
 """The time within which a chosen fault begins. No other is chosen meanwhile."""
 REQUEST_INTERVAL_NS: Final = SECOND // 8

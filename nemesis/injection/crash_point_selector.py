@@ -16,13 +16,15 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from statistics import median_low
 
+from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
 from ..family import Family
 from ..fault import Fault, Trigger
 from ..plan import Aim
-from ..search_tuning import DOWNTIME_NS, FAULT_START_WINDOW_NS, INSTANT_NS, RETRY_PROBABILITY
+from ..sampling import log_uniform
+from ..search_tuning import DOWNTIME_NS, FAULT_START_WINDOW_NS, INSTANT_NS, RETRY_PROBABILITY, SYNC_STALL_RANGE_NS
 from ..selection import limit
 from .point_kinds import family_at, rank, repeated_step
 from .primitives import ServerState
@@ -31,7 +33,9 @@ from .primitives import ServerState
 class CrashPointSelector:
     """Creates a run's crash-point `faults`, with the settings in `aim`. Times are nanoseconds."""
 
-    def __init__(self, aim: Aim, model: FaultModel, units: Iterator[int], seed: int) -> None:
+    def __init__(
+        self, aim: Aim, model: FaultModel, units: Iterator[int], seed: int, *, stalls_syncs: bool = True
+    ) -> None:
         self.servers: Mapping[str, ServerState] = {}
         self.last_writes: dict[str, int] = {}
         """For each server, the invocation time of the last write that it acknowledged, if the mode can observe it."""
@@ -51,10 +55,12 @@ class CrashPointSelector:
         self._model = model
         self._groups: Mapping[str, str] = {}
         self._units = units  # Yields unused fault ids.
+        self._seed = seed
+        self._stalls_syncs = stalls_syncs  # False in replays of earlier releases.
         self._random = stream(seed, "nemesis", "points")
         self._tried = Counter(dict(aim.tried))
         self._visits: defaultdict[tuple[str, str], list[int]] = defaultdict(list)  # Times, by server and site.
-        self._chosen_at = -FAULT_START_WINDOW_NS  # So that a fault can be chosen at time 0.
+        self._busy_until = 0  # By then, the last fault has stopped its server.
 
     @property
     def is_done(self) -> bool:
@@ -88,10 +94,11 @@ class CrashPointSelector:
             return None
 
         self._tried[site] += 1
-        self._chosen_at = now
         self.interrupted_step = repeated_step(site)
-        self.faults.append(self._new_fault(family, server, site))
-        return self.faults[-1]
+        fault = self._new_fault(family, server, site)
+        self.faults.append(fault)
+        self._busy_until = now + max(FAULT_START_WINDOW_NS, fault.disk_stall)
+        return fault
 
     def _family_at(self, server: str, site: str) -> Family | None:
         """Return the fault type for this site, or None if it has none or the server does not tolerate it."""
@@ -103,11 +110,7 @@ class CrashPointSelector:
 
     def _may_stop(self, server: str, now: int) -> bool:
         """Allow only one stopped server at a time. It may be stopped once more while it recovers."""
-        if (
-            self.is_done
-            or now < self._chosen_at + FAULT_START_WINDOW_NS
-            or (self.is_stalled and server != self.last_server)
-        ):
+        if self.is_done or now < self._busy_until or (self.is_stalled and server != self.last_server):
             return False
         others = (state for name, state in self.servers.items() if name != server)
         if self.servers[server].start_attempts > 1:  # It counts the starts since the server last served.
@@ -138,9 +141,26 @@ class CrashPointSelector:
         on = "all" if hits_all and not self.servers[server].start_attempts else "trigger"
         # Odd tries lose all unsynced data (`rate=1`). Even tries keep some sectors, and so tear writes.
         loses_all = self._tried[site] % 2
+        stall = self._sync_stall(site)
         return Fault(
-            unit=next(self._units), family=family, on=on, at=at, lasts=DOWNTIME_NS, delay=INSTANT_NS, rate=loses_all
+            unit=next(self._units),
+            family=family,
+            on=on,
+            at=at,
+            lasts=stall + DOWNTIME_NS,
+            delay=stall or INSTANT_NS,
+            rate=loses_all,
         )
+
+    def _sync_stall(self, site: str) -> int:
+        """Return how long the sync hangs before the power fails: 0 in tries 2, 5, 8 and so on.
+
+        The length depends only on the seed and the site, so a rerun with fewer faults gets the same one.
+        """
+        if not self._stalls_syncs or self._tried[site] % 3 == 2:
+            return 0
+        random = stream(self._seed, "nemesis", "sync stall", site)
+        return round(log_uniform(random, *SYNC_STALL_RANGE_NS) / MILLISECOND) * MILLISECOND
 
 
 def _trigger_for_last_visit(server: str, site: str, visit_times: list[int]) -> Trigger:

@@ -87,6 +87,8 @@ class CompatFlags(Struct, frozen=True):
     """Whether the clock stays frozen while Python 3.14 and later load their modules, as with earlier versions."""
     cuts_power_in_first_run: bool = True
     """Whether the first run of a crash-point search without kills has a blackout."""
+    stalls_syncs: bool = True
+    """Whether a sync at a crash point may hang before the power fails."""
     requires_go_lock_count: bool = True
     """Whether goroutines are suspended only if the runtime's lock count can be checked."""
 
@@ -104,6 +106,7 @@ _PLANNER_7: Final = CompatFlags(
     tracks_file_copies=False,
     freezes_python_314_startup=False,
     cuts_power_in_first_run=False,
+    stalls_syncs=False,
     requires_go_lock_count=False,
 )
 _PLANNER_6: Final = replace(

@@ -39,6 +39,7 @@ from ...runtimes.actions import Action, Undo
 from ..requests.backoff import Backoff
 from ..requests.crash_points import CrashPointRequests
 from .interface import Until
+from .plan_clock import NEVER
 from .stepped import UNTIL_UNDONE, SteppedController, Steps
 
 
@@ -50,7 +51,7 @@ class CrashPointController(SteppedController):
         super().__init__(
             test, Backoff(requests), first_unit, max(RECOVERY_TIMEOUT_NS, model.liveness or 0, 2 * self._failover)
         )
-        self.selector = CrashPointSelector(aim, model, self._unit_ids, test.seed)
+        self.selector = CrashPointSelector(aim, model, self._unit_ids, test.seed, stalls_syncs=test.rules.stalls_syncs)
         # Stop no server before an initial blackout: a restart makes all files durable, which would hide missing syncs.
         self.selector.is_held = test.rules.waits_for_blackout and aim.moves[:1] == ("blackout",)
         self._aim = aim
@@ -59,6 +60,8 @@ class CrashPointController(SteppedController):
         self._deposes_by_writes = test.rules.deposes_by_writes
         self._disturbed_at = 0
         """When a fault last began or ended."""
+        self._power_fails_at = NEVER
+        """The end of the current disk stall."""
         self._may_idle = True
 
     def begin(self, now: int) -> None:
@@ -66,6 +69,9 @@ class CrashPointController(SteppedController):
         self._disturbed_at = now
 
     def actions(self, now: int) -> list[Action]:
+        if now >= self._power_fails_at:  # The reads during the stall came from memory, so they showed no loss.
+            self._power_fails_at = NEVER
+            self._requests.read_all()
         waited = now - max(self._requests.served_since, self._disturbed_at)
         # While clients are not served, the selector stops no other server than its last one.
         self.selector.is_stalled = waited > STUCK_AFTER_NS and bool(self.selector.faults)
@@ -75,6 +81,8 @@ class CrashPointController(SteppedController):
         self._disturbed_at = now
         if unit.nodes:
             self._requests.read_all()
+            if unit.fault.family == "power" and unit.fault.disk_stall > INSTANT_NS:
+                self._power_fails_at = now + unit.fault.disk_stall
         return False
 
     def ended(self, unit: int, now: int) -> None:
