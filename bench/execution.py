@@ -9,7 +9,7 @@ import msgspec
 
 from splitbrain.checkers.advice.lints import lints
 from splitbrain.errors import ContractError
-from splitbrain.histories.event import Event, Invocation
+from splitbrain.histories.event import Event, Invocation, SlowInvocation
 from splitbrain.histories.history import History
 from splitbrain.nemesis.affected_message import AffectedMessage
 from splitbrain.nemesis.fault import Effect, Fault
@@ -45,6 +45,7 @@ class Timing:
         timeouts: The timeout of each operation that exceeded a timeout of its own.
         undone_at: When the runner ended each fault, by unit.
         aimed_at: The servers that each fault targeted, by unit.
+        pauses: The pause of each slow transaction, by operation.
     """
 
     due_at: Mapping[int, int] = field(default_factory=dict)
@@ -56,6 +57,7 @@ class Timing:
     undone_at: Mapping[int, int] = field(default_factory=dict)
     aimed_at: Mapping[int, tuple[str, ...]] = field(default_factory=dict)
     affected_messages: Sequence[AffectedMessage] = ()
+    pauses: Mapping[int, int] = field(default_factory=dict)
 
     def lasted(self, effect: Effect, end: int) -> int:
         """Return the `Fault.lasts` that reproduces an effect. A fault that never ended lasts until `end`."""
@@ -161,6 +163,7 @@ def _timing_of(finished: FinishedRun, events: Sequence[Event], chosen_faults: tu
         undone_at=summary.undone_at,
         aimed_at={unit.fault.unit: unit.nodes or unit.chosen for unit in summary.units},
         affected_messages=finished.runtime.affected_messages,
+        pauses={event.operation: event.pause for event in events if isinstance(event, SlowInvocation)},
     )
 
 

@@ -21,6 +21,20 @@ class Invocation(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     time: int
     node: str | None = None
 
+    @property
+    def pause(self) -> int:
+        """The nanoseconds to wait after the first step of a transaction, while it is open. Usually 0."""
+        return 0
+
+
+class SlowInvocation(Invocation, frozen=True, kw_only=True, gc=False):
+    """An invocation with a pause, which histories do not store.
+
+    A field in `Invocation` would change the event hash of every stored run.
+    """
+
+    pause: int
+
 
 class Completion(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """The response to the invocation with the same `operation` number, recorded after it arrived."""
@@ -49,3 +63,8 @@ class NemesisEvent(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 Event: TypeAlias = Invocation | Completion | NemesisEvent
+
+
+def with_pause(op: Invocation, pause: int = 0) -> Invocation:
+    """Add a pause in nanoseconds to an invocation that has none."""
+    return SlowInvocation(**msgspec.structs.asdict(op), pause=pause) if pause else op

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
-from .event import Completion, Event, Invocation, NemesisEvent
+from .event import Completion, Event, Invocation, NemesisEvent, SlowInvocation
 from .operation import Operation, is_lock_operation
 from .value import ATOMS, to_key, to_value
 
@@ -54,6 +54,8 @@ class _Pairing:
                 self.invoke(rank, event)  # type: ignore[arg-type]  # `type() is` is twice as fast as isinstance here
             elif kind is Completion:
                 self.complete(rank, event)  # type: ignore[arg-type]
+            elif isinstance(event, SlowInvocation):
+                self.invoke(rank, event)
             elif isinstance(event, NemesisEvent):
                 self.nemesis.append(event)
                 continue

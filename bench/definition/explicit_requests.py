@@ -33,6 +33,8 @@ def to_request(position: int, argument: object) -> Request:
             request = replace(request, at=length_of("at", request.at))
         if request.timeout is not None:
             request = replace(request, timeout=length_of("timeout", request.timeout))
+        if request.pause != 0:
+            request = replace(request, pause=length_of("pause", request.pause))
     except (HistoryError, UsageError) as problem:
         raise UsageError(f"request {position}: {problem}") from None
     if not isinstance(request.f, str) or not request.f:

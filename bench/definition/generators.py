@@ -33,6 +33,8 @@ class Request:
             after all faults have ended. The test converts it to nanoseconds.
         new_client: Whether a new client, with a new session, replaces the thread's client before this request.
         timeout: How long the client waits for a response during fault injection, instead of the test's `timeout`.
+        pause: How long the client waits after the first step of a transaction, during fault injection. The client
+            receives it as `op.pause`, and the timeout is extended by it.
     """
 
     f: str
@@ -42,6 +44,7 @@ class Request:
     at: int | None = None
     new_client: bool = False
     timeout: int | None = None
+    pause: int = 0
 
     # Type checkers see a constructor that also accepts durations such as "3s".
     if TYPE_CHECKING:
@@ -55,6 +58,7 @@ class Request:
             at: Duration | None = None,
             new_client: bool = False,
             timeout: Duration | None = None,
+            pause: Duration = 0,
         ) -> None: ...
 
 
@@ -304,7 +308,7 @@ class PerKey:
             key = candidates.pop(log_uniform(self._random, len(candidates)))
             step = self._generators[key].next(context)
             if isinstance(step, Request):
-                return Request(step.f, key, step.input, step.thread, step.at, step.new_client, step.timeout)
+                return Request(step.f, key, step.input, step.thread, step.at, step.new_client, step.timeout, step.pause)
             if isinstance(step, Wait):
                 waits.append(step)
             else:

@@ -3,8 +3,9 @@
 A thread runs one operation at a time. As in Jepsen, it gets a new client and process number after an unknown outcome.
 Times are in nanoseconds.
 
-An operation's deadline comes from its phase, or from the request's own `timeout`. Two fault types change it:
-`clients.timeout` shortens it, and takes precedence over `patient-clients`, which extends it (`ExtendedTimeouts`).
+An operation's deadline comes from its phase, or from the request's own `timeout`, plus its `pause`. Two fault types
+change it: `clients.timeout` shortens it, and takes precedence over `patient-clients`, which extends it
+(`ExtendedTimeouts`).
 """
 
 from collections.abc import Callable, Sequence
@@ -14,7 +15,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError, HistoryError, SplitbrainError
-from splitbrain.histories.event import Completion, Invocation
+from splitbrain.histories.event import Completion, Invocation, with_pause
 from splitbrain.histories.journal import Journal
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.histories.value import to_key, to_value
@@ -122,6 +123,9 @@ class ClientPool:
         if request.timeout and phase.name == "faults":
             self.request_timeouts[op.operation] = length_of("timeout", request.timeout)
             deadline = now + self.request_timeouts[op.operation]
+        if request.pause and phase.name == "faults":
+            op = with_pause(op, length_of("pause", request.pause))
+            deadline += op.pause
         pending = self.open[op.operation] = OpenOperation(thread, op, deadline, phase.generator)
         if (deadline := self._deadline(pending)) < self.next_deadline:
             self.next_deadline = deadline
@@ -178,10 +182,10 @@ class ClientPool:
             self._find_next_deadline()
 
     def reset_deadlines(self, deadline: int) -> None:
-        """Remove all timeout limits, and give every open operation this deadline."""
+        """Remove all timeout limits, and give every open operation this deadline, plus its pause."""
         self._timeout_limits.clear()
         for operation, pending in self.open.items():
-            self.open[operation] = replace(pending, deadline=deadline)
+            self.open[operation] = replace(pending, deadline=deadline + pending.op.pause)
         self._find_next_deadline()
 
     def call_workload(self, method: Callable[[T], R], argument: T) -> R:

@@ -116,6 +116,19 @@ def fewer_keys(test: Test) -> Candidates:
     yield replace(test, keys=max(1, len({request.key for request in test.requests})))
 
 
+def fewer_pauses(test: Test) -> Candidates:
+    """Remove the pauses of slow transactions."""
+
+    def with_pauses(indices: tuple[int, ...]) -> Test:
+        requests = (
+            request if index in indices else changed(request, pause=0) for index, request in enumerate(test.requests)
+        )
+        return replace(test, requests=tuple(requests))
+
+    slow = tuple(index for index, request in enumerate(test.requests) if request.pause)
+    yield from remove_chunks(slow, with_pauses)
+
+
 def simpler_values(test: Test) -> Candidates:
     """Replace positive integers with 1, 2, 3, …, preserving equality and order. An `$ID` stays large."""
     # Its inputs are the `$ID`s of test programs, which must not look like a count, port or status.
@@ -223,8 +236,15 @@ REMOVALS: Final[Sequence[Reduction]] = (fewer_servers, fewer_faults, fewer_reque
 SIZE_REDUCTIONS: Final[Sequence[Reduction]] = (earlier_end, *REMOVALS, shorter_waits)
 """The reductions that make a test smaller."""
 READABILITY_REDUCTIONS: Final[Sequence[Reduction]] = (
-    fewer_keys, shorter_faults, fewer_old_messages, simpler_faults, simpler_values, shorter_texts, rounder_times
-)  # fmt: skip
+    fewer_keys,
+    fewer_pauses,
+    shorter_faults,
+    fewer_old_messages,
+    simpler_faults,
+    simpler_values,
+    shorter_texts,
+    rounder_times,
+)
 """The reductions that make it easier to read."""
 
 

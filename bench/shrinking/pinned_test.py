@@ -122,12 +122,14 @@ def _pinned(result: RunResult, requests: Sequence[Request], schedule: tuple[Faul
 def _timed_requests(
     result: RunResult, operations: Sequence[Operation], on_new_clients: Collection[int] = ()
 ) -> list[Request]:
-    """Return a request for each operation, with its recorded time and timeout."""
+    """Return a request for each operation, with its recorded time, timeout and pause."""
     requests = []
     for op in operations:
         at = result.timing.requested.get(op.index, op.invoked) - result.record.started_at
         request = _request(result.test, op, at, new_client=op.index in on_new_clients)
-        requests.append(dataclasses.replace(request, timeout=result.timing.timeouts.get(op.index)))
+        timeout = result.timing.timeouts.get(op.index)
+        pause = result.timing.pauses.get(op.index, 0)
+        requests.append(dataclasses.replace(request, timeout=timeout, pause=pause))
     return requests
 
 

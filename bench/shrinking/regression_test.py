@@ -39,7 +39,7 @@ from .code_format import Bracketed, Code, folded, joined
 
 SEPARATE_FIELDS: Final = ("system", "workload", "seed", "schedule", "requests")
 """The `Test` fields that `_arguments` writes separately."""
-DURATION_FIELDS: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger", "by")
+DURATION_FIELDS: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger", "by", "pause")
 MAX_LINE_LENGTH: Final = 88
 """The maximum line length, which is the default of common formatters."""
 WHY_FOLDER: Final = "A Test reads its defaults from its system, so it is created in the directory of its run."

@@ -9,7 +9,7 @@ high). `w-if-empty` writes only if the transaction's scan found no rows.
 
 from collections.abc import Callable, Iterator
 from functools import partial
-from itertools import count
+from itertools import count, islice
 from random import Random
 from typing import Final, TypeAlias, cast
 
@@ -20,11 +20,15 @@ from splitbrain.histories.operation import Value
 from ..definition.generators import Each, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
+from .slow_transactions import random_pause, slow_group
 
 MAX_STEPS: Final = 4
 """The maximum number of steps in a random transaction."""
 MAX_WRITES_PER_KEY: Final = 16
 """After this number of writes a new key replaces the old one, so that lists stay short."""
+RANDOM_PER_TURN: Final = 32
+GROUPS_PER_TURN: Final = 8
+"""Random transactions and groups take turns. Mixing them singly would reduce the contention within each kind."""
 FINAL_KEYS: Final = 8
 """The number of keys in each final read."""
 RANGE_SIZE: Final = 8
@@ -35,18 +39,17 @@ Pattern: TypeAlias = Callable[[int, Random], Iterator[Steps]]
 """Yields transactions without end, given the number of keys to use at a time."""
 
 
-def random_steps(write: str, keys: int, random: Random) -> Iterator[Steps]:
+def random_steps(write: str, keys: int, new_keys: Iterator[int], random: Random) -> Iterator[Steps]:
     """Reads and writes in equal parts. `write` is "append" for lists and "w" for registers."""
-    active = list(range(keys))
+    active = list(islice(new_keys, keys))
     written = [0] * keys
-    fresh = count(keys)
 
     def step() -> tuple[str, int, int | None]:
         slot = random.randrange(keys)
         if random.random() < 0.5:
             return "r", active[slot], None
         if written[slot] == MAX_WRITES_PER_KEY:
-            active[slot] = next(fresh)
+            active[slot] = next(new_keys)
             written[slot] = 0
         written[slot] += 1
         return write, active[slot], written[slot]
@@ -113,23 +116,52 @@ def range_calls(test: Test, random: Random) -> Calls:
     return Calls(faults=Repeat(transaction), probes=probes, final=Each(final()), write_to=_writes("w"))
 
 
-def calls(pattern: Pattern, test: Test, random: Random, *, write: str = "w") -> Calls:
-    """The transactions of a pattern. Final reads of all keys show lost writes and the order of the last appends."""
+def calls(pattern: Pattern, test: Test, random: Random) -> Calls:
+    """The transactions of a pattern on registers."""
     transactions = pattern(test.keys, random)
+    return _calls(test, "w", _requests(transactions), transactions)
+
+
+def random_calls(write: str, test: Test, random: Random, *, is_interactive: bool = True) -> Calls:
+    """Random transactions. If clients can pause between steps, these alternate with groups that have a slow one."""
+    new_keys = count()
+    transactions = random_steps(write, test.keys, new_keys, random)
+
+    def alternating() -> Iterator[Request]:
+        while True:
+            yield from _requests(islice(transactions, RANDOM_PER_TURN))
+            for _ in range(GROUPS_PER_TURN):
+                pause = random_pause(APPEND.pace(test), test.timeout, random)
+                yield from slow_group(write, (next(new_keys), next(new_keys)), pause, random)
+
+    has_groups = is_interactive and test.rules.has_slow_transactions
+    return _calls(test, write, alternating() if has_groups else _requests(transactions), transactions)
+
+
+def _requests(transactions: Iterator[Steps]) -> Iterator[Request]:
+    return (Request("txn", input=steps) for steps in transactions)
+
+
+def _calls(test: Test, write: str, requests: Iterator[Request], probe_steps: Iterator[Steps]) -> Calls:
+    """Add probes, and final reads of all keys, which show lost writes and the order of the last appends."""
     written: set[int] = set()
 
-    def transaction(*, reads_first: bool = False) -> Request:
-        steps = next(transactions)
-        written.update(key for f, key, _ in steps if f != "r" and isinstance(key, int))
-        return Request("txn", input=_without_blind_writes(steps) if reads_first else steps)
+    def tracked(request: Request) -> Request:
+        written.update(key for f, key, _ in cast(Steps, request.input) if f != "r" and isinstance(key, int))
+        return request
+
+    def probe() -> Request:
+        steps = next(probe_steps)
+        return tracked(Request("txn", input=_without_blind_writes(steps) if test.rules.keeps_losses_visible else steps))
 
     def final() -> Iterator[Request]:
         keys = sorted(written)
         for first in range(0, len(keys), FINAL_KEYS):
             yield Request("txn", input=tuple(("r", key, None) for key in keys[first : first + FINAL_KEYS]))
 
-    probes = _probes(test, partial(transaction, reads_first=test.rules.keeps_losses_visible))
-    return Calls(faults=Repeat(transaction), probes=probes, final=Each(final()), write_to=_writes(write))
+    return Calls(
+        faults=Each(map(tracked, requests)), probes=_probes(test, probe), final=Each(final()), write_to=_writes(write)
+    )
 
 
 def _probes(test: Test, transaction: Callable[[], Request]) -> tuple[Callable[[], Request], ...]:
@@ -163,12 +195,10 @@ def _workload(name: str, summary: str, requests: Callable[[Test, Random], Calls]
     return Workload(name, summary, requests, (Isolation(echoed=True),), weaker=by_level)
 
 
-APPEND = _workload(
-    "append",
-    "transactions that read lists and append to them",
-    partial(calls, partial(random_steps, "append"), write="append"),
+APPEND: Workload = _workload(
+    "append", "transactions that read lists and append to them", partial(random_calls, "append")
 )
-RW = _workload("rw", "transactions that read and write registers", partial(calls, partial(random_steps, "w")))
+RW = _workload("rw", "transactions that read and write registers", partial(random_calls, "w"))
 WRITE_SKEW = _workload(
     "write_skew", "pairs of transactions that read two registers and write one each", partial(calls, write_skews)
 )

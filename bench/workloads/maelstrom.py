@@ -2,6 +2,7 @@
 
 import random
 from dataclasses import replace
+from functools import partial
 from itertools import count, cycle
 
 from splitbrain.checkers.data_types.convergence import converged_counter
@@ -13,7 +14,7 @@ from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
 from . import gossip, ping
 from .consumers import CatchUp, Consumers
-from .isolation import APPEND, RW
+from .isolation import APPEND, RW, random_calls
 from .register import WORKLOAD as REGISTER
 from .register import CompareAndSet
 
@@ -83,5 +84,16 @@ G_SET = replace(gossip.BROADCAST, name="g_set", summary="Maelstrom's g-set: a gr
 G_COUNTER = Workload("g_counter", "Maelstrom's g-counter: a grow-only counter", increments, (converged_counter,))
 PN_COUNTER = Workload("pn_counter", "Maelstrom's pn-counter: increments and decrements", changes, (converged_counter,))
 KAFKA = Workload("maelstrom_kafka", "Maelstrom's kafka: logs with offsets", consumers, (log_in_parts,), expires=True)
-LISTS = replace(APPEND, name="txn_list_append", summary="Maelstrom's txn-list-append: transactions on lists")
-REGISTERS = replace(RW, name="txn_rw_register", summary="Maelstrom's txn-rw-register: transactions on registers")
+# Maelstrom sends a whole transaction in one message, so it cannot pause.
+LISTS = replace(
+    APPEND,
+    name="txn_list_append",
+    summary="Maelstrom's txn-list-append: transactions on lists",
+    calls=partial(random_calls, "append", is_interactive=False),
+)
+REGISTERS = replace(
+    RW,
+    name="txn_rw_register",
+    summary="Maelstrom's txn-rw-register: transactions on registers",
+    calls=partial(random_calls, "w", is_interactive=False),
+)

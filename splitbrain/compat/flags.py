@@ -65,6 +65,8 @@ class CompatFlags(Struct, frozen=True):
     """Whether transactional probes read a key before they overwrite it, and `eventual` has keys without deletes."""
     verifies_probe_writes: bool = True
     """Whether each client must commit a writing transaction after the faults, and the probes' own keys are read."""
+    has_slow_transactions: bool = True
+    """Whether the workloads `append` and `rw` include groups of small transactions, of which one pauses."""
     compares_all_data: bool = True
     """Whether the comparison of replicas covers etcd's latest revision and PySyncObj's registers."""
     operations_lift_time: bool = True
@@ -97,6 +99,7 @@ _PLANNER_7: Final = CompatFlags(
     probes_every_key=False,
     keeps_losses_visible=False,
     verifies_probe_writes=False,
+    has_slow_transactions=False,
     compares_all_data=False,
     inherits_every_stage=False,
     reports_aborts=False,

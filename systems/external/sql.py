@@ -4,6 +4,7 @@ A `txn` operation is a sequence of steps (f, key, value), such as `(("r", 1, Non
 `Refused` records that an operation definitely had no effect.
 """
 
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -11,6 +12,7 @@ from typing import Any, cast
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
+from splitbrain.support.units import SECOND
 
 from ..database import Refused
 
@@ -36,7 +38,7 @@ class SqlClient(ABC):
                 return None
             case "txn", steps:
                 with self._transaction():
-                    return run_steps(steps, self._step)
+                    return run_steps(steps, self._step, op.pause)
             case "cas", (old, new):
                 return self._compare_and_set(row_name(op.key), old, new)
             case "add", int() as element:
@@ -98,18 +100,23 @@ def transaction(
     execute("commit")
 
 
-def run_steps(steps: Value, step: Callable[[str, Value, Value], Value]) -> Value:
-    """Run each step of a `txn` operation with `step(f, key, value)`, and return the steps with their results."""
+def run_steps(steps: Value, step: Callable[[str, Value, Value], Value], pause: int = 0) -> Value:
+    """Run each step of a `txn` operation with `step(f, key, value)`, and return the steps with their results.
+
+    The first step is followed by `pause` nanoseconds.
+    """
     results: list[tuple[str, Value, Value]] = []
     for f, key, value in cast("tuple[tuple[str, Value, Value]]", steps):
-        if f != "w-if-empty":
+        if f == "w-if-empty":
+            # It writes only if the latest scan found no rows. The step is listed in the result either way.
+            scans = [rows for name, _, rows in results if name == "scan"]
+            if not scans[-1]:
+                step("w", key, value)
+            results.append((f, key, value))
+        else:
             results.append((f, key, step(f, key, value)))
-            continue
-        # "w-if-empty" writes only if the latest scan found no rows. The step is listed in the result either way.
-        scans = [rows for name, _, rows in results if name == "scan"]
-        if not scans[-1]:
-            step("w", key, value)
-        results.append((f, key, value))
+        if pause and len(results) == 1:
+            time.sleep(pause / SECOND)
     return tuple(results)
 
 

@@ -50,7 +50,7 @@ class Client(ClientNode):
         return range(*bounds)
 
     def proceed(self, ctx: Context, op: Invocation) -> None:
-        """Run steps until the server is needed."""
+        """Run steps until the server is needed, or the transaction pauses."""
         for f, key, value in cast("tuple[tuple[str, Any, int], ...]", op.input)[len(self.done) :]:
             snapshot = None if self.isolation == "read_committed" else self.snapshot
             if f in ("r", "delete"):
@@ -62,10 +62,24 @@ class Client(ClientNode):
             if f != "w-if-empty" or not [rows for name, _, rows in self.done if name == "scan"][-1]:
                 self.writes.append((f, key, value))
             self.done.append((f, key, value))
+            if self.pause_if_due(ctx, op):
+                return
         if self.writes:
             self.send(ctx, Commit(op.operation, self.snapshot or 0, self.guarded(), tuple(self.writes)))
         else:
             self.finish(ctx, op, committed=True)
+
+    def pause_if_due(self, ctx: Context, op: Invocation) -> bool:
+        """Pause if a slow transaction has just completed its first step. Return whether it did."""
+        if not op.pause or len(self.done) != 1:
+            return False
+        self.request = None  # Ends the retries, and ignores duplicate responses.
+        ctx.set_timer("resume", op.pause)
+        return True
+
+    def on_timer_resume(self, ctx: Context) -> None:
+        if self.op:
+            self.proceed(ctx, self.op)
 
     def send(self, ctx: Context, request: Read | Scan | Commit) -> None:
         """Send a request, now and after each retry interval."""
@@ -87,7 +101,8 @@ class Client(ClientNode):
             else:  # a delete writes only if there is a row
                 self.done.append(("delete", read.key, content is not None))
                 self.writes += [("delete", read.key, 0)] * (content is not None)
-            self.proceed(ctx, self.op)
+            if not self.pause_if_due(ctx, self.op):
+                self.proceed(ctx, self.op)
 
     def on_Scanned(self, ctx: Context, src: str, msg: Scanned) -> None:
         scan = self.request
@@ -96,7 +111,8 @@ class Client(ClientNode):
             found = dict(msg.rows)
             rows = ((key, self.with_own_writes(key, found.get(key))) for key in range(scan.low, scan.high))
             self.done.append(("scan", (scan.low, scan.high), tuple(row for row in rows if row[1] is not None)))
-            self.proceed(ctx, self.op)
+            if not self.pause_if_due(ctx, self.op):
+                self.proceed(ctx, self.op)
 
     def with_own_writes(self, key: int, content: Content) -> Content:
         """The content of a key after the buffered writes."""

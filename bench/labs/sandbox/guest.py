@@ -17,7 +17,7 @@ from typing import Any, Final
 import msgspec
 
 from splitbrain.errors import ContractError
-from splitbrain.histories.event import Invocation
+from splitbrain.histories.event import Invocation, SlowInvocation
 from splitbrain.systems.storage import Disk
 
 from ...runtimes.nodes.determinism_guard import Guard
@@ -93,7 +93,9 @@ class Guest:
 
     def invoke(self, fields: Any) -> None:
         client: Any = self._host.node
-        client.on_invoke(self._host.parts[""].context, Invocation(**self._packer.unpack(fields)))
+        values = self._packer.unpack(fields)
+        op = SlowInvocation(**values) if "pause" in values else Invocation(**values)
+        client.on_invoke(self._host.parts[""].context, op)
 
     def probe(self) -> bytes:
         node: Any = self._host.node

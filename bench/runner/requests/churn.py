@@ -122,7 +122,9 @@ class ChurnRequests:
             if isinstance(step, Request):
                 self._waiting.remove(targeted)
                 self._open[thread] = targeted
-                return replace(step, thread=thread, timeout=targeted.timeout and _whole_milliseconds(targeted.timeout))
+                timeout = targeted.timeout and _whole_milliseconds(targeted.timeout)
+                # These timeouts follow the usual latency, so a wait for a slow transaction's locks would exceed them.
+                return replace(step, thread=thread, timeout=timeout, pause=0)
             if isinstance(step, Wait):
                 waits.append(step)
         return soonest(waits)

@@ -189,7 +189,7 @@ class SteeredSimulator(Simulator):
 
     def _handle(self, host: Host, function: Handler, *arguments: Any) -> None:
         *others, last = arguments
-        if self._steered and type(last) is Invocation:
+        if self._steered and isinstance(last, Invocation):
             last = replace(last, time=0, process=int(host.name[1:]))  # A search has neither times nor new processes.
         super()._handle(host, function, *others, last)
 

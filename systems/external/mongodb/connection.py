@@ -78,7 +78,7 @@ class Client:
                     self._update(ELEMENTS, "$push", element)
                     return None
                 case "txn", steps:
-                    return self._transact(steps)
+                    return self._transact(steps, op.pause)
         raise Refused(f"MongoDB is not asked for {op.f}")
 
     @contextmanager
@@ -108,11 +108,11 @@ class Client:
         before = self.documents.find_one_and_update({"_id": key}, change, upsert=True)
         return to_value((before or {}).get("value")) == old
 
-    def _transact(self, steps: Value) -> Value:
+    def _transact(self, steps: Value, pause: int) -> Value:
         with self._link.start_session() as session:
             session.start_transaction(ReadConcern("snapshot"))
             try:
-                results = run_steps(steps, partial(self._step, session))
+                results = run_steps(steps, partial(self._step, session), pause)
             except PyMongoError as error:
                 # Nothing was committed. A direct client still raises Unknown, so that the runner replaces it.
                 raise (Refused if self.reconnects else Unknown)(f"before commit: {error_message(error)}") from None

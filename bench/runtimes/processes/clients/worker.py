@@ -31,7 +31,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 from tblib import Traceback
 
 from splitbrain.errors import BenchError, ContractError, SplitbrainError
-from splitbrain.histories.event import Invocation
+from splitbrain.histories.event import Invocation, with_pause
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.support.loading import resolve
 from splitbrain.systems import database as databases
@@ -205,13 +205,13 @@ def serve(
 
 def execute_request(request: OperationRequest, session: Session) -> OperationResponse:
     """Execute the requested operation, and return its response."""
-    (operation, process, f, key, op_input, time, node), site, renew = request
+    (operation, process, f, key, op_input, time, node, *pause), site, renew = request
     op = Invocation(operation=operation, process=process, f=f, key=key, input=op_input, time=time, node=node)
     if site is not None:
         session.site = _unpacked(site)
     if renew:
         session.renew()
-    outcome, output, error = session.execute(op)
+    outcome, output, error = session.execute(with_pause(op, *pause))
     return outcome, output, error, session.server, session.span, session.exchanges, session.has_aborted
 
 
