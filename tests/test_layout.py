@@ -50,6 +50,7 @@ ORDERS = {
     "bench.campaign": ("execution", "grouping", "tracking", "output", "seed_series", "session", "orchestration"),
     "bench.runtimes": (
         *(
+            "arch",
             "actions",
             "activity",
             "traceback_lines",

@@ -22,7 +22,7 @@ MAX_LISTED_FILES: Final = 3
 """The number of changed files that are named."""
 UNSEEDED: Final = (
     "a program uses something that the seed does not control: "
-    "a file outside its directory, inode numbers, the rdrand instruction, or the address of a Python object"
+    "a file outside its directory, inode numbers, the rdrand or RNDR instruction, or the address of a Python object"
 )
 
 

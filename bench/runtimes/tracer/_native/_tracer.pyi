@@ -1,4 +1,4 @@
-# The module has these names only on Linux on x86-64. Times are nanoseconds.
+# The module has these names only on supported platforms. Times are nanoseconds.
 from collections.abc import Callable
 from typing import NoReturn, Protocol, TypeAlias, final, type_check_only
 

@@ -21,7 +21,7 @@ struct SignalAction {
     Word handler, flags, restorer, mask;
 };
 
-// A "look" is a clock read. The assembly code in vdso.hpp depends on the offsets of the first seven fields.
+// A "look" is a clock read. The assembly code in arch/ depends on the offsets of the first seven fields.
 struct Page {
     Time now;                   // the running node's time
     int64_t looks_left;         // clock reads until the thread yields

@@ -78,13 +78,14 @@ def _rows(header: Any, code: bytes) -> Iterator[tuple[int, int, int, bool]]:
     A row has an address, a file number, a line, and whether it starts a statement.
     """
     opcode_base, line_base, line_range = header["opcode_base"], header["line_base"], header["line_range"]
+    address_unit = header["minimum_instruction_length"]
     initial = 0, 1, 1, bool(header["default_is_stmt"])
     address, file, line, is_statement = initial
     sequence = []
     stream = iter(code)
     for opcode in stream:
         if opcode >= opcode_base:  # A special opcode advances both the address and the line.
-            address += (opcode - opcode_base) // line_range
+            address += (opcode - opcode_base) // line_range * address_unit
             line += line_base + (opcode - opcode_base) % line_range
             sequence.append((address, file, line, is_statement))
         elif opcode == _COPY:
@@ -92,13 +93,13 @@ def _rows(header: Any, code: bytes) -> Iterator[tuple[int, int, int, bool]]:
         elif opcode == _NEGATE_STMT:
             is_statement = not is_statement
         elif opcode == _ADVANCE_PC:
-            address += _leb128(stream)
+            address += _leb128(stream) * address_unit
         elif opcode == _ADVANCE_LINE:
             line += _leb128(stream, is_signed=True)
         elif opcode == _SET_FILE:
             file = _leb128(stream)
         elif opcode == _CONST_ADD_PC:
-            address += (_LAST_OPCODE - opcode_base) // line_range
+            address += (_LAST_OPCODE - opcode_base) // line_range * address_unit
         elif opcode == _FIXED_ADVANCE_PC:
             address += int.from_bytes(islice(stream, 2), "little")
         elif opcode == _EXTENDED:

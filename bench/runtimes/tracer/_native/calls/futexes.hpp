@@ -6,7 +6,6 @@
 
 namespace tracer {
 
-constexpr Word page_size = 4096;
 constexpr Word wakes_per_switch = 4;  // after one in this many wakes, the woken thread may overtake the waker
 
 // Return this futex's waiters, earliest first. Another process may map shared memory at a different address, so its

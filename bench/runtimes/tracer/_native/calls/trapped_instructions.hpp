@@ -1,4 +1,5 @@
-// Emulates `rdtsc` and `rdtscp`, which raise SIGSEGV (launch.hpp), with a 1 GHz counter in virtual time.
+// Emulates the instructions that the tracer makes raise SIGSEGV: reads of the cycle counter, which runs at 1 GHz in
+// virtual time, and queries about the processor.
 #pragma once
 #include "../injection.hpp"
 #include "../vdso.hpp"
@@ -24,32 +25,18 @@ inline void restore_fault_action(Thread& thread) {
     trace(PTRACE_SETSIGMASK, thread.id, sizeof mask, &mask);
 }
 
-// After a SIGSEGV stop, return the instruction's first bytes if it caused a protection fault; otherwise "".
-inline std::string refused_instruction(Thread& thread) {
+// After a SIGSEGV stop, carry out the instruction if the tracer made it trap.
+inline Emulated emulate_instruction(Thread& thread) {
     siginfo_t signal;
     trace(PTRACE_GETSIGINFO, thread.id, 0, &signal);
-    if (signal.si_code != SI_KERNEL) return "";
+    if (signal.si_code != SI_KERNEL) return Emulated::nothing;
     read_registers(thread);
-    return load_text(thread, thread.registers.rip, 3);
-}
-
-// Step over an emulated instruction, whose results are in `thread.registers`.
-inline void skip_instruction(Thread& thread, int length) {
-    thread.registers.rip += length;
+    uint32_t code = load_code(thread, thread.registers.pc());
+    Emulated kind = arch::emulate(thread.registers, code, shown_by(CLOCK_MONOTONIC));
+    if (kind == Emulated::nothing) return kind;
     set_registers(thread, thread.registers);
     restore_fault_action(thread);
-}
-
-// Emulate the trapped instruction if it is `rdtsc` or `rdtscp`, and return whether it was.
-inline bool answer_cycle_counter(Thread& thread, const std::string& code) {
-    bool is_rdtscp = code == "\x0f\x01\xf9";
-    if (!is_rdtscp && code.substr(0, 2) != "\x0f\x31") return false;
-    Word cycles = shown_by(CLOCK_MONOTONIC);
-    thread.registers.rax = uint32_t(cycles);
-    thread.registers.rdx = cycles >> 32;
-    if (is_rdtscp) thread.registers.rcx = 0;
-    skip_instruction(thread, is_rdtscp ? 3 : 2);
-    return true;
+    return kind;
 }
 
 }  // namespace tracer
