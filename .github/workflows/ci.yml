@@ -61,6 +61,20 @@ jobs:
           python-version: "3.11"
       - run: pip install .
       - run: splitbrain new demo --kind store && cd demo && splitbrain run kvstore.py --operations 50 --seed 1
+  arm64: # the smoke test of .ci/arm64, on real hardware
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - name: Let ordinary users make namespaces, as Debian does
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: pip install -e '.[test]'
+      - run: bash .ci/arm64-guest/smoke
+      - run: bash .ci/confined docker
+      - run: pytest -m "not long" tests/bench/runtimes/tracer/test_tracer.py tests/conformance/test_laws.py
   services:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
