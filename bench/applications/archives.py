@@ -8,6 +8,8 @@ from typing import IO, Final, TypeVar
 
 import msgspec
 
+from ..runtimes.arch.host import is_host_architecture
+
 T = TypeVar("T")
 NAME_ANNOTATIONS: Final = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
 """The annotations that name an image."""
@@ -63,6 +65,11 @@ def normalized_names(name: str) -> list[str]:
     return [sign + digest, *tagged] if digest else tagged or [f"{name}:latest"]
 
 
+def is_runnable(architecture: str | None) -> bool:
+    """Return whether this machine can run an image. An image that names no architecture is tried."""
+    return not architecture or is_host_architecture(architecture)
+
+
 def open_member(archive: tarfile.TarFile, name: str) -> IO[bytes]:
     """Open a member of the archive. Raises KeyError if it is missing."""
     file = archive.extractfile(name if name in archive.getnames() else f"./{name}")
@@ -85,7 +92,7 @@ def _read_oci_index(archive: tarfile.TarFile, path: str, names: list[str]) -> It
     if manifest.config is not None and _has_member(archive, manifest.config.path):
         yield ImageEntry(manifest.config.path, [descriptor.path for descriptor in manifest.layers], names)
     present = [descriptor for descriptor in manifest.manifests if _has_member(archive, descriptor.path)]
-    runnable = [descriptor for descriptor in present if descriptor.platform.get("architecture", "amd64") == "amd64"]
+    runnable = [descriptor for descriptor in present if is_runnable(descriptor.platform.get("architecture"))]
     # Another platform's image is listed, so that image_store.py can say why it cannot run.
     for descriptor in runnable or present[:1]:
         annotated_name = [descriptor.annotations[key] for key in NAME_ANNOTATIONS if key in descriptor.annotations][:1]

@@ -22,7 +22,8 @@ from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND
 from splitbrain.systems.running.engine import output_of
 
-from .archives import entries_of, normalized_names, open_member
+from ..runtimes.arch.host import host_image_platform
+from .archives import entries_of, is_runnable, normalized_names, open_member
 from .image import Image
 from .layers import unpack
 from .service import health_command, signal_of, tcp_ports
@@ -56,7 +57,7 @@ class _Config(msgspec.Struct, rename="pascal"):
 
 
 class _Description(msgspec.Struct):
-    architecture: str = "amd64"
+    architecture: str = ""
     config: _Config | None = None
 
 
@@ -146,8 +147,10 @@ def _export_to_cache(engine: Sequence[str], digest: str) -> Path:
 
 def _load_image(folder: Path, origin: str) -> Image:
     described = msgspec.json.decode((folder / "config.json").read_bytes(), type=_Description)
-    if described.architecture != "amd64":
-        raise UsageError(f"the image is built for {described.architecture}, but the simulator supports only amd64")
+    if not is_runnable(described.architecture):
+        raise UsageError(
+            f"the image is built for {described.architecture}, but this machine needs {host_image_platform()}"
+        )
     config = described.config or _Config()
     return Image(
         origin=origin,

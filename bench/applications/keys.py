@@ -32,7 +32,7 @@ OWN_NAMESPACES: Final = {
 ONLY_BY_COMPOSE: Final = "requires Docker Compose: install it, or inline the referenced content"
 REJECTION_REASONS: Final = {
     "extends": ONLY_BY_COMPOSE,
-    "runtime": "is not simulated, because only x86-64 Linux programs are supported",
+    "runtime": "is not simulated, because only native Linux programs are supported",
     "volumes_from": "is not simulated: give both services the same named volume",
     **dict.fromkeys(("network_mode", "pid", "ipc"), "is not simulated, because each service runs on its own machine"),
     **dict.fromkeys(

@@ -18,6 +18,8 @@ from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
 
+from ..runtimes.arch.host import host_image_platform
+from .archives import is_runnable
 from .keys import (
     Build,
     CommandLine,
@@ -103,8 +105,8 @@ def service_of(
     keys, not_applied, errors = keys_of(definition)
     if not keys.image and keys.build is None:
         raise UsageError("; ".join(errors) or "the service has neither `image` nor `build`: add one")
-    if keys.platform and not re.match(r"linux(/(amd64|x86_64)|$)", keys.platform):
-        errors.append(f"platform {keys.platform} is not simulated: use linux/amd64")
+    if keys.platform and not _is_host_platform(keys.platform):
+        errors.append(f"platform {keys.platform} is not simulated on this machine: use {host_image_platform()}")
 
     restart, has_restart_limit = _restart_policy(keys)
     if has_restart_limit:
@@ -205,6 +207,12 @@ def signal_of(text: str) -> int:
         return Signals[f"SIG{name}"] + int(above or 0)
     except (KeyError, ValueError):
         raise UsageError(f"stop_signal: {text!r} is not a valid signal: use a name such as SIGTERM") from None
+
+
+def _is_host_platform(platform: str) -> bool:
+    """A platform is `OS[/ARCHITECTURE[/VARIANT]]`, such as `linux/arm64/v8`."""
+    system, _, processor = platform.partition("/")
+    return system == "linux" and is_runnable(processor.partition("/")[0])
 
 
 def _restart_policy(keys: ServiceKeys) -> tuple[Restart, bool]:

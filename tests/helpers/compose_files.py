@@ -59,7 +59,7 @@ def programs(names: Iterable[str]) -> dict[str, str | bytes]:
     return {name: Path(path).read_bytes() for name, path in paths.items()}
 
 
-def save(path: Path, name: str, config: Mapping[str, Any], *layers: bytes, architecture: str = "amd64") -> None:
+def save(path: Path, name: str, config: Mapping[str, Any], *layers: bytes, architecture: str = "") -> None:
     """Write an archive as `docker save` does."""
     files = {f"{number}/layer.tar": each for number, each in enumerate(layers)}
     manifest = [{"Config": "config.json", "RepoTags": [name], "Layers": list(files)}]

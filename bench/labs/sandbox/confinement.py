@@ -7,7 +7,6 @@ needs no privileges or namespaces, so it also works inside a container.
 import ctypes
 import errno
 import os
-import platform
 import signal
 import struct
 import sys
@@ -15,32 +14,22 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Final
 
+from ...runtimes.arch.host import host_architecture
+from ...runtimes.arch.syscalls import SYSCALL_NUMBERS
+
 MAX_MEMORY_BYTES: Final = 256 << 20
 """The address space of a node, in bytes."""
 MAX_CPU_SECONDS: Final = 20
 """The CPU time limit of one node process."""
 
 _NOBODY: Final = 65534
-_AUDIT_ARCHITECTURES: Final = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
-_ALLOWED_SYSCALLS: Final = {
-    "brk": (12, 214),
-    "clock_gettime": (228, 113),
-    "exit_group": (231, 94),
-    "getpid": (39, 172),
-    "mmap": (9, 222),
-    "mremap": (25, 216),
-    "munmap": (11, 215),
-    "recvfrom": (45, 207),
-    "rt_sigreturn": (15, 139),
-    "sendto": (44, 206),
-}
-"""The number of each system call on x86_64 and on aarch64."""
+_ALLOWED_SYSCALLS: Final = "brk clock_gettime exit_group getpid mmap mremap munmap recvfrom rt_sigreturn sendto"
 
 _LOAD, _IF_EQUAL, _RETURN = 0x20, 0x15, 0x06  # BPF opcodes
 _ALLOW, _REFUSE = 0x7FFF0000, 0x00050000 | errno.EPERM  # SECCOMP_RET_ALLOW, SECCOMP_RET_ERRNO
 _SET_PDEATHSIG, _SET_SECCOMP, _SET_NO_NEW_PRIVS, _FILTER = 1, 22, 38, 2  # prctl options, SECCOMP_MODE_FILTER
 
-AVAILABLE: Final = sys.platform == "linux" and platform.machine() in _AUDIT_ARCHITECTURES and sys.maxsize > 2**32
+AVAILABLE: Final = sys.platform == "linux" and host_architecture() is not None and sys.maxsize > 2**32
 """Whether processes can be confined on this machine."""
 
 
@@ -94,13 +83,14 @@ def prepare() -> Callable[[], None]:
 
 def _seccomp_filter() -> list[tuple[int, int, int, int]]:
     """Return the BPF program. An instruction is (opcode, skip if true, skip if false, operand)."""
+    architecture = host_architecture()
+    assert architecture is not None
     program = [
         (_LOAD, 0, 0, 4),  # seccomp_data.arch
-        (_IF_EQUAL, 1, 0, _AUDIT_ARCHITECTURES[platform.machine()]),
+        (_IF_EQUAL, 1, 0, architecture.audit_id),
         (_RETURN, 0, 0, _REFUSE),
         (_LOAD, 0, 0, 0),  # seccomp_data.nr
     ]
-    column = list(_AUDIT_ARCHITECTURES).index(platform.machine())
-    for numbers in _ALLOWED_SYSCALLS.values():
-        program += [(_IF_EQUAL, 0, 1, numbers[column]), (_RETURN, 0, 0, _ALLOW)]
+    for name in _ALLOWED_SYSCALLS.split():
+        program += [(_IF_EQUAL, 0, 1, SYSCALL_NUMBERS[name]), (_RETURN, 0, 0, _ALLOW)]
     return [*program, (_RETURN, 0, 0, _REFUSE)]

@@ -20,10 +20,12 @@ class Architecture:
     """As in the platform of a container image, such as `linux/amd64`."""
     address_bits: int
     """The width of `vdso_address` (../tracer/_native/arch/)."""
+    audit_id: int
+    """The `AUDIT_ARCH` value, which seccomp filters compare."""
 
 
-X86_64: Final = Architecture("x86_64", "x86-64", "amd64", address_bits=47)
-AARCH64: Final = Architecture("aarch64", "ARM64", "arm64", address_bits=48)
+X86_64: Final = Architecture("x86_64", "x86-64", "amd64", address_bits=47, audit_id=0xC000003E)
+AARCH64: Final = Architecture("aarch64", "ARM64", "arm64", address_bits=48, audit_id=0xC00000B7)
 ARCHITECTURES: Final = (X86_64, AARCH64)
 PAGE_BYTES: Final = 4096
 
@@ -39,6 +41,35 @@ def find_architecture(name: str) -> Architecture | None:
 def host_architecture() -> Architecture | None:
     """Return this machine's architecture, or None if the tracer does not support it."""
     return find_architecture(platform.machine())
+
+
+def host_architecture_name() -> str:
+    """Return the `name` of this machine's architecture, even of an unsupported one."""
+    architecture = host_architecture()
+    return architecture.name if architecture else platform.machine()
+
+
+def host_image_platform() -> str:
+    """Return the platform of the container images that this machine runs, such as `linux/amd64`."""
+    architecture = host_architecture()
+    return f"linux/{architecture.image_name if architecture else platform.machine()}"
+
+
+def is_host_architecture(name: str) -> bool:
+    return architecture_label(name) == architecture_label(platform.machine())
+
+
+def architecture_label(name: str) -> str:
+    architecture = find_architecture(name)
+    return architecture.label if architecture else name
+
+
+def architecture_mismatch(recorded: str) -> str:
+    """Return a clause that contrasts a recorded run's architecture with this machine's, or "" if they are equal."""
+    if is_host_architecture(recorded):
+        return ""
+    host = architecture_label(platform.machine())
+    return f"it was recorded on {architecture_label(recorded)} and this machine is {host}"
 
 
 def unsupported_host_reason() -> str:

@@ -76,13 +76,21 @@ def test_a_damaged_archive_leaves_nothing_in_the_cache(project: Path, tmp_path: 
     assert not list((tmp_path / "cache/splitbrain/images").iterdir())
 
 
-def test_an_image_for_another_processor_is_refused(project: Path) -> None:
-    save(project / "images.tar", "app:1", {}, architecture="arm64")
-    with pytest.raises(UsageError, match="built for arm64"):
+@pytest.mark.parametrize(("host", "other"), [("amd64", "arm64"), ("arm64", "amd64")])
+def test_an_image_for_another_processor_is_refused(
+    project: Path, host: str, other: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("platform.machine", lambda: host)
+    save(project / "images.tar", "app:1", {}, architecture=other)
+    with pytest.raises(UsageError, match=f"built for {other}, but this machine needs linux/{host}"):
         find_image("app:1", [project / "images.tar"])
 
 
-def test_an_archive_with_only_an_index_and_zstd_is_found_by_tag_and_digest(project: Path) -> None:
+@pytest.mark.parametrize(("machine", "chosen"), [("x86_64", "amd64"), ("aarch64", "arm64")])
+def test_an_archive_with_only_an_index_and_zstd_is_found_by_tag_and_digest(
+    project: Path, machine: str, chosen: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("platform.machine", lambda: machine)
     zstd = pytest.importorskip("compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd")
     files: dict[str, str | bytes] = {}
 
@@ -100,5 +108,5 @@ def test_an_archive_with_only_an_index_and_zstd_is_found_by_tag_and_digest(proje
     archive = project / "images.tar"
     archive.write_bytes(layer(files | {"index.json": json.dumps({"manifests": [top]})}))
     for name in ("app:1", f"app@{top['digest']}", f"app:2@{top['digest']}"):
-        assert Path(find_image(name, [archive]).root, "name").read_text() == "amd64"
+        assert Path(find_image(name, [archive]).root, "name").read_text() == chosen
     assert find_image("app@sha256:other", [archive]) is None

@@ -18,6 +18,8 @@ from typing import Final
 from splitbrain.errors import UsageError
 from splitbrain.systems.running.engine import Engine, output_of
 
+from ...arch.host import is_host_architecture
+
 IMAGE_NAME: Final = "splitbrain-helper"
 """A user's image with this name is preferred. The image that Splitbrain builds has a hash as its tag."""
 BUILD_COMMAND: Final = f"printf 'FROM alpine\\nRUN apk add nftables python3' | docker build -t {IMAGE_NAME} -"
@@ -28,7 +30,6 @@ import collections, contextlib, encodings.ascii, os, queue, random, select, sign
 print(*filter(None, (getattr(module, "__file__", "") for module in sys.modules.values())), sep="\\n")
 """
 """Prints the files of the modules that delay_line.py and relay.py need."""
-_DOCKER_ARCHITECTURES: Final = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
 def helper_image(engine: Engine, *, with_nft: bool) -> str:
@@ -36,8 +37,7 @@ def helper_image(engine: Engine, *, with_nft: bool) -> str:
     if engine.ask("images", "--quiet", f"{IMAGE_NAME}:latest"):
         return IMAGE_NAME
     nft = system_program("nft")
-    machine = os.uname().machine
-    is_compatible = sys.platform == "linux" and engine.architecture() in (machine, _DOCKER_ARCHITECTURES.get(machine))
+    is_compatible = sys.platform == "linux" and is_host_architecture(engine.architecture())
     if not is_compatible or (with_nft and not nft):
         either = "install nftables, or " if sys.platform == "linux" and not nft else ""
         raise UsageError(f"a helper container is needed: {either}build its image with `{BUILD_COMMAND}`")

@@ -223,9 +223,9 @@ def enter_network(location: WorkerLocation) -> None:
             _ask_tracer_to_move(location.address)
             draw_from_kernel()  # Makes OpenSSL's random numbers deterministic.
         if location.interceptor:
-            from ..shims import seccomp  # The simulator does without it.
+            from ..shims.interceptor import intercept_own_connects  # The simulator does without it.
 
-            seccomp.install(location.interceptor, "connects")
+            intercept_own_connects(location.interceptor)
     except OSError as error:
         raise BenchError(f"a client cannot enter its network: {error.strerror}") from None
 

@@ -11,7 +11,7 @@
    up a symbol, and the real clocks are read with raw system calls. */
 
 #define _GNU_SOURCE
-#include "kernel.h"
+#include "../../arch/kernel.h"
 
 #include <dlfcn.h>
 #include <errno.h>
@@ -244,13 +244,6 @@ static void *next(void **cache, const char *name, const char *version) {
     }
     return found;
 }
-
-/* The symbol version from which timer_t is a pointer instead of an integer. */
-#ifdef __x86_64__
-#define TIMERS "GLIBC_2.3.3"
-#else
-#define TIMERS NULL
-#endif
 
 #define NEXT(name, version) \
     static void *cache; \

@@ -22,10 +22,12 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Final
 
-from splitbrain.errors import BenchError, UsageError
+from splitbrain.errors import BenchError
 from splitbrain.support.linux import pidfd_open
 
+from ...arch.syscalls import SYSCALL_NUMBERS
 from . import seccomp
+from .call_filter import call_filter
 
 Endpoint = tuple[str, int]
 
@@ -35,6 +37,11 @@ _CONTINUE: Final = 1  # The response flag that lets the kernel execute the origi
 _PIDFD_GETFD: Final = 438  # A system call number.
 _IPV4_MAPPED_PREFIX: Final = bytes(10) + b"\xff\xff"
 """The beginning of an IPv4 address on an IPv6 socket, which Java uses."""
+
+
+def intercept_own_connects(path: str) -> None:
+    """Let the interceptor with this `path` route the calling thread's connections. Raises OSError."""
+    seccomp.install(path, SYSCALL_NUMBERS["seccomp"], call_filter(syncs=False, connects=True))
 
 
 class Interceptor:
@@ -47,21 +54,17 @@ class Interceptor:
     def __init__(
         self, control: Path, *, syncs: bool = False, route: Callable[[Endpoint], Endpoint] | None = None
     ) -> None:
-        machine = os.uname().machine
-        if machine not in seccomp.ARCHITECTURES:
-            raise UsageError(
-                f"power failures and proxies need {' or '.join(seccomp.ARCHITECTURES)}, but this is {machine}"
-            )
+        code = call_filter(syncs=syncs, connects=route is not None)
         self.stalled = False
         self._route = route
-        self._connect_syscall = seccomp.ARCHITECTURES[machine].connect
+        self._connect_syscall = SYSCALL_NUMBERS["connect"]
         self._libc = ctypes.CDLL(None, use_errno=True)
         self._folder = os.open(control.parent, os.O_RDONLY)
         self.path = f"/proc/{os.getpid()}/fd/{self._folder}/{control.name}"  # the path of a socket must be short
         self._control_socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._control_socket.bind(self.path)
-        kinds = ",".join(kind for kind, is_enabled in (("syncs", syncs), ("connects", route)) if is_enabled)
-        self.prefix = (sys.executable, "-I", "-S", seccomp.__file__, self.path, kinds)
+        arguments = (self.path, str(SYSCALL_NUMBERS["seccomp"]), code.hex())
+        self.prefix = (sys.executable, "-I", "-S", seccomp.__file__, *arguments)
         self._thread = threading.Thread(target=self._serve, daemon=True)
         self._thread.start()
 

@@ -15,6 +15,7 @@ COMPILERS: Final = ("cc", "gcc", "clang")
 OPTIONS: Final = ("-shared", "-fPIC", "-O2", "-Wall", "-Wextra")
 PRELOAD_SEPARATORS: Final = " :"
 """The separators in LD_PRELOAD, which a library's path must not contain."""
+_HEADER: Final = Path(__file__).parents[2] / "arch" / "kernel.h"
 
 
 def library(name: str, directory: Path) -> Path:
@@ -26,7 +27,7 @@ def library(name: str, directory: Path) -> Path:
     if any(separator in str(directory) for separator in PRELOAD_SEPARATORS):
         raise UsageError(f"{directory}: a library cannot be loaded from here; use a path without spaces or colons")
     source = Path(__file__).with_name(f"{name}.c")
-    text = b"".join(file.read_bytes() for file in (source, *sorted(source.parent.glob("*.h"))))
+    text = b"".join(file.read_bytes() for file in (source, _HEADER))
     compiled = directory / f"{name}-{hashlib.blake2b(text, digest_size=6).hexdigest()}.so"
     if not compiled.exists():
         _compile(source, compiled)

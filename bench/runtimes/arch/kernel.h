@@ -1,7 +1,15 @@
-/* Raw system calls. A library that overrides libc's `syscall` cannot call that function itself. */
+/* The processor-specific parts of the clock shim (../processes/shims/clock.c). */
 
 #include <errno.h>
 
+/* The symbol version from which timer_t is a pointer instead of an integer. */
+#ifdef __x86_64__
+#define TIMERS "GLIBC_2.3.3"
+#else
+#define TIMERS NULL
+#endif
+
+/* Raw system calls. A library that overrides libc's `syscall` cannot call that function itself. */
 #if defined __x86_64__ && !defined __ILP32__
 #define STANDS_IN 1
 
