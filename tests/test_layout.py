@@ -271,9 +271,9 @@ def test_no_module_is_longer_than_600_lines() -> None:
 
 
 def test_scripts_of_ci_name_what_exists() -> None:
-    for script in (ROOT / ".ci").iterdir():
+    for script in filter(Path.is_file, (ROOT / ".ci").rglob("*")):
         text = script.read_text()
-        for name in re.findall(r"(?:tests|benchmarks)/[\w/*]+(?:\.py|\.md)?", text):
+        for name in re.findall(r"(?:tests|benchmarks)/(?:[\w/*]|\.\d)+(?:\.py|\.md)?", text):
             assert any(ROOT.glob(name)), f"{script}: {name}"
         for package, names in re.findall(r"from (splitbrain[\w.]*) import ([\w, ]+)", text):
             for name in names.split(", "):

@@ -65,7 +65,13 @@ from .help import Command
 from .jobs import jobs_option
 from .json_output import Output, json_option, run_document
 from .option_types import duration_option
-from .recorded_runs import load_stored_test, rerun_saved, use_recorded_isolation, with_current_command
+from .recorded_runs import (
+    architecture_problem,
+    load_stored_test,
+    rerun_saved,
+    use_recorded_isolation,
+    with_current_command,
+)
 from .run_argument import choose_run
 from .run_output import advice_lines, brief, explain_hint, shrink_hint, shrink_with_notes
 from .simulator_hint import simulator_hint
@@ -140,12 +146,14 @@ def explain_run(
     Passing the run's `result` can avoid a rerun before shrinking.
     """
     path = Path(display_path(directory))
-    test = load_stored_test(path).test
+    stored = load_stored_test(path)
+    test = stored.test
     use_recorded_isolation(path)
     results = with_current_command(_results(path, test), path)
     shrunk = _shrunk_results(path)
-    remarks: list[Line] = []
-    can_rerun = catalogue.may_load() and runtime_kind_for(test).is_deterministic
+    problem = architecture_problem(stored)
+    remarks = [Line(f"note: {problem}", "unsure")] if problem else []
+    can_rerun = not problem and catalogue.may_load() and runtime_kind_for(test).is_deterministic
     # A test with explicit `requests` was already shrunk, or written by the user.
     can_shrink = results.violation is not None and can_rerun and not test.requests
     will_shrink = can_shrink and _is_worth_shrinking(path, shrink_seconds)

@@ -19,7 +19,7 @@ from ..storage.file_names import REPORT
 from ..storage.run_directory import read_plan, wrap_os_errors
 from ..traced_rerun import traced_run
 from .foreign_runs import is_foreign
-from .recorded_runs import load_stored_test
+from .recorded_runs import architecture_problem, load_stored_test
 from .terminal import announce
 
 
@@ -34,6 +34,8 @@ def record_trace(directory: Path, record: RunRecord, since: int = 0) -> tuple[Pr
     recorded = load_stored_test(directory)
     if not (record.is_complete and runtime_kind_for(recorded.test).is_deterministic):
         raise UsageError("only a complete simulated run can be traced afterward: see its report and logs")
+    if problem := architecture_problem(recorded):
+        raise UsageError(problem)
     announce("rerunning to record the trace")
     prepared = prepare(recorded.test, read_plan(directory))
     return prepared, traced_run(prepared, recorded, record, since)

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import PLANNER
+from splitbrain.reports.model.record import NO_PROMISE
 
 from ..definition.catalogue import may_load
 from ..definition.paths import rebase_command, rebase_name, rebase_path
@@ -25,12 +26,15 @@ from ..definition.test import Test
 from ..definition.user_files import comparable_hashes, module_file
 from ..run import Progress, Recording, RunResult, run
 from ..runner.replay_command import replay_command
+from ..runtimes.arch.host import architecture_label, architecture_mismatch
 from ..runtimes.bundle import relocated
 from ..runtimes.provenance import changed_files, changed_inputs
+from ..runtimes.registry import runtime_kind_for
 from ..runtimes.tracer.isolation import recorded_isolation
 from ..storage.run_directory import Results, StoredTest, read_plan, read_recorded, read_results
 from ..storage.stored_bundles import find_bundle, require_readable_bundles, unpack_bundle
 from ..time_budget import TimeBudget
+from .terminal import display_path
 
 
 def load_stored_test(directory: Path) -> StoredTest:
@@ -69,6 +73,24 @@ def use_recorded_isolation(directory: Path) -> None:
     click.get_current_context().with_resource(recorded_isolation(isolation))
 
 
+def architecture_problem(recorded: StoredTest) -> str:
+    """Return why a run cannot be reproduced on this machine's architecture, or "" if it can."""
+    mismatch = architecture_mismatch(recorded.provenance.architecture)
+    # Releases up to 0.5 did not describe the host of a traced run.
+    if mismatch and (recorded.provenance.host or runtime_kind_for(recorded.test).uses_tracer):
+        return f"this run cannot be replayed exactly, because {mismatch}"
+    return ""
+
+
+def require_recorded_architecture(recorded: StoredTest, directory: Path) -> None:
+    """Raise UsageError if the run needs another architecture. A rerun that passed here would look like a fix."""
+    if problem := architecture_problem(recorded):
+        label = architecture_label(recorded.provenance.architecture)
+        raise UsageError(
+            f"{display_path(directory)}: {problem}: use {label}, or search again with `run --until-failure`"
+        )
+
+
 @contextmanager
 def in_bundle(directory: Path) -> Iterator[StoredTest]:
     """Work in the stored bundle of a run, given by its absolute path. Raises UsageError if there is none."""
@@ -105,6 +127,8 @@ def with_current_command(results: Results, directory: Path) -> Results:
     """Adjust the reproduction command to work here, and qualify its description if project files have changed."""
     record = results.record
     recorded = load_stored_test(directory)
+    if architecture_problem(recorded):
+        return replace(results, record=replace(record, command=replay_command(directory), again=NO_PROMISE))
     if not may_load():
         return replace(results, record=replace(record, command=replay_command(directory)))
     command = _command(record.command, recorded, directory)

@@ -44,7 +44,7 @@ from .common_options import budget, runs_dir
 from .help import Command
 from .jobs import jobs, jobs_option
 from .json_output import Output, json_option, path_of, result_document
-from .recorded_runs import load_stored_test, rerun_saved, use_recorded_isolation
+from .recorded_runs import load_stored_test, require_recorded_architecture, rerun_saved, use_recorded_isolation
 from .run_argument import choose_run
 from .run_output import brief, run_and_show, shrink_hint
 from .terminal import Reporter, announce, display_path, reporter, show
@@ -81,7 +81,9 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
     from it. A run in real or remote mode cannot be reproduced, so its history is reduced to a counterexample instead.
     """
     path = choose_run(recorded, runs_dir)
-    test = load_stored_test(path).test
+    stored = load_stored_test(path)
+    require_recorded_architecture(stored, path)
+    test = stored.test
     use_recorded_isolation(path)
     if emit_test is not None and emit_test.exists():
         raise UsageError(f"{emit_test} already exists: choose a different name")

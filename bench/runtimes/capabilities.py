@@ -14,10 +14,8 @@ from ..definition.network_names import CAPTURING, FAULTS_BY_NETWORK, NETWORKS
 from ..definition.test import Test
 
 USE_LINUX_ADVICE: Final = "use Linux in a container, a virtual machine or WSL"
-APPLE_SILICON_ADVICE: Final = (
-    "on Apple silicon, which has no simulator for external servers, start a Linux container with "
-    "`--cap-add SYS_PTRACE`, and use --mode real --network proxies"
-)
+CONTAINER_COMMAND: Final = 'docker run -it -v "$PWD:/src" -w /src python:3.12 bash'
+"""The manual's command for macOS (docs/install.md)."""
 
 NetworkAdvice = Callable[[Collection[str], bool], str]
 """Returns advice on selecting one of the networks. The flag is true for external servers (network_advice.py)."""
@@ -96,8 +94,8 @@ def require_platform(runtime: Capabilities, test: Test) -> None:
     """Raise UsageError if the runtime needs Linux and this is another platform."""
     if runtime.needs_linux and not sys.platform.startswith("linux"):
         advice = USE_LINUX_ADVICE
-        if runtime.has_adapter and sys.platform == "darwin":
-            advice += f"; {APPLE_SILICON_ADVICE}"
+        if runtime.has_directories and sys.platform == "darwin":  # Only external servers have directories.
+            advice = f"start a container with `{CONTAINER_COMMAND}`; the server must be built for Linux"
         raise UsageError(f"running servers as processes needs Linux, but this is {sys.platform}: {advice}")
 
 

@@ -76,3 +76,8 @@ class RuntimeKind:
     fault_planner: CustomFaultPlanner | None = None
     implied_options: tuple[str, ...] = ()
     """The test options that the system's name implies, which a command line must omit."""
+
+    @property
+    def uses_tracer(self) -> bool:
+        """Whether it simulates external programs. Only Python code in this process can be inspected."""
+        return self.is_deterministic and self.inspect is None

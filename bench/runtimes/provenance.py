@@ -13,6 +13,8 @@ import msgspec
 
 from splitbrain import __version__
 
+from .arch.host import X86_64, architecture_label
+
 PACKAGE = __package__.partition(".")[0]
 DEPENDENCIES = (msgspec,)
 """The libraries that affect a run. The others only display it, or affected only earlier versions."""
@@ -20,6 +22,8 @@ MANIFEST = ".splitbrain-bundle.json"
 """The file at the top of a bundle (a run packed with its code). It names the commit of the files below it."""
 KERNEL_VERSION = 4
 """The version of the simulated kernel. Increment it when a fix changes a service's run for the same seed."""
+LEGACY_ARCHITECTURE = X86_64.name
+"""The architecture of traced runs and regression tests that record none. Releases up to 0.9 supported no other."""
 
 
 class Provenance(msgspec.Struct, frozen=True, kw_only=True):
@@ -49,6 +53,11 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
     python_path: str = ""
     inputs: dict[str, str] = {}
     """The hashes of the other project files that simulated programs read, by path from the working directory."""
+
+    @property
+    def architecture(self) -> str:
+        """The processor architecture of a traced run. Other runs do not depend on it."""
+        return self.host.get("architecture", LEGACY_ARCHITECTURE)
 
 
 def provenance(system_module: str, programs: Mapping[str, str], kernel: int = 0) -> Provenance:
@@ -92,6 +101,8 @@ def differences(recorded: Provenance, current: Provenance) -> tuple[str, ...]:
         changes.append(f"simulated kernel {recorded.kernel}, now {current.kernel}")
     if _minor(recorded.python) != _minor(current.python):
         changes.append(f"Python {_minor(recorded.python)}, now {_minor(current.python)}")
+    if current.host and recorded.architecture != current.architecture:
+        changes.append(f"{architecture_label(recorded.architecture)}, now {architecture_label(current.architecture)}")
 
     for name in sorted({*recorded.commits, *current.commits} - {"project"}):
         before = recorded.commits.get(name)
@@ -122,7 +133,7 @@ def host_changes(recorded: Provenance, current: Provenance) -> list[str]:
     for name in host | current.host:
         before = host.get(name, "none")
         now = current.host.get(name, "none")
-        if before == now:
+        if before == now or name == "architecture":  # `differences` lists that.
             continue
         if name.endswith("features"):  # A long list of flags: show only those that differ.
             old, new = set(before.split()), set(now.split())

@@ -34,6 +34,7 @@ from ..definition.test import Test, nondefault_fields
 from ..definition.user_files import named_paths
 from ..run import RunResult
 from ..runner.replay_command import command
+from ..runtimes.arch.host import host_architecture_name
 from ..runtimes.registry import runtime_kind_for
 from .code_format import Bracketed, Code, folded, joined
 
@@ -125,7 +126,10 @@ def _constant(name: str, test: Test, indent: int) -> str:
 
 
 def _function(name: str, constant: str, test: Test, key: str, folder: Path, comment: Sequence[str] = ()) -> str:
-    call = Bracketed("verify(", (constant, _keyword_argument("kept_for", key)), ")")
+    arguments = [constant, _keyword_argument("kept_for", key)]
+    if runtime_kind_for(test).uses_tracer:
+        arguments.append(_keyword_argument("recorded_on", host_architecture_name()))
+    call = Bracketed("verify(", tuple(arguments), ")")
     inside = [f"with chdir({_working_directory_expression(folder)}):"] if _has_paths(test) else []
     *first, last = folded(call, MAX_LINE_LENGTH - 4, 4 * len(inside))
     body = [*inside, *first, last.removesuffix(",")]

@@ -32,6 +32,8 @@ from ..run_settings import Annotations
 from ..runner.main_loop import INTERRUPTED_BY_USER
 from ..runner.plan_kind import strategy_name
 from ..runner.replay_command import replay_command
+from ..runtimes.arch.host import ARCHITECTURES, architecture_mismatch, find_architecture
+from ..runtimes.provenance import LEGACY_ARCHITECTURE
 from ..runtimes.registry import runtime_kind_for
 from ..search.strategies import STRATEGIES
 from ..secondary_failures import may_lack_requests, secondary_failure_lines
@@ -57,6 +59,7 @@ def verify(
     *,
     runs_dir: str | os.PathLike[str] = "runs",
     kept_for: str = "",
+    recorded_on: str = LEGACY_ARCHITECTURE,
     **options: Unpack[Arguments],
 ) -> RunResult:
     """Run a test and assert that it passes: `verify("raft", seed=1)`. Returns the result.
@@ -70,10 +73,15 @@ def verify(
         runs_dir: The directory in which a failed run is saved.
         kept_for: The failure that a regression test guards against; set by `--emit-test`. If the test passes, variants
             of it also run, in case a code change has only moved the bug.
+        recorded_on: The architecture on which external servers had the failure `kept_for`; set by `--emit-test`. On
+            another architecture, the test can still fail, but raises SkipTest instead of passing.
         options: The arguments of `Test`, such as `seed`, `time` or `mode`.
     """
     __tracebackhide__ = True
     runs = Path(runs_dir)
+    if not find_architecture(str(recorded_on)):
+        names = " or ".join(architecture.name for architecture in ARCHITECTURES)
+        raise UsageError(f"recorded_on must be {names}, not {recorded_on!r}")
     try:
         test = _test_of(system, options)
         # A regression test stores its date, on which a renewed certificate is not valid yet. It then runs on today's.
@@ -81,7 +89,7 @@ def verify(
         # A pass may only mean that the bug has moved. `lost_sites` are targeted crash or suspension points that the run
         # did not hit.
         if not result.found_by and result.record.is_complete and (kept_for or lost_sites(result)):
-            result = _with_variants(result, kept_for)
+            result = _with_variants(result, kept_for, recorded_on)
     except SplitbrainError as error:
         raise type(error)(*error.args) from None  # Drops Splitbrain's frames from the traceback.
 
@@ -122,7 +130,7 @@ def _passes(result: RunResult) -> bool:
     return result.grade == "valid" or (bool(result.test.requests) and result.grade in (*UNTESTED_GRADES, "unknown"))
 
 
-def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
+def _with_variants(passed: RunResult, kept_for: str, recorded_on: str) -> RunResult:
     """Return the first failing variant of a regression test, or else `passed`. May raise SkipTest."""
     lost = lost_sites(passed)
     results = [passed]
@@ -142,8 +150,17 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
             )
         _note_ignored(result)
         results.append(result)
+    if kept_for and _passes(passed):
+        _skip_on_other_architecture(passed.test, recorded_on)
     _report_passed_variants(results, lost)
     return passed
+
+
+def _skip_on_other_architecture(test: Test, recorded_on: str) -> None:
+    """Raise SkipTest if a regression test may have passed only because its servers run other machine code here."""
+    mismatch = architecture_mismatch(recorded_on)
+    if mismatch and runtime_kind_for(test).uses_tracer:
+        raise inconclusive(f"this test may miss its bug, because {mismatch}: search again with --until-failure")
 
 
 def _report_passed_variants(results: list[RunResult], lost: list[str]) -> None:

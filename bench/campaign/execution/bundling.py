@@ -92,8 +92,7 @@ def _runs_project_programs(test: Test) -> bool:
     if is_installed or test.remote or catalogue.is_simulated_compose_file(test.system, test.world):
         return False
     kind = runtime_kind_for(test)
-    is_traced = kind.is_deterministic and kind.inspect is None  # Only in-process Python nodes have `inspect`.
-    return is_traced or kind.can_be_simulated
+    return kind.uses_tracer or kind.can_be_simulated
 
 
 def _probe(test: Test) -> Job:

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from seed_search import passing
 
+from splitbrain.bench.runtimes.capabilities import CONTAINER_COMMAND
 from splitbrain.support import shell
 
 HELPER = Path(__file__).parents[2] / "helpers" / "elsewhere.py"
@@ -75,3 +76,6 @@ def test_anything_that_needs_linux_is_refused_in_one_line(tmp_path: Path) -> Non
     assert codes == [254] * 4, text
     lines = [line for line in text.splitlines() if not line.startswith(("exit ", "running "))]
     assert ["needs Linux, but this is" in line for line in lines] == [True] * 4, text
+    if sys.platform != "win32":
+        assert [CONTAINER_COMMAND in line and "built for Linux" in line for line in lines] == [False, True, True, False]
+        assert CONTAINER_COMMAND in (Path(__file__).parents[3] / "docs" / "install.md").read_text("utf-8")
