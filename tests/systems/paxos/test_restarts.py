@@ -42,6 +42,17 @@ def test_a_server_that_was_away_for_long_catches_up() -> None:
         assert cluster.deliveries(kind, dst=away) > 0
 
 
+def test_idle_replicas_become_equal_after_one_has_missed_the_last_command() -> None:
+    cluster = PaxosCluster(clients=1)
+    away = next(name for name in cluster.names if name != cluster.leader)
+    down = cluster.inject("kill", away)
+    cluster.ask("write", 1)
+    cluster.run(100)  # Messages that are still in flight must not reach it.
+    cluster.undo(down)
+    cluster.run(500)
+    assert cluster.replica(away).machine.snapshot() == cluster.replica(cluster.leader).machine.snapshot()
+
+
 def test_a_paused_leader_is_replaced_and_answers_nobody_when_it_goes_on() -> None:
     cluster = PaxosCluster(clients=2)
     cluster.ask("write", 1, thread=0)

@@ -8,6 +8,16 @@ from splitbrain.systems.raft.messages import BATCH, COMPACT
 # 3A: leader election
 
 
+@pytest.mark.parametrize("servers", [3, 5])
+def test_a_leader_keeps_its_term_without_faults(servers: int) -> None:
+    cluster = RaftCluster(servers=servers)
+    leader = cluster.leader
+    term = cluster.replica(leader).term
+    cluster.run(3000)
+    assert {cluster.replica(name).term for name in cluster.names} == {term}
+    assert cluster.leader == leader
+
+
 def test_reelection() -> None:
     cluster = RaftCluster(servers=3)
     first = cluster.leader

@@ -74,6 +74,15 @@ def test_the_leadership_is_handed_over_at_once() -> None:
     assert cluster.ask("read") == 1
 
 
+def test_each_acknowledged_transfer_elects_its_successor_in_the_next_term() -> None:
+    cluster = RaftCluster()
+    for successor in [*cluster.others, cluster.leader]:
+        term = cluster.replica(cluster.leader).term
+        ask(cluster, "transfer", successor)
+        cluster.run(100)
+        assert (cluster.leader, cluster.replica(successor).term) == (successor, term + 1)
+
+
 def test_a_leader_whose_successor_is_gone_goes_on() -> None:
     cluster = RaftCluster()
     leader, successor = cluster.leader, cluster.others[0]
