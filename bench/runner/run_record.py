@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.advice.lints import nothing_acknowledged
 from splitbrain.checkers.stats import ERRORS_PREFIX, errors_suffix, frequent_errors
 from splitbrain.checkers.verdict import Validity
+from splitbrain.nemesis.injection.expected_exits import DISK_STALL
 from splitbrain.reports.formatting.clients import client_names, with_client_names
 from splitbrain.reports.metrics.churn import describe_fault_sequence
 from splitbrain.reports.metrics.crash_points import describe_locations, last_faults_at_points
@@ -272,9 +273,13 @@ def _ignored_crashes(crashes: Sequence[Crash]) -> Iterator[str]:
     for node, count in times.items():
         first = next(crash for crash in crashes if crash.node == node and crash.excuse)
         count_note = f" (the first of {count} times)" if count > 1 else ""
-        # `excuse` is the type of the fault. `idle` only skips time.
-        why = "and no other fault" if first.excuse == "idle" else "which is outside the fault model"
-        yield f"{IGNORED_PREFIX}after {first.excuse}, {why}, {first.sentence}{count_note}; see its log"
+        if first.excuse == DISK_STALL:
+            when = "during a disk stall, which may trigger a watchdog"
+        elif first.excuse == "idle":  # It only skips time.
+            when = "after idle, and no other fault"
+        else:
+            when = f"after {first.excuse}, which is outside the fault model"
+        yield f"{IGNORED_PREFIX}{when}, {first.sentence}{count_note}; see its log"
 
 
 def _unconfirmed_reads(servers: ServerRecord | None, checked: Verdicts) -> tuple[str, ...]:

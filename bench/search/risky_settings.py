@@ -110,7 +110,7 @@ def with_aim(test: Test, **changes: object) -> Test:
 
 def _all_failures(control: RunResult) -> list[Failure]:
     """Return a control run's failures, including crashes that it ignored because they followed a time skip."""
-    crashes = [replace(crash, excuse="") for crash in control.record.crashes]
+    crashes = [replace(crash, excuse="") for crash in control.record.crashes if crash.excuse == "idle"]
     return [*failures_of(control), *inner_failures(crashes, ())]
 
 

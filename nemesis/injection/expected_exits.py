@@ -1,10 +1,11 @@
-"""Decides whether a fault explains a server's exit. Only a fault beyond the fault model can.
+"""Decides whether a fault explains a server's exit. Only a disk stall or a fault beyond the fault model can.
 
 For example, a server may exit when its disk is full, but not because of a partition that it claims to tolerate. An
 explained exit does not fail the run. A *time skip* (the fault type `idle`) advances all servers' clocks.
 """
 
 from collections.abc import Container, Sequence
+from signal import SIGFPE, SIGILL, SIGSEGV
 from typing import Final
 
 from splitbrain.support.units import SECOND
@@ -19,6 +20,13 @@ from .targets import PER_BILLION
 
 DEADLINE_DETECTION_NS: Final = SECOND
 """The time within which a server notices that a time skip has expired a deadline."""
+DISK_STALL: Final = "disk stall"
+"""The reason to ignore an exit while a sync hangs. A correct server may have a watchdog that gives up on its disk."""
+
+
+def may_be_deliberate(exit_code: int) -> bool:
+    """Return whether a server may have chosen this exit. A negative code is a signal, such as that of `abort`."""
+    return -exit_code not in (SIGSEGV, SIGILL, SIGFPE)
 
 
 def exceeds_fault_model(unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:

@@ -30,7 +30,7 @@ from ..selection import tolerates
 from .armed import ArmedFault
 from .cluster_observer import ClusterObserver
 from .crash_point_selector import CrashPointSelector
-from .expected_exits import exceeds_fault_model, fault_explaining_exit
+from .expected_exits import DISK_STALL, exceeds_fault_model, fault_explaining_exit
 from .interface import Listener
 from .point_kinds import Point, kind_of
 from .points import PointTracker
@@ -173,15 +173,19 @@ class FaultInjector:
             self._end(unit_id)
         self._lifecycle.restart_all_exited()
 
-    def exited(self, name: str) -> str:
+    def exited(self, name: str, *, may_be_watchdog: bool = False) -> str:
         """Handle a server that exited without being killed. Return the fault family that explains the exit, or "".
 
         The server restarts after a short delay if the exit is explained, and otherwise at `heal`. A server with a
         corrupted file stays down, because it would find the same corruption again.
+
+        `may_be_watchdog` means that the exit may be deliberate. A hanging sync then explains it, as `DISK_STALL`.
         """
         self._servers.kill(name, "kill")
         if self.is_damaged(name):
             return "corruption"
+        if may_be_watchdog and self._lifecycle.has_hanging_sync(name):
+            return DISK_STALL  # The server restarts when the power failure ends.
         family = self.exit_ignore_reason(name)
         self._lifecycle.mark_exited(name, restarts_soon=bool(family))
         return family
@@ -227,6 +231,8 @@ class FaultInjector:
     def fire_at_disk(self, event: TriggerEvent, type_: str, node: Named) -> bool:
         """Handle a traced server's disk event, or its stop after `at_point`. Return whether a trigger fired."""
         previously_armed = self.armed[:]
+        if event == "sync_start":
+            self._lifecycle.record_sync_start(node.name)
         if event != "point":
             self.points.count(node.name, event, type_)
             self.fire(event, type_, node)

@@ -39,6 +39,7 @@ class ServerLifecycle:
         self._restarting: dict[str, int] = {}
         """For each restarted server that does not serve yet, the unit that killed it."""
         self.losing_power: set[str] = set()  # The servers between a power failure's `stop` and its `cut_power`.
+        self._syncing_in_stall: set[str] = set()  # Those of them that have started a sync since.
         self._primitives = primitives
         self._time = primitives.time
         self._servers = primitives.servers
@@ -79,11 +80,20 @@ class ServerLifecycle:
         unit_id = unit.fault.unit
         names = [name for name in unit.nodes if name in self.losing_power and self._stopped_by.get(name) == unit_id]
         self.losing_power.difference_update(names)
+        self._syncing_in_stall.difference_update(names)
         for name in names:
             self._servers.kill(name, "power")
         if names:
             power = require(self._primitives.power, "power")
             add_losses(self._effects[unit_id], [loss for name in names for loss in power.drop_writes(name)])
+
+    def record_sync_start(self, name: str) -> None:
+        if name in self.losing_power:
+            self._syncing_in_stall.add(name)
+
+    def has_hanging_sync(self, name: str) -> bool:
+        """Return whether a disk stall blocks a sync of the server. If syncs are not visible, assume that it does."""
+        return name in (self._syncing_in_stall if self._model.traced else self.losing_power)
 
     def release(self, name: str, unit_id: int) -> None:
         """Resume or restart a server, if this unit was the last to stop it."""

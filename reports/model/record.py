@@ -82,7 +82,7 @@ class Crash(msgspec.Struct, frozen=True, kw_only=True):
         node: The node that crashed, or "" if the crash belongs to none.
         time: The time in nanoseconds.
         excuse: The fault type because of which the crash is ignored, since the fault model guarantees nothing for it.
-            If this is "", the crash fails the run.
+            It is "disk stall" for an exit while a sync hung. If this is "", the crash fails the run.
         traceback: A line for each frame of the system's code, and one with the values of variables.
     """
 

@@ -19,6 +19,7 @@ from urllib.parse import quote
 
 from splitbrain.errors import BenchError, UsageError
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
+from splitbrain.nemesis.injection.expected_exits import may_be_deliberate
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.injection.primitives import FaultPrimitives
@@ -186,6 +187,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             backend.mailbox,
             self._served,
         )
+        self._allows_disk_watchdogs = test.rules.allows_disk_watchdogs
         self._beyond_tolerance = test.beyond_tolerance  # Whether faults may exceed what the system tolerates.
         self._is_healed = False
         """Whether fault injection has ended."""
@@ -443,11 +445,14 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
                 tail = error_and_tail_of(server.log, server.log_start_offset)
                 diagnosis = "; ".join((tail, *self._backend.describe_unsupported_features({name: server})))
                 details = f", {describe_exit_code(code)}: {diagnosis}{self._diagnostics.job_advice(code)}"
-                self._report_crash(name, f"{name} exited unexpectedly", server.crash_origin(), details)
+                may_be_watchdog = self._allows_disk_watchdogs and may_be_deliberate(code)
+                self._report_crash(name, f"{name} exited unexpectedly", server.crash_origin(), details, may_be_watchdog)
 
-    def _report_crash(self, name: str, sentence: str, origin: Origin, details: str = "") -> None:
+    def _report_crash(
+        self, name: str, sentence: str, origin: Origin, details: str = "", may_be_watchdog: bool = False
+    ) -> None:
         """Report a crash. A server with corrupted files stays down, so reassign its clients if `_heal` has run."""
-        ignore_reason = self._injector.exited(name)  # The fault type that permits this exit, or "".
+        ignore_reason = self._injector.exited(name, may_be_watchdog=may_be_watchdog)  # "" if the exit is a failure
         self._has_crashed |= not ignore_reason
         log = last_log_lines(self._servers[name])
         self._events.append(Crashed(name, sentence, ignore_reason, details=details, origin=origin, log=log))
