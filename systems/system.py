@@ -240,6 +240,10 @@ class Platform(Protocol):
         """Let a reused descriptor keep O_SYNC, to replay the runs of earlier releases."""
         ...
 
+    def make_syncs_atomic(self) -> None:
+        """Run no other thread during a sync, to replay the runs of earlier releases."""
+        ...
+
     def fix_task_order(self) -> None:
         """Disable task delays, so that a server finishes each message before it takes the next."""
         ...

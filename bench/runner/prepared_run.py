@@ -44,6 +44,8 @@ def deploy(system: System, test: Test) -> Deployment:
         deployment.platform.fix_task_order()
     if deployment.platform is not None and not test.rules.clears_sync_flags:
         deployment.platform.keep_sync_flags()
+    if deployment.platform is not None and not test.rules.runs_threads_during_syncs:
+        deployment.platform.make_syncs_atomic()
     # A platform hosts nodes such as asyncio services. Tell it which operations of a user's workload
     # (`module:attribute`) only read, so that they fail instead of having an unknown outcome.
     if deployment.platform is not None and ":" in test.workload:

@@ -63,6 +63,9 @@ class Sandbox:
     def keep_sync_flags(self) -> None:
         pass
 
+    def make_syncs_atomic(self) -> None:
+        pass
+
     def fix_task_order(self) -> None:
         pass
 

@@ -52,6 +52,7 @@ class Cluster:
     directories: Directories = field(default_factory=Directories)
     varies_task_order: bool = True
     """Whether threads are suspended briefly at random points, so that requests overlap."""
+    runs_threads_during_syncs: bool = True  # False in replays of earlier releases.
     is_read: Callable[[Invocation], bool] = lambda op: op.f in READS
     """Whether an operation is read-only, which affects the outcome that is recorded after an error."""
     starting: bool = False

@@ -139,8 +139,8 @@ class ServerNode(Service):
         if not self._was_contacted:  # until now there was no request with which another could overlap
             self._was_contacted = True
             seed = ctx.random.getrandbits(64)
-            if cluster.varies_task_order:
-                self.scheduler.enable_stalls(seed)  # brief random suspensions, which make requests overlap
+            if cluster.varies_task_order:  # Brief random suspensions make requests overlap.
+                self.scheduler.enable_stalls(seed, at_syncs=cluster.runs_threads_during_syncs)
 
     def run(self) -> None:
         machine = self.machine

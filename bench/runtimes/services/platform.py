@@ -54,6 +54,10 @@ class ServicePlatform:
         """Let a reused descriptor keep O_SYNC, to replay the runs of earlier releases."""
         self._cluster.directories.clears_sync_flags = False
 
+    def make_syncs_atomic(self) -> None:
+        """Run no other thread during a sync, to replay the runs of earlier releases."""
+        self._cluster.runs_threads_during_syncs = False
+
     def fix_task_order(self) -> None:
         """Disable the random stalls that vary the interleaving of a server's tasks."""
         self._cluster.varies_task_order = False

@@ -65,6 +65,7 @@ class Scheduler:
         self._timer: int | None = None
         """The deadline of the node's timer, or None if it is not set."""
         self._stall_random: Random | None = None
+        self._stalls_syncs = False
         self._turns = 0
         """The turns until the next stall. At 0 or less, there are no stalls."""
         self._busy = self._empty_reads = 0
@@ -123,8 +124,9 @@ class Scheduler:
         self._timer = None
         self.run()
 
-    def enable_stalls(self, seed: int) -> None:
-        """Enable random stalls."""
+    def enable_stalls(self, seed: int, *, at_syncs: bool) -> None:
+        """Enable random stalls. `at_syncs` also enables `stall_before_sync`."""
+        self._stalls_syncs = at_syncs
         self._stall_random = Random(seed)
         self._turns = 1 + int(self._stall_random.expovariate(1 / MEAN_TURNS_BETWEEN_STALLS))
 
@@ -199,13 +201,20 @@ class Scheduler:
         self._busy += TURN_MICROSECONDS
         if not self._turns and self._stall_random is not None:
             self._turns = 1 + int(self._stall_random.expovariate(1 / MEAN_TURNS_BETWEEN_STALLS))
-            # The duration is log-uniform.
-            seconds = MIN_STALL_SECONDS * (MAX_STALL_SECONDS / MIN_STALL_SECONDS) ** self._stall_random.random()
-            self._block(self.deadline(seconds))
+            self._stall(self._stall_random)
         elif self._busy >= MAX_BUSY_MICROSECONDS:
             self.poll()
         elif self.started:
             self._block(0)  # the other threads get their turn
+
+    def stall_before_sync(self) -> None:
+        """Let the other threads run, as they would while this one waits for the disk.
+
+        The sync itself holds all the node's later packets, which would hide a response that another thread sends too
+        early. The caller must hold no lock in C code, such as SQLite's: another thread would block on it in real time.
+        """
+        if self._stalls_syncs and self._stall_random is not None and self.started and not self._machine.dead:
+            self._stall(self._stall_random)
 
     def poll(self) -> None:
         """Count a microsecond of polling, such as a clock read."""
@@ -218,6 +227,11 @@ class Scheduler:
         self._empty_reads += 1
         if self._empty_reads >= MAX_EOF_READS:
             self._block(None)
+
+    def _stall(self, random: Random) -> None:
+        """Suspend the thread for a log-uniform time."""
+        seconds = MIN_STALL_SECONDS * (MAX_STALL_SECONDS / MIN_STALL_SECONDS) ** random.random()
+        self._block(self.deadline(seconds))
 
     def _block(self, due: int | None, condition: Callable[[], object] = never) -> None:
         """Suspend the thread, even in the middle of a task."""

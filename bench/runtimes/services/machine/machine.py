@@ -202,6 +202,7 @@ class Machine:
 
     def sync_all(self) -> None:
         """Sync all files, as `sync` does for one."""
+        self.scheduler.stall_before_sync()
         self._disk().log_writes()
         self._release_outputs().storage.sync()
 

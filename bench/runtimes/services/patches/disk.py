@@ -144,13 +144,16 @@ def _wrap_write(real: Callable[..., Any]) -> Callable[..., Any]:
             raise OSError(EIO, "Input/output error")  # The descriptor may have been reused.
         if fd > DESCRIPTOR_BASE:
             return machine.network.endpoint_of(fd).write(data if real is REAL_WRITE else b"".join(data))
-        result = real(fd, data, *args)
         files = machine.files
+        number_to_sync = None
         if files is not None:
             has_sync_flag = len(args) > 1 and args[1] & SYNC_WRITE_FLAGS  # pwritev(fd, buffers, offset, flags)
             number_to_sync = files.number_of(fd) if has_sync_flag else files.synchronous(fd)
-            if number_to_sync is not None:
-                machine.sync(number_to_sync)
+        if number_to_sync is None:
+            return real(fd, data, *args)
+        machine.scheduler.stall_before_sync()
+        result = real(fd, data, *args)
+        machine.sync(number_to_sync)
         return result
 
     return replacement
@@ -163,6 +166,7 @@ def _sync(machine: Machine, fd: Any) -> None:
     """As `os.fsync`."""
     descriptor = fd if isinstance(fd, int) else fd.fileno()
     if machine.files is not None:  # a client has only temporary files
+        machine.scheduler.stall_before_sync()
         if S_ISREG(REAL_FSTAT(descriptor).st_mode):
             machine.files.changed(f"/proc/self/fd/{descriptor}")  # It may have been opened by unpatched code.
         machine.sync(machine.files.number_of(descriptor))

@@ -23,6 +23,7 @@ class MemoryMap(mmap.mmap):
 
     def flush(self, *args: Any) -> None:
         if here.machine is not None and self.number is not None:
+            here.machine.scheduler.stall_before_sync()
             here.machine.sync(self.number)
         else:
             super().flush(*args)
