@@ -119,7 +119,10 @@ def _stretched(test: Test, factor: int) -> Test:
         for each in test.requests
     )
     schedule = tuple(map(longer, test.schedule))
-    return replace(test, time=test.time * factor, timeout=test.timeout * factor, requests=requests, schedule=schedule)
+    # A fixed server may no longer respond before its power fails. The client's next request then follows a timeout.
+    power_failures = sum(fault.family == "power" for fault in schedule)
+    time = test.time + power_failures * test.timeout
+    return replace(test, time=time * factor, timeout=test.timeout * factor, requests=requests, schedule=schedule)
 
 
 def _with_other_servers(test: Test) -> Iterator[Test]:

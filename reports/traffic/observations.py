@@ -21,6 +21,7 @@ class FileCall(Struct, frozen=True, gc=False):
         takes: The duration of a sync, if known.
         is_cut_short: Whether the server was killed before the sync finished.
         number: The server's call counter, from 1. It identifies the call in a replay, because times are not unique.
+        hangs: Whether the sync started during a disk stall, so that it could never finish.
     """
 
     server: str
@@ -35,6 +36,7 @@ class FileCall(Struct, frozen=True, gc=False):
     takes: int | None = None
     is_cut_short: bool = False
     number: int = 0
+    hangs: bool = False
 
 
 class Traffic(NamedTuple):

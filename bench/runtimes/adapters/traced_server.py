@@ -162,6 +162,8 @@ class TracedServer(Server):
 
     def track_writes(self) -> str:
         self.disk.stall()
+        if self.machine.file_calls is not None:
+            self.machine.file_calls.is_disk_stalled = True
         return ""
 
     def drop_writes(self) -> list[Loss]:

@@ -100,7 +100,6 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
     operations = _operation_rows(run, [operation for operation in all_operations if operation.index in included])
     times += (time for row in operations for time in (row.start, row.end) if time is not None)
 
-    faults = list(_faults(run, end))
     context = RowContext.of(trace)
     return RunData(
         trace=replace(trace, events=()),
@@ -117,8 +116,8 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
         counterexample=counterexample_indices,
         culprit=culprit,
         is_stuck=run.violation is not None and run.violation.kind == "liveness",
-        roles=list(_roles(run, faults)),
-        faults=faults,
+        roles=[*_roles(run), *_downtimes(run, trace, end)],
+        faults=list(_faults(run, end)),
         logs=[] if is_redacted else _logs(run, trace),
         is_redacted=is_redacted,
     )
@@ -175,15 +174,22 @@ def _faults(run: CheckedRun, end: int) -> Iterator[Interval]:
         )
 
 
-def _roles(run: CheckedRun, faults: Sequence[Interval]) -> Iterator[Interval]:
-    """Yield the servers' roles, then their downtimes. Where intervals overlap, the viewer uses the later one."""
+def _roles(run: CheckedRun) -> Iterator[Interval]:
     roles = run.servers.roles if run.servers else ()
     for span in roles:
         name = "leader" if span.role in PRIMARY_ROLES else "role"
         yield Interval(name, sanitize_text(span.role), (span.server,), span.start, span.end)
-    for fault in faults:
-        if fault.name in STOPS:  # Kills and pauses.
-            yield from (Interval("stopped", fault.name, (node,), fault.start, fault.end) for node in fault.nodes)
+
+
+def _downtimes(run: CheckedRun, trace: Trace, end: int) -> Iterator[Interval]:
+    """Yield the kills and pauses. They follow the roles, because the viewer uses the later of overlapping intervals."""
+    # A server runs during the disk stall of a `power` fault, whose second event is the power failure.
+    last_event_times = {event.fault: event.time for event in trace.events if event.kind == "fault"}
+    for fault in spans(run.history.nemesis, run.record.effects):
+        if fault.family in STOPS:
+            start = last_event_times.get(fault.unit, fault.start) if fault.family == "power" else fault.start
+            stop = end if fault.stop is None else fault.stop
+            yield from (Interval("stopped", fault.family, (node,), start, stop) for node in fault.targets)
 
 
 def _logs(run: CheckedRun, trace: Trace) -> list[LogLine]:

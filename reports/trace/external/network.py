@@ -241,6 +241,8 @@ def file_event(call: FileCall, offset: int) -> Event:
         interrupted=call.is_stopped or call.is_cut_short,
     )
     text = f"(takes {duration(call.takes)})" if call.takes and not file.interrupted else ""
+    if call.hangs:
+        text = "(hangs from here on)"
     details = {}
     if file.interrupted:
         details["interrupted"] = (

@@ -8,6 +8,7 @@ import pytest
 
 from splitbrain import Aim, FaultModel, Tolerance
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
+from splitbrain.nemesis.search_tuning import DOWNTIME_NS, INSTANT_NS, SYNC_STALL_RANGE_NS
 from splitbrain.support.units import SECOND
 
 SITES = [f"create {name} > remove log" for name in "abcdefgh"]
@@ -56,3 +57,35 @@ def test_only_the_server_that_recovers_is_stopped_again():
     aimer = aimer_of(0)
     aimer.level, aimer.servers["n2"].start_attempts = 2, 1
     assert {each.node for each in hits(aimer, 0)} == {"n2"}
+
+
+def power_selector(seed, **options):
+    model = FaultModel(groups={"servers": Tolerance(power=1)}, liveness=None, note="")
+    selector = CrashPointSelector(Aim((), None, "power", 100, only=("sync log",)), model, count(), seed, **options)
+    selector.register_servers({"n1": SimpleNamespace(up=True, start_attempts=0)}, {"n1": "servers"})
+    return selector
+
+
+def test_stalled_and_immediate_power_failures_both_lose_and_tear_writes():
+    selector = power_selector(0)
+    faults = [selector.choose("n1", "sync log", step * SECOND) for step in range(6)]
+    kinds = [(fault.disk_stall > INSTANT_NS, fault.rate) for fault in faults]
+    assert kinds == [(True, 1), (False, 0), (True, 1), (True, 0), (False, 1), (True, 0)]
+
+
+def test_the_length_of_a_stall_varies_with_the_seed():
+    stalls = {power_selector(seed).choose("n1", "sync log", 0).disk_stall for seed in range(100)}
+    shortest, longest = SYNC_STALL_RANGE_NS
+    assert shortest <= min(stalls) < 2 * shortest
+    assert longest / 2 < max(stalls) <= longest
+
+
+def test_no_other_fault_is_chosen_during_a_stall():
+    selector = power_selector(0)
+    fault = selector.choose("n1", "sync log", 0)
+    assert selector.choose("n1", "sync log", fault.disk_stall - 1) is None
+
+
+def test_earlier_releases_cut_the_power_immediately():
+    fault = power_selector(0, stalls_syncs=False).choose("n1", "sync log", 0)
+    assert (fault.disk_stall, fault.lasts) == (INSTANT_NS, DOWNTIME_NS)
