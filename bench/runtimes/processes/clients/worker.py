@@ -205,7 +205,7 @@ def serve(
 
 def execute_request(request: OperationRequest, session: Session) -> OperationResponse:
     """Execute the requested operation, and return its response."""
-    (operation, process, f, key, op_input, time, node, *pause), site, renew = request
+    (operation, process, f, key, op_input, time, node, *pause), site, renew = request  # `pause` is optional.
     op = Invocation(operation=operation, process=process, f=f, key=key, input=op_input, time=time, node=node)
     if site is not None:
         session.site = _unpacked(site)
