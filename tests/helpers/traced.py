@@ -5,6 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.bench.runtimes.arch.host import can_trap_cycle_counter
+from splitbrain.bench.runtimes.arch.syscalls import SYSCALL_NAMES
 from splitbrain.bench.runtimes.tracer.isolation import has_random_addresses
 from splitbrain.bench.runtimes.tracer.machine import Machine
 from splitbrain.bench.runtimes.tracer.relay import Relay
@@ -14,6 +16,7 @@ from splitbrain.support.units import SECOND
 
 PROGRAMS = Path(__file__).parents[1] / "bench" / "runtimes" / "tracer" / "traced_programs"
 ADDRESS = "198.19.7.1"
+SYSCALLS = {name: number for number, name in SYSCALL_NAMES.items()}
 
 needs_tracer = pytest.mark.skipif(bool(tracer_unavailable_reason()), reason=tracer_unavailable_reason())
 needs_namespaces = pytest.mark.skipif(
@@ -21,6 +24,9 @@ needs_namespaces = pytest.mark.skipif(
 )
 needs_fixed_addresses = pytest.mark.skipif(
     bool(tracer_unavailable_reason()) or has_random_addresses(), reason="memory addresses are random here"
+)
+needs_counter_trap = pytest.mark.skipif(
+    bool(tracer_unavailable_reason()) or not can_trap_cycle_counter(), reason="the cycle counter is real here"
 )
 
 

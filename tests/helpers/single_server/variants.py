@@ -120,7 +120,7 @@ mortal = replace(system, database=Scripted("{server} & sleep 3; echo panic: no i
 deaf = Scripted(f"test -e started && exec {sys.executable} -ISc '{DEAF}'; touch started; exec {{server}}")
 stalling = replace(system, database=deaf, fault_model=replace(system.fault_model, liveness="3s"))
 temporary = replace(system, database=Temporary("test -e /tmp/registerd.prepared && exec {server}"))
-MQ_OPEN = "import ctypes; raise SystemExit(ctypes.CDLL(None).syscall(240, 0, 0, 0, 0))"
+MQ_OPEN = 'import ctypes; raise SystemExit(ctypes.CDLL("librt.so.1").mq_open(b"/a", 0))'
 with_message_queue = replace(system, database=Scripted(f"{sys.executable} -ISc '{MQ_OPEN}'"))
 brittle = replace(system, database=Scripted("test -e started && exit 3; touch started; exec {server}"))
 forgiving = replace(system, database=Scripted("find . -type f -empty -delete; exec {server}"))

@@ -126,7 +126,7 @@ def test_a_forced_interruption_is_named_and_no_replay_is_promised() -> None:
 
 @pytest.mark.slow
 def test_a_call_that_is_not_simulated_is_named_when_a_program_does_not_start() -> None:
-    program = shlex.join([sys.executable, "-c", "import ctypes; exit(-ctypes.CDLL(None).syscall(240, 0, 0, 0, 0))"])
+    program = shlex.join([sys.executable, "-c", "import ctypes; exit(-ctypes.CDLL('librt.so.1').mq_open(b'/a', 0))"])
     with pytest.raises(ContractError, match=r"exited unexpectedly with code 1 .*; n\d.* called mq_open"):
         simulated(program)
 

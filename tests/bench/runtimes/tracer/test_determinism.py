@@ -23,13 +23,14 @@ from splitbrain.bench.runtimes.tracer.tracer import Tracer
 pytestmark = needs_tracer
 
 DICE = """
-#include <cpuid.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 #include <cstdio>
 #include <random>
 int main(int count, char**) {
+#ifdef SYS_arch_prctl
     if (count > 1) syscall(SYS_arch_prctl, 0x1012, 1);  // as on a processor that cannot trap cpuid
+#endif
     std::random_device device;
     std::printf("%u %u", device(), device());
 }

@@ -11,7 +11,7 @@ from random import Random
 from typing import NamedTuple
 
 import pytest
-from traced import PROGRAMS, needs_tracer
+from traced import PROGRAMS, SYSCALLS, needs_tracer
 
 from splitbrain.bench.runtimes.tracer.changes import SyncScope
 from splitbrain.bench.runtimes.tracer.disk import REMOVED_FOLDER
@@ -188,7 +188,7 @@ def test_any_part_of_the_changes_can_be_lost(family: Family, start: Start, share
         assert changed <= {*machine.lost}, seed
 
 
-PRELUDE = """
+PRELUDE = f"""
 import ctypes, fcntl, mmap, os, struct, threading, time
 libc = ctypes.CDLL(None)
 libc.mmap.restype = ctypes.c_void_p
@@ -200,11 +200,12 @@ def fails(call, *arguments):
     except OSError as error: return error.errno
 def fail_sync(f, sync=os.fsync): ask("fail syncs"); assert fails(sync, f) == 5; ask("work")
 def aio(f, data=None, waits=True):  # writes the data, or else syncs
-    libc.syscall(206, 1, ctypes.byref(context := ctypes.c_long()))
+    libc.syscall({SYSCALLS.get("io_setup")}, 1, ctypes.byref(context := ctypes.c_long()))
     buffer = ctypes.cast(data, ctypes.c_void_p).value or 0
     request = struct.pack("16xH2xIQQ24x", 1 if data else 2, f, buffer, len(data or b""))
-    assert libc.syscall(209, context, 1, ctypes.byref(ctypes.c_char_p(request))) == 1
-    assert not waits or libc.syscall(208, context, 1, 1, ctypes.create_string_buffer(32), None) == 1
+    assert libc.syscall({SYSCALLS.get("io_submit")}, context, 1, ctypes.byref(ctypes.c_char_p(request))) == 1
+    event = ctypes.create_string_buffer(32)
+    assert not waits or libc.syscall({SYSCALLS.get("io_getevents")}, context, 1, 1, event, None) == 1
 """
 COPIES = {
     "sendfile": "os.write(g := opened(path='a'), b'newer'); os.sendfile(opened(os.O_TRUNC), g, 0, 5)",

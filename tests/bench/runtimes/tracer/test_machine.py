@@ -13,9 +13,11 @@ import pytest
 from traced import Host, needs_tracer
 
 from splitbrain.bench.diagnosis.divergence import RunObservation, divergence
+from splitbrain.bench.runtimes.arch.host import AARCH64, X86_64, can_trap_cycle_counter, host_architecture
+from splitbrain.bench.runtimes.arch.syscalls import syscall_names
 from splitbrain.bench.runtimes.permission_hints import remedy
 from splitbrain.bench.runtimes.processes.clients import openssl
-from splitbrain.bench.runtimes.tracer import call_log
+from splitbrain.bench.runtimes.tracer import call_log, simulation
 from splitbrain.bench.runtimes.tracer.changes import SyncScope
 from splitbrain.bench.runtimes.tracer.disk import TracedDisk
 from splitbrain.bench.runtimes.tracer.isolation import has_random_addresses
@@ -80,9 +82,10 @@ def test_a_bad_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_a_server_may_neither_set_the_kernel_nor_the_real_clock(server: Server) -> None:
     """Neither call changes anything if it is allowed: `settimeofday` without a time only checks the permission."""
-    program = """
+    settimeofday = {X86_64: 164, AARCH64: 170}[host_architecture()]
+    program = f"""
 import ctypes, os
-print(os.access("/proc/sys/vm/swappiness", os.W_OK), ctypes.CDLL(None).syscall(164, None, None))"""
+print(os.access("/proc/sys/vm/swappiness", os.W_OK), ctypes.CDLL(None).syscall({settimeofday}, None, None))"""
     assert server.run(*PYTHON, program) == "False -1\n"
 
 
@@ -112,11 +115,24 @@ def test_a_real_path_that_a_server_uses_is_named(deed: str, remark: str, server:
     server.simulation.close()
     seen = RunObservation((), server.simulation.call_log())
     unnamed = "addresses are random" if has_random_addresses() else "rdrand"
+    if not can_trap_cycle_counter():
+        unnamed = "real cycle counter"
     assert (named or [unnamed])[0] in divergence(seen, seen)[-1]
     after_change = "\n".join(divergence(seen, seen, ["kvd has changed"]))
     assert "kvd has changed" in after_change
     assert "Not deterministic" not in after_change
     assert all(cause in after_change for cause in named)
+
+
+@pytest.mark.parametrize("is_trapped", [True, False])
+def test_a_divergence_names_an_untrapped_cycle_counter(
+    is_trapped: bool, server: Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(simulation, "can_trap_cycle_counter", lambda: is_trapped)
+    server.run("true")
+    server.simulation.close()
+    seen = RunObservation((), server.simulation.call_log())
+    assert ("Linux 6.12" in divergence(seen, seen)[-1]) != is_trapped
 
 
 @pytest.mark.parametrize(("seconds", "is_lost"), [(20, True), (100, False)])
@@ -183,7 +199,7 @@ def test_each_call_in_the_log_has_a_name() -> None:
     table = Path(call_log.__file__).with_name("_native").joinpath("calls", "table.hpp").read_text()
     rows = re.findall(r"^    \{\{(SYS_.*?)\},(.*)", table, re.MULTILINE)
     timed = {name for names, rest in rows if rest and ", 0" not in rest for name in re.findall(r"SYS_(\w+)", names)}
-    assert "set_tid_address" in timed <= {*call_log.SYSCALL_NAMES.values()}
+    assert "set_tid_address" in timed <= {*syscall_names(X86_64).values()}  # Only x86-64 has them all.
 
 
 def test_a_remark_names_all_its_servers() -> None:

@@ -109,6 +109,15 @@ def test_cpython_s_tests_of_threads_pass(tmp_path: Path) -> None:
     assert len(ended.stalls) > 200
 
 
+def test_goroutines_are_suspended_in_a_program_without_time_sleep(tmp_path: Path) -> None:
+    program = built(tmp_path, "go build", PROGRAMS / "goroutines.go")
+    assert b"\0time.Sleep\0" not in Path(program).read_bytes()
+    first = stalled(tmp_path, program)
+    assert (first.output, first.code, first.was_forced) == ("60 60 30\n", 0, False)
+    assert any("main.main" in site and "atomic" in site for site in first.stalls)
+    assert stalled(tmp_path, program) == first
+
+
 def test_a_busy_select_gives_way_at_a_counted_turn(tmp_path: Path) -> None:
     program = built(tmp_path, "go build", PROGRAMS / "select.go")
     first = stalled(tmp_path, program, chance=None)
@@ -144,7 +153,7 @@ def test_a_go_program_without_a_known_lock_count_gets_no_breakpoints(
 
 
 def test_each_point_is_an_instruction_for_objdump(tmp_path: Path) -> None:
-    from splitbrain.bench.runtimes.tracer.suspension.code import Code  # Its libraries are for Linux on x86-64.
+    from splitbrain.bench.runtimes.tracer.suspension.code import Code  # Its libraries are installed only on Linux.
 
     require("objdump")
     program = built(tmp_path, "c++ -std=c++17 -pthread -O2 -static -s", PROGRAMS / "threads.cpp")
