@@ -278,3 +278,15 @@ def test_scripts_of_ci_name_what_exists() -> None:
         for package, names in re.findall(r"from (splitbrain[\w.]*) import ([\w, ]+)", text):
             for name in names.split(", "):
                 assert hasattr(importlib.import_module(package), name) or importlib.import_module(f"{package}.{name}")
+
+
+def test_only_the_arch_folders_depend_on_the_processor() -> None:
+    """Other code may pass on `host_architecture()`, but neither detects an architecture nor branches on one."""
+    processor_specific = re.compile(
+        r"platform\.machine|uname\(\)\.machine|__(x86_64|aarch64)__|iced_x86"
+        r'|([=!]=|\bis|\bis not|\bin) \(?(X86_64|AARCH64|"x86_64"|"aarch64"|"amd64"|"arm64")'
+        r"|\basm\b.*\(|user_\w*regs_struct|PTRACE_[GS]ET\w*REGS|registers\.raw|AUDIT_ARCH_[A-Z]|EM_(X86|AARCH)"
+    )
+    native = [path for folder in FOLDERS for path in folder.rglob("*") if path.suffix in (".c", ".h", ".cpp", ".hpp")]
+    outside = [path for path in (*MODULES, *native) if "arch" not in path.relative_to(ROOT).parts]
+    assert not [path for path in outside if processor_specific.search(path.read_text("utf-8"))]
