@@ -24,8 +24,10 @@ from splitbrain.reports.model.checked_run import CheckedRun
 pytestmark = [needs_tracer, pytest.mark.slow]
 
 MODULE = "splitbrain.bench.diagnosis.source_lines"
-C = BUILDS["C"][0]
-GO = BUILDS["Go"][0]
+OPTIMIZED = {name: command.replace("-O2", "-O2 -fno-schedule-insns") for name, (command, _) in BUILDS.items()}
+"""The flag is GCC's default on x86-64. Without it, the line table on ARM64 has statements ahead of their conditions."""
+C = OPTIMIZED["C"]
+GO = OPTIMIZED["Go"]
 PYTHON = f"""printf '#!/bin/sh\\nexec {sys.executable} -I %s/replica.py $1' "$PWD" > replica && chmod +x replica"""
 
 
@@ -76,7 +78,7 @@ def assert_lines_match_history(result: RunResult, trace: Trace) -> None:
     assert seen == {"write", "hit", "miss"}
 
 
-@pytest.mark.parametrize("command", [*(optimized for optimized, _ in BUILDS.values()), PYTHON], ids=[*BUILDS, "Python"])
+@pytest.mark.parametrize("command", [*OPTIMIZED.values(), PYTHON], ids=[*BUILDS, "Python"])
 def test_each_operation_shows_the_branch_that_produced_its_result(command: str) -> None:
     assert_lines_match_history(*failure(command))
 
@@ -91,7 +93,7 @@ def test_the_command_names_functions_without_namespaces(command: str) -> None:
 
 
 def test_cleanup_code_that_two_branches_share_marks_neither() -> None:
-    _, trace = failure(BUILDS["C++"][0])
+    _, trace = failure(OPTIMIZED["C++"])
     writes = [event for event in trace.events if markers(trace, event) == {"write"}]
     assert writes
     assert not [line for event in writes for line in executed(trace, event).values() if "store.get" in line]

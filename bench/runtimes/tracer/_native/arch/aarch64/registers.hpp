@@ -1,4 +1,4 @@
-// The registers of a stopped thread. A system call has its number in x8, its arguments in x0 to x5, and its result in x0.
+// The registers of a stopped thread. A call has its number in x8, its arguments in x0 to x5, and its result in x0.
 #pragma once
 #include <sys/ptrace.h>
 #include <sys/uio.h>
