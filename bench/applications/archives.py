@@ -65,7 +65,7 @@ def normalized_names(name: str) -> list[str]:
     return [sign + digest, *tagged] if digest else tagged or [f"{name}:latest"]
 
 
-def is_runnable(architecture: str | None) -> bool:
+def is_runnable(architecture: str) -> bool:
     """Return whether this machine can run an image. An image that names no architecture is tried."""
     return not architecture or is_host_architecture(architecture)
 
@@ -92,7 +92,7 @@ def _read_oci_index(archive: tarfile.TarFile, path: str, names: list[str]) -> It
     if manifest.config is not None and _has_member(archive, manifest.config.path):
         yield ImageEntry(manifest.config.path, [descriptor.path for descriptor in manifest.layers], names)
     present = [descriptor for descriptor in manifest.manifests if _has_member(archive, descriptor.path)]
-    runnable = [descriptor for descriptor in present if is_runnable(descriptor.platform.get("architecture"))]
+    runnable = [each for each in present if is_runnable(str(each.platform.get("architecture", "")))]
     # Another platform's image is listed, so that image_store.py can say why it cannot run.
     for descriptor in runnable or present[:1]:
         annotated_name = [descriptor.annotations[key] for key in NAME_ANNOTATIONS if key in descriptor.annotations][:1]
