@@ -27,6 +27,7 @@ class Architecture:
 X86_64: Final = Architecture("x86_64", "x86-64", "amd64", address_bits=47, audit_id=0xC000003E)
 AARCH64: Final = Architecture("aarch64", "ARM64", "arm64", address_bits=48, audit_id=0xC00000B7)
 ARCHITECTURES: Final = (X86_64, AARCH64)
+SUPPORTED_LABELS: Final = " or ".join(each.label for each in ARCHITECTURES)
 PAGE_BYTES: Final = 4096
 
 _PR_GET_TSC: Final = 25
@@ -76,8 +77,7 @@ def unsupported_host_reason() -> str:
     """Return why the tracer does not support this operating system, processor or kernel, as a clause; "" if it does."""
     architecture = host_architecture()
     if sys.platform != "linux" or architecture is None:
-        labels = " or ".join(each.label for each in ARCHITECTURES)
-        return f"the tracer needs Linux on {labels}, but this is {sys.platform} on {platform.machine()}"
+        return f"the tracer needs Linux on {SUPPORTED_LABELS}, but this is {sys.platform} on {platform.machine()}"
     if mmap.PAGESIZE != PAGE_BYTES:
         return f"the tracer needs a kernel with 4 kB pages, but this one has {mmap.PAGESIZE // 1024} kB pages"
     needed, actual = architecture.address_bits, _address_bits()

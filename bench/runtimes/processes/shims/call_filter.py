@@ -4,7 +4,7 @@ import struct
 
 from splitbrain.errors import UsageError
 
-from ...arch.host import ARCHITECTURES, host_architecture, host_architecture_name
+from ...arch.host import SUPPORTED_LABELS, host_architecture, host_architecture_name
 from ...arch.syscalls import SYSCALL_NUMBERS
 
 _SYNCS = ("fsync", "fdatasync", "sync", "syncfs", "msync")
@@ -28,8 +28,7 @@ def call_filter(*, syncs: bool, connects: bool) -> bytes:
     """
     architecture = host_architecture()
     if architecture is None:
-        labels = " or ".join(each.label for each in ARCHITECTURES)
-        raise UsageError(f"power failures and proxies need {labels}, but this is {host_architecture_name()}")
+        raise UsageError(f"power failures and proxies need {SUPPORTED_LABELS}, but this is {host_architecture_name()}")
 
     # Allow all calls of another architecture, whose numbers differ. Otherwise, load the call's number.
     instructions = [(_LOAD, 0, 0, 4), (_IF_EQUAL, 1, 0, architecture.audit_id), _ALLOW, (_LOAD, 0, 0, 0)]

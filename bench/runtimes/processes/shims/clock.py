@@ -15,7 +15,7 @@ from typing import Final
 from splitbrain.errors import UsageError
 
 from .library import library, preloading
-from .shared_memory import WORD, Page
+from .shared_memory import WORD, Page, memory_barrier
 
 PER_BILLION: Final = 1_000_000_000
 MIN_RATE, MAX_RATE = 0.01, 100.0
@@ -75,6 +75,7 @@ class ClockShim:
         words, old = self._page.words, self._state
         new = _STATES if old != _STATES else _STATES + _STATE_WORDS
         words[_SEQUENCE] += 1  # From here on, readers wait for the new state.
+        memory_barrier()
         for index, clock in enumerate(_CLOCKS):
             now = time.clock_gettime_ns(clock)
             elapsed = now - words[old + _ANCHOR + index]
@@ -82,6 +83,7 @@ class ClockShim:
             words[new + _ANCHOR + index] = now
         words[new + _OFFSET] = offset
         words[new + _RATE] = rate
+        memory_barrier()
         words[_SEQUENCE] += 1
 
     @property

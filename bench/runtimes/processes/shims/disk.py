@@ -14,7 +14,7 @@ from typing import Final, Literal, Protocol
 from splitbrain.errors import UsageError
 
 from .library import library, preloading
-from .shared_memory import WORD, Page
+from .shared_memory import WORD, Page, memory_barrier
 
 Syncs = Literal["well", "fail", "lie"]
 Writes = Literal["well", "fail", "full", "short"]
@@ -76,6 +76,7 @@ class DiskShim:
         if not 0 < rate <= 1:
             raise UsageError(f"disk shim: the rate must be above 0 and at most 1, not {rate:g}")
         self._page.words[_SYNC_RATE] = self._page.words[_WRITE_RATE] = round(rate * _RATE_SCALE)
+        memory_barrier()
         # Two 32-bit codes share one word, so they change together.
         (self._page.words[_FAULTS],) = struct.unpack("q", struct.pack("II", _FAULT_CODES[syncs], _FAULT_CODES[writes]))
 

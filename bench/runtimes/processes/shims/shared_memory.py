@@ -2,6 +2,7 @@
 
 import mmap
 import os
+import threading
 from pathlib import Path
 from typing import Final
 
@@ -30,3 +31,14 @@ class Page:
         """Unmap the file without deleting it. A second call has no effect."""
         self.words.release()
         self.memory.close()
+
+
+def memory_barrier() -> None:
+    """Make earlier writes visible to other processes before later ones, which ARM64 does not guarantee.
+
+    Python has no fence, but a release that is followed by an acquisition orders the accesses on both sides.
+    """
+    lock = threading.Lock()
+    lock.acquire()
+    lock.release()
+    lock.acquire()
