@@ -28,6 +28,7 @@ from ..storage.run_directory import read_checkers, read_plan, read_record, read_
 from .common_options import budget, runs_dir
 from .help import Command
 from .option_types import integer_option
+from .recorded_runs import require_recorded_architecture
 from .run_argument import choose_run
 from .terminal import display_path, show
 
@@ -61,7 +62,9 @@ def command(
     Ctrl-C prints the counts so far.
     """
     path = choose_run(recorded, runs_dir)
-    tests = _tests(read_recorded(path).test, binaries, program)
+    stored = read_recorded(path)
+    require_recorded_architecture(stored, path)
+    tests = _tests(stored.test, binaries, program)
     checks = _failed_checks(path)
     plan = read_plan(path)
     tallies = [VersionTally(label) for label in tests]

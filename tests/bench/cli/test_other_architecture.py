@@ -60,12 +60,13 @@ def on_arm64(tmp_path):
     [
         ("0.9", "replay", FAILED),
         ("0.9", "shrink", FAILED),
+        ("0.9", "versions --binary old --binary new", FAILED),
         ("0.5", "replay", "runs/03-simulated-server-invalid"),
         ("0.4", "replay", "runs/04-traced-invalid"),
     ],
 )
 def test_a_rerun_of_external_servers_is_refused_in_one_line(on_arm64, release, command, stored):
-    code, output = on_arm64(command, stored, release=release)
+    code, output = on_arm64(*command.split(), stored, release=release)
     assert (code, len(output.splitlines())) == (254, 1), output
     assert REASON in output
 
