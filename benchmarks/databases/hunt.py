@@ -19,7 +19,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 import click
-from known_bugs import adopt_orphans, cpu_seconds
+from cpu_time import adopt_orphans, cpu_seconds
 from msgspec.structs import replace
 
 from splitbrain import Test

@@ -2,10 +2,9 @@
 
 from types import SimpleNamespace
 
-import known_bugs
 import pytest
 import symptoms
-from known_bugs import Attempt, benchmark, cell, home_of, search
+from bug_catalogue import benchmark, home_of
 
 from splitbrain import Budget, History, Operation, Test
 from splitbrain.bench.definition import catalogue
@@ -37,6 +36,18 @@ def test_a_bug_names_what_exists(bug):
     assert callable(getattr(symptoms, bug.symptom))
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("bug", KNOWN.bugs, ids=lambda bug: bug.name)
+def test_a_bug_has_a_valid_reproduction_or_a_reason(bug, tmp_path):
+    assert bool(bug.reproduction) != bool(bug.unreproduced)
+    if KNOWN.servers[bug.server].program == "weed":
+        pytest.importorskip("botocore")
+    if bug.reproduction:
+        assert {"seed", "planner"} <= bug.reproduction.keys()
+        test = KNOWN.test_of(bug, tmp_path, **bug.reproduction_arguments())
+        assert test.plan or test.schedule or test.faults == "none"
+
+
 def install(folder, version):
     """A program in place of the server, which only prints its version."""
     program = home_of(BUG.server, folder) / SERVER.path
@@ -45,33 +56,12 @@ def install(folder, version):
     program.chmod(0o755)
 
 
-def attempt(seed, *, shows_bug=False, grade="valid"):
-    """A run of 40 CPU seconds."""
-    outcome = {"shows_bug": shows_bug, "grade": grade, "cause": "", "operations": 1, "command": ""}
-    return Attempt(bug=BUG.name, mode="real", seed=seed, cpu=40, **outcome)
-
-
 def test_a_missing_server_and_another_version_are_refused(tmp_path):
     with pytest.raises(UsageError, match=r"is missing.*pip install"):
-        next(search(BUG, SERVER, "real", tmp_path, 100))
+        SERVER.require(home_of(BUG.server, tmp_path))
     install(tmp_path, "3.5.16")
     with pytest.raises(UsageError, match=r"version as 'etcd Version: 3.5.16'.*pip install"):
-        next(search(BUG, SERVER, "real", tmp_path, 100))
-
-
-def test_a_search_goes_on_where_it_was_interrupted(tmp_path, monkeypatch):
-    install(tmp_path, "3.5.1")
-    monkeypatch.setattr(known_bugs, "attempt", lambda bug, test, folder: attempt(test.seed))
-    assert next(search(BUG, SERVER, "real", tmp_path, 100)).seed == 1
-    assert [each.seed for each in search(BUG, SERVER, "real", tmp_path, 100)] == [2, 3]
-
-
-def test_only_the_bug_counts_and_only_within_the_limit():
-    made = [attempt(1, grade="invalid"), attempt(2, shows_bug=True, grade="invalid")]
-    assert cell(made[:1], 100) == "not finished: 40 s, 1 run (1 invalid)"
-    assert cell(made[:1], 30) == "not found: 40 s, 1 run (1 invalid)"
-    assert cell(made, 100) == "**found**: 80 s, 2 runs (1 invalid)"
-    assert cell(made, 60) == "found after the limit: 80 s, 2 runs (1 invalid)"
+        SERVER.require(home_of(BUG.server, tmp_path))
 
 
 def failed(workload, *rows, fault=("kill", 0, 0), found_by=()):
