@@ -32,6 +32,7 @@ class Attempt(msgspec.Struct, frozen=True, kw_only=True):
         test: The test that reproduces the run, with its plan.
         cpu: The CPU seconds of all processes, including reruns.
         failure: The failure group, or "" if the run did not fail.
+        reason_code: Why the run is inconclusive, if it is.
         work: The run's cost for the scheduler, which also needs its `coverage` to plan later runs.
     """
 
@@ -40,12 +41,14 @@ class Attempt(msgspec.Struct, frozen=True, kw_only=True):
     verdict: str
     failure: str
     shows_bug: bool
+    reason_code: str = ""
     work: int = 0
     coverage: RunCoverage = RunCoverage()
 
     def __str__(self) -> str:
         result = "found" if self.shows_bug else self.failure or self.verdict
-        return f"{result} ({self.cpu:.0f} CPU s)"
+        reason = f": {self.reason_code}" if self.reason_code else ""
+        return f"{result}{reason} ({self.cpu:.0f} CPU s)"
 
 
 def search(bug: KnownBug, test: Test, path: Path, cap: int, without: Sequence[str] = ()) -> Iterator[Attempt]:
@@ -136,4 +139,5 @@ def _attempt_of(bug: KnownBug, result: RunResult, cpu: float) -> Attempt:
         verdict=result.grade,
         failure=cause(result) if result.found_by else "",
         shows_bug=bug.is_shown_by(result),
+        reason_code=result.record.reason_code,
     )

@@ -132,9 +132,7 @@ def main(names: tuple[str, ...], only_report: bool, only_reproduce: bool, **sett
     measurement = Measurement(**settings)
     for earlier, later in pairwise(sorted(measurement.seeds)):
         if later - earlier < measurement.cap:
-            raise click.UsageError(
-                f"searches {earlier} and {later} would share seeds: keep them {measurement.cap} apart"
-            )
+            raise click.UsageError(f"searches {earlier} and {later} overlap: keep seeds {measurement.cap} apart")
     if only_report:
         click.echo(measurement.table(bugs))
         return
