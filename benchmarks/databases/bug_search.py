@@ -120,7 +120,7 @@ def write_attempts(path: Path, attempts: Sequence[Attempt]) -> None:
     partial.replace(path)
 
 
-class _SkipReruns(Exception):
+class _SkipReruns(Exception):  # noqa: N818
     """Ends a search run before its control runs and localization, which cost several times as much as the run."""
 
 

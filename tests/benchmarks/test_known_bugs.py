@@ -1,5 +1,6 @@
 """The known bugs name tests that exist, and each symptom tells its bug from other failures."""
 
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -13,6 +14,7 @@ from splitbrain.bench.runner.prepared_run import deploy
 from splitbrain.bench.runtimes.registry import kind_of
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.schedule_file import load_schedule
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import programs_of
 
@@ -45,7 +47,7 @@ def test_a_bug_has_a_valid_reproduction_or_a_reason(bug, tmp_path):
     if bug.reproduction:
         assert {"seed", "planner"} <= bug.reproduction.keys()
         test = KNOWN.test_of(bug, tmp_path, **bug.reproduction_arguments())
-        assert test.plan or test.schedule or test.faults == "none"
+        assert test.plan or test.faults == "none" or load_schedule(Path(test.faults))
 
 
 def install(folder, version):
