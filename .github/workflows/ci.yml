@@ -72,6 +72,7 @@ jobs:
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: pip install -e '.[test]'
+      - run: bash .ci/install redis-server
       - run: bash .ci/arm64-guest/smoke
       - run: bash .ci/confined docker
       - run: pytest -m "not long" tests/bench/runtimes/tracer/test_tracer.py tests/conformance/test_laws.py

@@ -18,6 +18,10 @@ constexpr const char* hwcap_names[] = {
     "asimddp", "sha512", "sve",      "asimdfhm", "dit",   "uscat", "ilrcpc", "flagm", "ssbs",    "sb",
 };
 
+// Redis tests ARM64 kernels for a copy-on-write bug: it exits unless a page that it wrote before a fork is listed as
+// shared and dirty. The mapping therefore covers all addresses.
+constexpr char smaps_start[] = "00400000-1000000000000 ---p 00000000 00:00 0 [rollup]\nShared_Dirty: 4 kB\n";
+
 constexpr bool has_features_in_auxv = true;
 
 inline Word shown_auxv_value(Word type, Word value) {

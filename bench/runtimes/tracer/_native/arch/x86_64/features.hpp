@@ -6,6 +6,9 @@
 
 namespace tracer::arch {
 
+// The first lines of the single mapping in /proc/PID/smaps.
+constexpr char smaps_start[] = "00400000-04400000 ---p 00000000 00:00 0 [rollup]\n";
+
 // Whether programs learn the processor's features from the auxiliary vector, and the value that they see for an entry.
 constexpr bool has_features_in_auxv = false;
 inline Word shown_auxv_value(Word /* type */, Word value) { return value; }
