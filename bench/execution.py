@@ -139,12 +139,12 @@ def execute_test(
         finished = FinishedRun(history, summary, reported_faults, recorded, ending.interrupted, ending.is_overloaded)
         if test.workload == TESTS:  # The operations are an application's own test programs.
             finished = with_failed_programs(finished)
+        timing = _timing_of(finished, events.events, chosen_faults)
         warnings = (
             *group_name_warnings(system, prepared.deployment),
             *warnings_of(test, system, finished, live_checker, has_monitors),
-            *lints(history, trust_outcomes=has_bundled_client(test.system, system)),
+            *lints(history, trust_outcomes=has_bundled_client(test.system, system), paused=timing.pauses),
         )
-        timing = _timing_of(finished, events.events, chosen_faults)
     return ExecutedRun(finished, events.events, warnings, live_checker, timing)
 
 

@@ -9,7 +9,7 @@ different ids. `call` and `return_` are positions in the event order, while `inv
 
 import re
 from array import array
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Container, Hashable, Iterator
 from itertools import islice, pairwise
 from typing import Final
 
@@ -55,15 +55,24 @@ longer than the median successful operation.
 """
 
 
-def lints(history: History, *, trust_outcomes: bool = False) -> tuple[str, ...]:
+def lints(history: History, *, trust_outcomes: bool = False, paused: Container[int] = ()) -> tuple[str, ...]:
     """Return a warning for each sign of a faulty recording.
 
     If `trust_outcomes`, the recorder classifies errors reliably, so failures that look like timeouts are not reported.
+    `paused` has the indices of the operations that the workload made slow.
     """
     skipped_lints = [*_ERROR_LINTS] if trust_outcomes else []
     if history.reading is not None and history.reading.is_for_own_model:  # Its clients may reuse process numbers.
         skipped_lints.append(overlapping_processes)
-    return tuple(text for lint in _LINTS if lint not in skipped_lints for text in lint(history.outline))
+    warnings: list[str] = []
+    for lint in _LINTS:
+        if lint in skipped_lints:
+            continue
+        if lint is failures_at_the_deadline:
+            warnings += failures_at_the_deadline(history.outline, paused)
+        else:
+            warnings += lint(history.outline)
+    return tuple(warnings)
 
 
 def timeouts_that_failed(columns: Columns) -> Iterator[str]:
@@ -98,17 +107,19 @@ def _indeterminate_error_ids(columns: Columns) -> set[int]:
     }
 
 
-def failures_at_the_deadline(columns: Columns) -> Iterator[str]:
+def failures_at_the_deadline(columns: Columns, paused: Container[int] = ()) -> Iterator[str]:
     """Warn about failures with nearly the same long duration, which suggests a timeout despite the error message.
 
-    Reads and requests that were never sent are exempt.
+    Reads, requests that were never sent, and the `paused` operations are exempt.
     """
     if FAIL not in columns.outcomes:
         return
     doubtful, reads = _indeterminate_error_ids(columns), _read_function_ids(columns)
     rows = zip(columns.f, columns.outcome, columns.error, columns.invoked, columns.completed, strict=True)
     durations: dict[int, list[int]] = {OK: [], FAIL: []}
-    for f, outcome, error, invoked, completed in rows:
+    for index, (f, outcome, error, invoked, completed) in enumerate(rows):
+        if index in paused:
+            continue
         is_harmless = outcome == FAIL and (f in reads or str(columns.values[error]).startswith(UNSENT_ERROR_PREFIXES))
         # `timeouts_that_failed` already reports the `doubtful` errors.
         if outcome in durations and error not in doubtful and completed != NO_TIME and not is_harmless:

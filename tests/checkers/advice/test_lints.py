@@ -79,6 +79,7 @@ def test_failures_that_took_as_long_as_each_other() -> None:
     ]
     answered: list[Step] = [(9, "read", None, None, "ok", 200_000 + 2 * each, 200_001 + 2 * each) for each in range(5)]
     assert any("probably by timeout" in text for text in lints(build([*ends, *answered])))
+    assert lints(build([*ends, *answered]), paused={0, 1, 2}) == ()
     quick: list[Step] = [(each[0], each[1], each[2], each[3], each[4], each[5], each[5] + 1) for each in ends]
     assert lints(build([*quick, *answered])) == ()
     timed = build([*ends, *answered])
