@@ -77,6 +77,8 @@ class Tolerance:
         zeros: Whether a simulated power failure may leave zeros at the end of a file instead of an unsynced append, as
             ext4 does. Turn it off for a server that would then need manual repair.
         deploy: Whether the servers of a simulated application may be shut down in turn. `kill` implies this.
+        watchdog: Whether an external server may exit by design while the fault `power` blocks its sync. If this is
+            None, such an exit is inconclusive in a crash-point search, and a crash in any other run.
     """
 
     kill: Share = 0
@@ -93,6 +95,7 @@ class Tolerance:
     members: Share = 0
     zeros: bool = True
     deploy: bool = False
+    watchdog: bool | None = None
 
     def among(self, servers: int) -> "Tolerance":
         """Resolve functions such as `minority` to numbers for a group of this size."""

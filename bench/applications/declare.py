@@ -283,6 +283,7 @@ def _group(service: Service, image: Image, waits: bool) -> Group:
         cut="partition" in service.faults,
         power=power,
         zeros=service.zeros,
+        watchdog=service.watchdog,
         deploy="deploy" in service.faults,
     )
     return Group(

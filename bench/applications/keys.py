@@ -124,6 +124,7 @@ class Extension(Struct, frozen=True, forbid_unknown_fields=True):
     faults: list[Fault] = field(default_factory=lambda: ["kill", "pause", "partition", "power"])
     once: bool = False  # whether it is a one-off job
     zeros: bool = True  # whether a power failure may leave trailing zeros in its files
+    watchdog: bool | None = None  # whether it may exit while its sync hangs
 
 
 class ServiceKeys(Struct, frozen=True):

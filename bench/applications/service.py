@@ -85,6 +85,7 @@ class Service:
     hosts: tuple[str, ...] = ()
     networks: tuple[str, ...] = ()
     zeros: bool = True  # whether a power failure may leave trailing zeros in its files
+    watchdog: bool | None = None  # whether it may exit while its sync hangs
     faults: tuple[str, ...] = ()  # the fault types that may hit it
     runs_once: bool = False
     not_applied: tuple[str, ...] = ()
@@ -151,6 +152,7 @@ def service_of(
         hosts=tuple(sorted({name, keys.container_name, keys.hostname, *_aliases(name, networks, document)} - {""})),
         networks=tuple(sorted(keys.networks)) or ("default",),
         zeros=keys.extension.zeros,
+        watchdog=keys.extension.watchdog,
         faults=tuple(keys.extension.faults),
         runs_once=keys.extension.once,
         not_applied=tuple(sorted(not_applied)),

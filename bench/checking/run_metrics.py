@@ -15,7 +15,7 @@ from splitbrain.nemesis.effects import disturbing_faults
 from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.model.run_counts import RunCounts
-from splitbrain.systems.system import Deployment, System
+from splitbrain.systems.system import Deployment, System, Tolerance
 
 from ..definition.test import Test
 from ..definition.workload import Workload
@@ -53,6 +53,10 @@ class RunMetrics:
         self.after_heal = [effect for effect in effects if effect.started and effect.started > self.faults_end]
         # The time during which any of the effective faults was active.
         self.active = ActiveTime(self.effective_faults, self.faults_end)
+
+    def tolerance_of(self, server: str) -> Tolerance:
+        """Return the tolerance of the server's group."""
+        return self.system.fault_model.tolerance(self._groups[server])
 
     @property
     def has_fixed_requests(self) -> bool:

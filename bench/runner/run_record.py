@@ -26,6 +26,7 @@ from splitbrain.systems.system import Deployment, System
 
 from ..checking.bypassed_faults import bypass_reason
 from ..checking.caveats import caveats_of, extent_of
+from ..checking.disk_stall_exits import is_undecided_exit, with_disk_stall_exits
 from ..checking.finished_run import FinishedRun
 from ..checking.grades import RuntimeFindings, format_guarantees, grade_of
 from ..checking.inconclusive import InconclusiveReason, inconclusive_reason_of
@@ -122,7 +123,8 @@ def record_of(
         invariants=_unbroken_invariants(metrics),
     )
     record = with_responses(record, run, checked.verdicts)
-    return with_refused_moves(record, metrics, checked.verdicts)
+    record = with_refused_moves(record, metrics, checked.verdicts)
+    return with_disk_stall_exits(record, metrics)
 
 
 def with_location(record: RunRecord, fault_count: int) -> RunRecord:
@@ -215,7 +217,7 @@ def _ignored_failures(metrics: RunMetrics, checked: Verdicts) -> Iterator[str]:
     if not _runs_on_other_hosts(test, metrics.system):
         yield from (f"{IGNORED_PREFIX}after a fault outside the fault model, {lost}" for lost in summary.lost)
     yield from summary.ignored
-    yield from _ignored_crashes(summary.crashes)
+    yield from _ignored_crashes([crash for crash in summary.crashes if not is_undecided_exit(crash, metrics)])
 
 
 def _runs_on_other_hosts(test: Test, system: System) -> bool:
@@ -274,7 +276,7 @@ def _ignored_crashes(crashes: Sequence[Crash]) -> Iterator[str]:
         first = next(crash for crash in crashes if crash.node == node and crash.excuse)
         count_note = f" (the first of {count} times)" if count > 1 else ""
         if first.excuse == DISK_STALL:
-            when = "during a disk stall, which may trigger a watchdog"
+            when = "during a disk stall, which may trigger the declared watchdog"
         elif first.excuse == "idle":  # It only skips time.
             when = "after idle, and no other fault"
         else:

@@ -21,7 +21,7 @@ from .targets import PER_BILLION
 DEADLINE_DETECTION_NS: Final = SECOND
 """The time within which a server notices that a time skip has expired a deadline."""
 DISK_STALL: Final = "disk stall"
-"""The reason to ignore an exit while a sync hangs. A correct server may have a watchdog that gives up on its disk."""
+"""The explanation of an exit while a sync hangs. The run can then pass only with `Tolerance.watchdog`."""
 
 
 def may_be_deliberate(exit_code: int) -> bool:

@@ -1,4 +1,4 @@
-"""The reason and caveat codes of runs whose servers kept their files where the simulator cannot test them."""
+"""The reason and caveat codes of runs that need another setup, such as data files that the simulator can test."""
 
 from typing import Final
 
@@ -6,6 +6,7 @@ SHARED_FILES: Final = "shared-files"
 DATA_OUTSIDE_DISK: Final = "data-outside-disk"
 UNTRACKED_WRITES: Final = "untracked-writes"
 REFUSED_MOVE: Final = "cross-device-rename"
+DISK_STALL_EXIT: Final = "disk-stall-exit"
 
-SETUP_CODES: Final = (SHARED_FILES, DATA_OUTSIDE_DISK, UNTRACKED_WRITES, REFUSED_MOVE)
+SETUP_CODES: Final = (SHARED_FILES, DATA_OUTSIDE_DISK, UNTRACKED_WRITES, REFUSED_MOVE, DISK_STALL_EXIT)
 """Neither more seeds nor longer runs help with these, so campaigns and test suites tolerate no such run."""

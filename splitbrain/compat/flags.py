@@ -91,8 +91,6 @@ class CompatFlags(Struct, frozen=True):
     """Whether the first run of a crash-point search without kills has a blackout."""
     stalls_syncs: bool = True
     """Whether a sync at a crash point may hang before the power fails."""
-    allows_disk_watchdogs: bool = True
-    """Whether a server may exit while a power failure blocks its sync."""
     runs_threads_during_syncs: bool = True
     """Whether a service's other threads can run, and respond, while one thread syncs."""
     requires_go_lock_count: bool = True
@@ -114,7 +112,6 @@ _PLANNER_7: Final = CompatFlags(
     freezes_python_314_startup=False,
     cuts_power_in_first_run=False,
     stalls_syncs=False,
-    allows_disk_watchdogs=False,
     runs_threads_during_syncs=False,
     requires_go_lock_count=False,
 )

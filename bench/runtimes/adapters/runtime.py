@@ -187,7 +187,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             backend.mailbox,
             self._served,
         )
-        self._allows_disk_watchdogs = test.rules.allows_disk_watchdogs
         self._beyond_tolerance = test.beyond_tolerance  # Whether faults may exceed what the system tolerates.
         self._is_healed = False
         """Whether fault injection has ended."""
@@ -445,8 +444,16 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
                 tail = error_and_tail_of(server.log, server.log_start_offset)
                 diagnosis = "; ".join((tail, *self._backend.describe_unsupported_features({name: server})))
                 details = f", {describe_exit_code(code)}: {diagnosis}{self._diagnostics.job_advice(code)}"
-                may_be_watchdog = self._allows_disk_watchdogs and may_be_deliberate(code)
+                may_be_watchdog = self._may_have_watchdog(server) and may_be_deliberate(code)
                 self._report_crash(name, f"{name} exited unexpectedly", server.crash_origin(), details, may_be_watchdog)
+
+    def _may_have_watchdog(self, server: Server) -> bool:
+        """Without a declaration, allow for a watchdog only if the search chose the disk stalls, and not the user."""
+        test, system = self._backend.config.test, self._backend.config.system
+        declared = system.fault_model.tolerance(server.site.group).watchdog
+        if declared is not None:
+            return declared
+        return test.rules.stalls_syncs and test.plan is not None and test.plan.aim is not None
 
     def _report_crash(
         self, name: str, sentence: str, origin: Origin, details: str = "", may_be_watchdog: bool = False

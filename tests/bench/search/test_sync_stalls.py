@@ -21,8 +21,9 @@ from splitbrain.reports.trace.storage import read_trace
 pytestmark = [needs_tracer, pytest.mark.slow]
 
 
-def store(design, **fields):
-    return Test("group_commit_store:system", mode="simulated", options={"design": design}, clients=2, keys=1, **fields)
+def store(design, system="system", **fields):
+    options = {"design": design}
+    return Test(f"group_commit_store:{system}", mode="simulated", options=options, clients=2, keys=1, **fields)
 
 
 def crash_point_test(design, tries=1, **fields):
@@ -44,22 +45,36 @@ def test_an_immediate_power_failure_leaves_no_time_for_a_timeout():
 
 @pytest.mark.parametrize("design", ["waits", "times-out", "watchdog"])
 def test_a_correct_server_passes(design):
-    result = run(crash_point_test(design, tries=4, seed=1))
+    result = run(crash_point_test(design, tries=4, system="with_watchdog", seed=1))
     assert result.grade == "valid", result.record.sentence
     assert any(effect.losses for effect in result.record.effects)
 
 
 @pytest.mark.parametrize(
-    ("design", "grade", "ignore_reason"), [("watchdog", "valid", "disk stall"), ("segfaults", "crashed", "")]
+    ("system", "grade", "code"), [("system", "unknown", "disk-stall-exit"), ("without_watchdog", "crashed", "")]
 )
-def test_only_a_deliberate_exit_during_a_stall_is_ignored(design, grade, ignore_reason):
+def test_an_undeclared_exit_in_a_stall_of_the_search_is_no_pass(system, grade, code):
+    record = run(crash_point_test("watchdog", system=system, seed=1), trials=False).record
+    assert (record.grade, record.reason_code, record.ignored) == (grade, code, ())
+    assert "the disk is too slow" in record.sentence
+
+
+@pytest.mark.parametrize(
+    ("design", "system", "grade", "ignore_reason"),
+    [
+        ("watchdog", "with_watchdog", "valid", "disk stall"),
+        ("watchdog", "system", "crashed", ""),
+        ("segfaults", "with_watchdog", "crashed", ""),
+    ],
+)
+def test_only_a_declared_watchdog_may_exit_in_a_scheduled_stall(design, system, grade, ignore_reason):
     power = Fault(family="power", at="100ms", delay="400ms", lasts="500ms", rate=1)
     requests = [
         Request("write", "x", 1, thread=0, at=0),
         Request("write", "x", 2, thread=0, at="200ms"),
         Request("read", "x", thread=1, at="1500ms"),
     ]
-    result = run(store(design, faults=[power], requests=requests, time="2s", seed=1), trials=False)
+    result = run(store(design, system, faults=[power], requests=requests, time="2s", seed=1), trials=False)
     assert result.grade == grade
     assert [crash.excuse for crash in result.record.crashes] == [ignore_reason]
 

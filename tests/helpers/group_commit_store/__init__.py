@@ -2,9 +2,10 @@
 
 import json
 import sys
+from functools import partial
 from pathlib import Path
 
-from splitbrain import Database, Unknown, external
+from splitbrain import Database, Tolerance, Unknown, external
 
 SERVER = str(Path(__file__).with_name("server.py"))
 DESIGNS = (
@@ -48,7 +49,8 @@ class Store(Database):
         return Client(site)
 
 
-system = external(
+declare = partial(
+    external,
     "group_commit_store",
     "registers in a log",
     Store(),
@@ -56,3 +58,6 @@ system = external(
     servers=1,
     options={"design": DESIGNS},
 )
+system = declare()
+with_watchdog = declare(tolerance=Tolerance(kill=1, power=1, watchdog=True))
+without_watchdog = declare(tolerance=Tolerance(kill=1, power=1, watchdog=False))
