@@ -13,6 +13,7 @@ from splitbrain.histories.store import load
 from splitbrain.reports.formatting.text import format_response, keyed_request, printable
 from splitbrain.support.units import SECOND
 
+from ..runtimes.arch.host import can_trap_cycle_counter
 from ..runtimes.tracer.call_log import Call, CallLog
 from ..storage.file_names import CALLS, HISTORY
 
@@ -62,6 +63,8 @@ def divergence(first: RunObservation, second: RunObservation, changes: Sequence[
         sentences.append(f"Not deterministic: {'; '.join(causes)}.")
     elif now is not None:
         sentences.append(f"No change to the code or the machine was found, so {UNSEEDED}.")
+    if now is not None and not can_trap_cycle_counter():
+        sentences.append("A program may also have read the real cycle counter, which ARM64 traps from Linux 6.12 on.")
     return [printable(sentence) for sentence in sentences if sentence]
 
 

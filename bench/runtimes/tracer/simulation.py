@@ -24,7 +24,6 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.random_streams import derive
 
 from ...definition.dates import SEEDED
-from ..arch.host import can_trap_cycle_counter
 from ..permission_hints import remedy
 from .call_log import TracerFiles
 from .data_flow import DataFlow
@@ -221,8 +220,6 @@ class Simulation:
         causes = [match[0] for remark in self.remarks if (match := _NONDETERMINISM_REMARK.match(remark))]
         if has_random_addresses():
             causes.append("memory addresses are random in this container, unless it has no seccomp profile")
-        if not can_trap_cycle_counter():
-            causes.append("programs can read the real cycle counter, which only Linux 6.12 or later can trap on ARM64")
         return self._log.packed(self.names, origin, causes)
 
     def files_read(self) -> tuple[str, ...]:

@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 from traced import Host, needs_tracer
 
-from splitbrain.bench.diagnosis.divergence import RunObservation, divergence
-from splitbrain.bench.runtimes.arch.host import AARCH64, X86_64, can_trap_cycle_counter, host_architecture
+from splitbrain.bench.diagnosis.divergence import UNSEEDED, RunObservation, divergence
+from splitbrain.bench.runtimes.arch.host import AARCH64, X86_64, host_architecture
 from splitbrain.bench.runtimes.arch.syscalls import syscall_names
 from splitbrain.bench.runtimes.permission_hints import remedy
 from splitbrain.bench.runtimes.processes.clients import openssl
@@ -115,9 +115,7 @@ def test_a_real_path_that_a_server_uses_is_named(deed: str, remark: str, server:
     server.simulation.close()
     seen = RunObservation((), server.simulation.call_log())
     unnamed = "addresses are random" if has_random_addresses() else "rdrand"
-    if not can_trap_cycle_counter():
-        unnamed = "real cycle counter"
-    assert (named or [unnamed])[0] in divergence(seen, seen)[-1]
+    assert (named or [unnamed])[0] in "\n".join(divergence(seen, seen))
     after_change = "\n".join(divergence(seen, seen, ["kvd has changed"]))
     assert "kvd has changed" in after_change
     assert "Not deterministic" not in after_change
@@ -125,14 +123,18 @@ def test_a_real_path_that_a_server_uses_is_named(deed: str, remark: str, server:
 
 
 @pytest.mark.parametrize("is_trapped", [True, False])
-def test_a_divergence_names_an_untrapped_cycle_counter(
+def test_a_divergence_names_an_untrapped_cycle_counter_only_as_a_possibility(
     is_trapped: bool, server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(simulation, "can_trap_cycle_counter", lambda: is_trapped)
+    monkeypatch.setattr("splitbrain.bench.diagnosis.divergence.can_trap_cycle_counter", lambda: is_trapped)
+    monkeypatch.setattr(simulation, "has_random_addresses", lambda: False)
     server.run("true")
     server.simulation.close()
     seen = RunObservation((), server.simulation.call_log())
-    assert ("Linux 6.12" in divergence(seen, seen)[-1]) != is_trapped
+    message = "\n".join(divergence(seen, seen))
+    assert UNSEEDED in message
+    assert "Not deterministic" not in message
+    assert ("may also have read the real cycle counter" in message) != is_trapped
 
 
 @pytest.mark.parametrize(("seconds", "is_lost"), [(20, True), (100, False)])
