@@ -11,6 +11,7 @@ from .instruction import Instruction
 BREAKPOINT = (0xD4200000).to_bytes(4, "little")  # brk #0
 RELATIVE_RELOCATION = 1027  # R_AARCH64_RELATIVE
 ATOMIC_HELPERS: tuple[str, ...] = ("__aarch64_cas", "__aarch64_swp", "__aarch64_ld")  # -moutline-atomics
+DETECTS_INVALID_CODE = False
 
 
 class _Encoding(NamedTuple):

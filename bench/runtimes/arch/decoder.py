@@ -14,6 +14,8 @@ class Decoder(Protocol):
     """The ELF relocation type that adds the load address to a pointer."""
     ATOMIC_HELPERS: tuple[str, ...]
     """The prefixes of the functions that compilers call instead of emitting an atomic instruction."""
+    DETECTS_INVALID_CODE: bool
+    """Whether `instructions` recognizes a table inside a function by its invalid encodings."""
 
     def instructions(self, code: bytes, start: int) -> list[Instruction]:
         """Return a function's relevant instructions. Omit possible data, which a breakpoint would corrupt."""

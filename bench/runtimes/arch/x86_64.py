@@ -9,6 +9,7 @@ from .instruction import Instruction
 BREAKPOINT = b"\xcc"  # int3
 RELATIVE_RELOCATION = 8  # R_X86_64_RELATIVE
 ATOMIC_HELPERS: tuple[str, ...] = ()
+DETECTS_INVALID_CODE = True
 
 _RELEVANT_MNEMONICS: Final = frozenset((Mnemonic.CALL, Mnemonic.JMP, Mnemonic.XCHG, Mnemonic.PAUSE, Mnemonic.INVALID))
 

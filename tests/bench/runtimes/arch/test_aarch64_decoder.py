@@ -12,6 +12,7 @@ from traced import require
 from splitbrain.bench.runtimes.arch import aarch64
 from splitbrain.bench.runtimes.arch.instruction import Instruction
 
+GCC = "aarch64-linux-gnu-gcc"
 OBJDUMP = "aarch64-linux-gnu-objdump"
 NOP, BTI_C, RET, BL_NEXT = 0xD503201F, 0xD503245F, 0xD65F03C0, 0x94000001
 MNEMONICS = {
@@ -51,6 +52,21 @@ def test_a_literal_pool_is_not_decoded() -> None:
     load_fourth_word = 0x18000060
     function = code(load_fourth_word, BL_NEXT, RET, BL_NEXT)
     assert aarch64.instructions(function, 100) == [Instruction("call", 104, 108, 108)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("constant", "has_points"), [(0, True), (0x95000000, False)])  # the second looks like `bl`
+def test_a_function_with_a_branch_out_of_the_file_gets_no_points(
+    constant: int, has_points: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    require(GCC)
+    from splitbrain.bench.runtimes.tracer.suspension.code import Code  # Its ELF reader is installed only on Linux.
+
+    monkeypatch.setattr(f"{Code.__module__}.decoder", aarch64)
+    source = f".type f, %function; f: adr x0, 1f; stlr x0, [x1]; ret; 1: .word {constant}; .size f, . - f\n"
+    (tmp_path / "table.s").write_text(source)
+    subprocess.run([GCC, "-shared", "-nostdlib", "-o", "table.so", "table.s"], cwd=tmp_path, check=True)
+    assert bool(Code(tmp_path / "table.so").points) == has_points
 
 
 def test_no_point_lies_between_an_exclusive_load_and_its_store() -> None:

@@ -1,12 +1,15 @@
 """Which machines the tracer accepts."""
 
+import subprocess
 from pathlib import Path
 
 import pytest
-from traced import needs_tracer
+from traced import needs_tracer, require
 
 from splitbrain.bench.runtimes.arch import host
 from splitbrain.bench.runtimes.tracer.self_test import isolation_unavailable_reason
+
+ARCH_HEADER = Path(__file__).parents[4] / "bench/runtimes/tracer/_native/arch/arch.hpp"
 
 
 @pytest.mark.parametrize(
@@ -36,3 +39,17 @@ def test_an_unsupported_kernel_is_refused(
     monkeypatch.setattr("mmap.PAGESIZE", page_bytes)
     monkeypatch.setattr("platform.machine", lambda: "aarch64")
     assert isolation_unavailable_reason.__wrapped__("translation") == f"the tracer needs a kernel with {needed}"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("architecture", host.ARCHITECTURES, ids=lambda each: each.name)
+def test_the_native_code_has_the_same_constants(architecture: host.Architecture) -> None:
+    compiler = f"{architecture.name}-linux-gnu-g++"
+    require(compiler)
+    source = f"""
+        #include "{ARCH_HEADER}"
+        static_assert(tracer::page_size == {host.PAGE_BYTES});
+        static_assert(tracer::arch::audit_arch == {architecture.audit_id});
+        static_assert(tracer::arch::vdso_address >> {architecture.address_bits - 1} == 1);
+    """
+    subprocess.run([compiler, "-std=c++17", "-fsyntax-only", "-xc++", "-"], input=source, text=True, check=True)
