@@ -8,6 +8,18 @@ namespace tracer {
 // traced. The scheduler also reads the clock, so a busy loop is still detected.
 constexpr uint32_t go_poll_size = 128;
 
+// Where epoll_wait() is also epoll_pwait, Boost.Asio makes the same call, and its polling loops must yield. Only the
+// sixth argument differs, but Go 1.19 leaves a stale value there, which must not affect the schedule. So all these
+// calls stop, and the scheduler ignores those of Go programs.
+constexpr bool filter_recognizes_go_polls = arch::libc_epoll_wait != SYS_epoll_pwait;
+
+inline bool is_go_poll_stop(Thread& thread, int status) {
+    if (filter_recognizes_go_polls || !thread.process.is_go || event_of(status) != PTRACE_EVENT_SECCOMP) return false;
+    Registers registers = current_registers(thread);
+    uint32_t events = registers.argument(2), timeout = registers.argument(3);
+    return registers.call() == SYS_epoll_pwait && events == go_poll_size && timeout == 0;
+}
+
 // Go's monitor thread (sysmon) repeatedly sleeps this long. It looks for a thread blocked in a system call, and moves
 // its goroutines to another thread, which takes two rounds. The monitor is left asleep while no thread is blocked.
 constexpr Time monitor_nap = 20 * microsecond;

@@ -58,3 +58,16 @@ def test_a_loop_with_a_store_exclusive_is_not_mistaken_for_an_idle_one(host: Hos
 
 def test_restarted_and_translated_calls_keep_their_registers(host: Host, program: str) -> None:
     assert host.run(program, "restart") == "polled 1\nreaped 1\nentered 0\n"
+
+
+def test_a_c_loop_that_polls_like_go_yields(host: Host, program: str) -> None:
+    assert host.run(program, "busy poll", seconds=1) == "ready\n"
+    assert not host.simulation.forced
+
+
+@pytest.mark.slow
+def test_go_s_polls_are_ignored_whatever_x5_holds(host: Host, tmp_path: Path) -> None:
+    require("go")
+    subprocess.run(["go", "build", "-o", tmp_path / "polls", PROGRAMS / "polls.go"], check=True)
+    with_zero, with_libc_value, simulated = map(int, host.run(str(tmp_path / "polls")).split())
+    assert with_zero == with_libc_value < simulated

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/auxv.h>
+#include <sys/epoll.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -79,6 +80,17 @@ static void restart(void) {
     printf("entered %ld\n", checked_call(SYS_chdir, (long)"/tmp", 1, 2));
 }
 
+// Polls with the same arguments as Go's scheduler, until another process has had its turn.
+static void busy_poll(void) {
+    int ends[2], epoll = epoll_create1(0);
+    struct epoll_event events[128];
+    pipe(ends);
+    epoll_ctl(epoll, EPOLL_CTL_ADD, ends[0], &(struct epoll_event){EPOLLIN});
+    if (!fork()) usleep(1000), write(ends[1], "x", 1), _exit(0);
+    while (epoll_wait(epoll, events, 128, 0) < 1) continue;
+    puts("ready");
+}
+
 int main(int count, char** arguments) {
     const char* name = arguments[1];
     if (!strcmp(name, "counter")) counter();
@@ -86,4 +98,5 @@ int main(int count, char** arguments) {
     if (!strcmp(name, "signed pointer")) signed_pointer();
     if (!strcmp(name, "exclusive")) exclusive();
     if (!strcmp(name, "restart")) restart();
+    if (!strcmp(name, "busy poll")) busy_poll();
 }

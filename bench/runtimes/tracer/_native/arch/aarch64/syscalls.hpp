@@ -28,6 +28,8 @@ constexpr int clone_child_tid_argument = 4;
 // including injected ones, and no register set contains it.
 constexpr bool result_replaces_first_argument = true;
 
+constexpr Word libc_poll = SYS_ppoll, libc_epoll_wait = SYS_epoll_pwait;
+
 constexpr bool counter_trap_survives_exec = false;
 
 constexpr Word pr_pac_set_enabled_keys = 60, all_address_keys = 0b1111;

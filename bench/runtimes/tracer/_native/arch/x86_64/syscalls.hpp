@@ -16,6 +16,9 @@ constexpr uint32_t audit_arch = AUDIT_ARCH_X86_64;  // identifies the ABI in a s
 constexpr int clone_child_tid_argument = 3;
 constexpr bool result_replaces_first_argument = false;
 
+// The system calls behind the C library's poll() and epoll_wait().
+constexpr Word libc_poll = SYS_poll, libc_epoll_wait = SYS_epoll_wait;
+
 // Whether PR_SET_TSC, which makes reads of the cycle counter raise SIGSEGV, stays in effect after exec.
 constexpr bool counter_trap_survives_exec = true;
 
