@@ -7,6 +7,7 @@ from datetime import timedelta
 from random import Random
 from typing import Any, Final, Protocol, TypeAlias
 
+from splitbrain.compat.flags import CompatFlags
 from splitbrain.errors import UsageError
 from splitbrain.histories.argument_errors import argument_error
 from splitbrain.histories.event import Invocation
@@ -15,6 +16,7 @@ from splitbrain.support.units import length_of
 
 from .cluster import RunningCluster
 from .database import Adapter
+from .mode_names import to_public_mode, to_stored_mode
 from .node import ClientNode, Context, Message, Node
 
 TRANSACTIONAL: Final = ("append", "rw", "write_skew", "long_fork")
@@ -239,12 +241,8 @@ class Platform(Protocol):
         """Whether the run must still wait for the servers to be ready."""
         ...
 
-    def keep_sync_flags(self) -> None:
-        """Let a reused descriptor keep O_SYNC, to replay the runs of earlier releases."""
-        ...
-
-    def make_syncs_atomic(self) -> None:
-        """Run no other thread during a sync, to replay the runs of earlier releases."""
+    def set_compat_flags(self, flags: CompatFlags) -> None:
+        """Select the behavior of the release whose run is replayed."""
         ...
 
     def fix_task_order(self) -> None:
@@ -458,14 +456,14 @@ class System:
     def _reconcile_mode(self) -> None:
         """Set both `mode` and `world` from the one that was passed. Raises UsageError if they conflict."""
         world = self.world
-        world_of_mode = "local" if self.mode == "real" else self.mode
+        world_of_mode = self.mode and to_stored_mode(self.mode)
         if world_of_mode != self._previous_world:
             if self.mode not in (None, "simulated", "real"):
                 raise argument_error('System.mode must be "simulated" or "real"', self.mode)
             if world not in (self._previous_world, world_of_mode):
                 raise UsageError("world is the former name of mode: pass only mode")
             world = world_of_mode
-        world = "local" if world == "real" else world
-        object.__setattr__(self, "mode", "real" if world == "local" else world)
+        world = world and to_stored_mode(world)
+        object.__setattr__(self, "mode", world and to_public_mode(world))
         object.__setattr__(self, "world", world)
         object.__setattr__(self, "_previous_world", world)

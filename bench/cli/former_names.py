@@ -7,8 +7,7 @@ from typing import Any
 import click
 
 from splitbrain.compat.option_names import RENAMED
-
-from ..definition.mode_names import MODES, to_public_mode, to_stored_mode
+from splitbrain.systems.mode_names import MODES, to_public_mode, to_stored_mode
 
 
 class Option(click.Option):

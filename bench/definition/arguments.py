@@ -21,6 +21,7 @@ from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.selection import PLANNER
 from splitbrain.reports.formatting.text import encodable, printable
 from splitbrain.support.units import length_of
+from splitbrain.systems.mode_names import to_stored_mode
 from splitbrain.systems.running.names import public
 from splitbrain.systems.system import Bug, System
 
@@ -28,7 +29,6 @@ from .catalogue import BUNDLED, WORKLOADS
 from .explicit_requests import to_request
 from .generators import Request
 from .hosts import Remote
-from .mode_names import to_stored_mode
 from .moves import parse
 from .probe import Probe
 from .workload import Workload

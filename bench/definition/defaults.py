@@ -10,10 +10,10 @@ from splitbrain.support.loading import resolve
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Adapter
 from splitbrain.systems.maelstrom import is_maelstrom, timeout_override
+from splitbrain.systems.mode_names import RUNNING
 
 from . import catalogue
 from .dates import SEEDED, default_date
-from .mode_names import RUNNING
 from .network_names import AUTO
 
 GENERAL: Final[Mapping[str, object]] = {

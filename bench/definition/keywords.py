@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec import StructMeta
 
 from splitbrain.errors import UsageError
-
-from .mode_names import to_public_mode
+from splitbrain.systems.mode_names import to_public_mode
 
 if TYPE_CHECKING:
     from inspect import Signature

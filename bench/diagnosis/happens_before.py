@@ -9,9 +9,9 @@ from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.trace.steps import Step
+from splitbrain.systems.mode_names import to_public_mode
 
 from ..checking.live_check import LiveChecker
-from ..definition.mode_names import to_public_mode
 from ..definition.test import Test
 from ..runner.preparation import prepare
 from ..runtimes.registry import runtime_kind_for

@@ -42,10 +42,8 @@ def deploy(system: System, test: Test) -> Deployment:
         if deployment.platform is None:
             raise UsageError("--task-order applies only to asyncio services in simulated mode: remove it")
         deployment.platform.fix_task_order()
-    if deployment.platform is not None and not test.rules.clears_sync_flags:
-        deployment.platform.keep_sync_flags()
-    if deployment.platform is not None and not test.rules.runs_threads_during_syncs:
-        deployment.platform.make_syncs_atomic()
+    if deployment.platform is not None:
+        deployment.platform.set_compat_flags(test.rules)
     # A platform hosts nodes such as asyncio services. Tell it which operations of a user's workload
     # (`module:attribute`) only read, so that they fail instead of having an unknown outcome.
     if deployment.platform is not None and ":" in test.workload:

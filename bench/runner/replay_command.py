@@ -16,6 +16,7 @@ from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.record import EXACT_BUT_FOR_SETS, EXACT_REPLAY, NO_PROMISE, SAME_SEED
 from splitbrain.support import shell
 from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.mode_names import to_public_mode
 
 from ..definition import arguments
 from ..definition.arguments import Option
@@ -23,7 +24,6 @@ from ..definition.catalogue import SYSTEMS, TESTS, declared_name, is_simulated_c
 from ..definition.dates import SEEDED
 from ..definition.defaults import UNCAPPED_OPERATIONS, defaults_of
 from ..definition.hosts import PYTHON, Remote
-from ..definition.mode_names import to_public_mode
 from ..definition.paths import display_path
 from ..definition.project import ISOLATED, changes_tests
 from ..definition.test import OPTIONS, Test

@@ -6,10 +6,10 @@ from typing import Final
 
 from splitbrain.errors import SplitbrainError, UsageError
 from splitbrain.support.loading import resolve
+from splitbrain.systems.mode_names import MODES, RUNNING, STORED_MODES
 from splitbrain.systems.system import System
 
 from ..definition import catalogue
-from ..definition.mode_names import MODES, RUNNING, STORED_MODES
 from ..definition.test import Test
 from .kind import RuntimeKind
 

@@ -18,6 +18,7 @@ from typing import Any, Final
 
 import msgspec
 
+from splitbrain.compat.flags import CompatFlags
 from splitbrain.errors import BenchError, ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.support.units import SECOND
@@ -60,10 +61,7 @@ class Sandbox:
     def __exit__(self, *error: object) -> None:
         pass
 
-    def keep_sync_flags(self) -> None:
-        pass
-
-    def make_syncs_atomic(self) -> None:
+    def set_compat_flags(self, flags: CompatFlags) -> None:
         pass
 
     def fix_task_order(self) -> None:

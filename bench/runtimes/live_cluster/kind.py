@@ -10,9 +10,9 @@ from typing import Final
 
 from splitbrain.errors import UsageError
 from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.mode_names import RUNNING
 from splitbrain.systems.system import System
 
-from ...definition.mode_names import RUNNING
 from ...definition.test import Test
 from ..capabilities import Capabilities
 from ..kind import CustomFaultPlanner, RuntimeConfig, RuntimeKind

@@ -47,7 +47,8 @@ class Service(Node):
 
     def start(self, ctx: Context) -> None:
         """Boot the machine, and begin the program in it."""
-        self.machine = machine = Machine(cast("Kernel", ctx), Addresses(self.servers, self.cluster.service.ports))
+        addresses = Addresses(self.servers, self.cluster.service.ports)
+        self.machine = machine = Machine(cast("Kernel", ctx), addresses, self.cluster.compat_flags)
         self.network = machine.network = Network(machine)
         self.network.misaddressed = self._misaddressed
         self.scheduler = machine.scheduler = Scheduler(machine, self.run)
@@ -140,7 +141,7 @@ class ServerNode(Service):
             self._was_contacted = True
             seed = ctx.random.getrandbits(64)
             if cluster.varies_task_order:  # Brief random suspensions make requests overlap.
-                self.scheduler.enable_stalls(seed, at_syncs=cluster.runs_threads_during_syncs)
+                self.scheduler.enable_stalls(seed, at_syncs=cluster.compat_flags.runs_threads_during_syncs)
 
     def run(self) -> None:
         machine = self.machine

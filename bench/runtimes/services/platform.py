@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import FrameType
 from typing import Any, Final
 
+from splitbrain.compat.flags import CompatFlags
 from splitbrain.histories.event import Invocation
 from splitbrain.support.tracebacks import file_of, is_own
 from splitbrain.systems.file_tree import GONE, Names
@@ -50,13 +51,9 @@ class ServicePlatform:
         """Whether the run must still wait for the servers to be ready."""
         return self._cluster.starting
 
-    def keep_sync_flags(self) -> None:
-        """Let a reused descriptor keep O_SYNC, to replay the runs of earlier releases."""
-        self._cluster.directories.clears_sync_flags = False
-
-    def make_syncs_atomic(self) -> None:
-        """Run no other thread during a sync, to replay the runs of earlier releases."""
-        self._cluster.runs_threads_during_syncs = False
+    def set_compat_flags(self, flags: CompatFlags) -> None:
+        """Select the behavior of the release whose run is replayed."""
+        self._cluster.compat_flags = flags
 
     def fix_task_order(self) -> None:
         """Disable the random stalls that vary the interleaving of a server's tasks."""
@@ -188,7 +185,8 @@ def _collect(nodes: list[Service]) -> None:
 
     Finalizers run in a separate dead machine, so that they cannot reach the real disk, network or terminal.
     """
-    machine = Machine(nodes[0].machine.kernel, nodes[0].machine.addresses)
+    first = nodes[0].machine
+    machine = Machine(first.kernel, first.addresses, first.compat_flags)
     machine.network = Network(machine)
     machine.scheduler = Scheduler(machine, lambda: None)
     machine.die()

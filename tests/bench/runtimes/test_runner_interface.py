@@ -6,7 +6,6 @@ import pytest
 import sshd
 from note_servers import Driver, deploy, example, system
 
-from splitbrain.bench.definition.mode_names import STORED_MODES
 from splitbrain.bench.definition.network_names import NETWORKS
 from splitbrain.bench.runtimes.actions import Discard, Undo
 from splitbrain.bench.runtimes.kind import RuntimeConfig
@@ -14,6 +13,7 @@ from splitbrain.bench.runtimes.processes.networks.network import missing
 from splitbrain.bench.runtimes.registry import kind_of
 from splitbrain.nemesis.fault import Trigger, TriggerEvent
 from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.mode_names import STORED_MODES
 
 MOMENTS: tuple[TriggerEvent, ...] = ("before_send", "after_send", "deliver", "sync_start", "sync_done")
 

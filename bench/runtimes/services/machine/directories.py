@@ -22,7 +22,6 @@ class Directories:
 
     def __init__(self) -> None:
         self.in_use = False
-        self.clears_sync_flags = True
         self._top: TemporaryDirectory | None = None
         self._files: dict[str, Files] = {}
         """The files of each node's latest boot."""
@@ -43,7 +42,7 @@ class Directories:
         previous = self._files.get(node)
         root = self._top.path / node
         if previous is None:
-            files = self._files[node] = Files(root, storage, date, {}, self._is_in_use, self.clears_sync_flags)
+            files = self._files[node] = Files(root, storage, date, {}, self._is_in_use)
             return files
 
         # Move the old files aside, so that leftover writers cannot affect the new ones.
@@ -52,7 +51,7 @@ class Directories:
         if root.exists():
             root.rename(old)
         # File timestamps carry over from the previous boot.
-        files = self._files[node] = Files(root, storage, date, previous.dates, self._is_in_use, self.clears_sync_flags)
+        files = self._files[node] = Files(root, storage, date, previous.dates, self._is_in_use)
         for path in previous.untracked(old):  # Files that Python never opened are not in the storage, so keep them.
             target = root / path.relative_to(old)
             target.parent.mkdir(parents=True, exist_ok=True)

@@ -38,17 +38,11 @@ class Files:
     """A node's directory, `root`, during one boot, and its change log in `storage`.
 
     `date` returns the node's time in nanoseconds since 1970. `dates` has the timestamps by file number. `in_use`
-    returns whether a client has reached the service yet. `clears_sync_flags` is false only to replay old runs.
+    returns whether a client has reached the service yet.
     """
 
     def __init__(
-        self,
-        root: Path,
-        storage: Storage,
-        date: Callable[[], int],
-        dates: dict[int, Dates],
-        in_use: Callable[[], bool],
-        clears_sync_flags: bool,
+        self, root: Path, storage: Storage, date: Callable[[], int], dates: dict[int, Dates], in_use: Callable[[], bool]
     ) -> None:
         self.root = root
         self.is_new = not storage.keys()
@@ -56,7 +50,6 @@ class Files:
         self.lines: WriteLines | None = None
         """The source line of each write, if line tracing is on."""
         self._in_use = in_use
-        self._clears_sync_flags = clears_sync_flags
         self.dates = dates
         self._root_prefix = f"{root}{os.sep}"
         self._date = date
@@ -129,10 +122,9 @@ class Files:
         self.open[self._inodes[fstat(fd).st_ino]].make_synchronous(fd)
 
     def clear_sync_flag(self, fd: int) -> None:
-        """Called for a new descriptor, whose number may have belonged to a synchronous one."""
-        if self._clears_sync_flags:
-            for file in self.open.values():
-                file.clear_sync_flag(fd)
+        """Undo `make_synchronous` for this descriptor number."""
+        for file in self.open.values():
+            file.clear_sync_flag(fd)
 
     def synchronous(self, fd: int) -> int | None:
         """Return the file number if the descriptor is synchronous, else None."""

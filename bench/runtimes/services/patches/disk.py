@@ -65,7 +65,7 @@ def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: An
     if files is not None and (tracked or files.number_of(opened.fileno()) is not None):
         opener = args[5] if len(args) > 5 else kwargs.get("opener")
         if tracked and opener is None:  # Otherwise, `os.open` has created the descriptor and set its flag.
-            files.clear_sync_flag(opened.fileno())
+            _clear_sync_flag(machine, opened.fileno())
         file = files.synchronous(opened.fileno())  # its file number, if it was opened with O_SYNC or O_DSYNC
         if file is not None:
             opened = buffered(partial(synchronous, machine, file, opened), mode, *args, **kwargs)
@@ -84,7 +84,7 @@ def _os_open(machine: Machine, path: Any, flags: int, mode: int = 0o777, *, dir_
     descriptor = REAL_OS_OPEN(path, flags & ~SYNC_OPEN_FLAGS, mode, dir_fd=dir_fd)
     machine.raw_descriptors.add(descriptor)
     if tracked and machine.files:
-        machine.files.clear_sync_flag(descriptor)
+        _clear_sync_flag(machine, descriptor)
         machine.files.opened(tracked, descriptor, None)
         if flags & SYNC_OPEN_FLAGS:
             machine.files.make_synchronous(descriptor)
@@ -107,11 +107,17 @@ def _duplicate(machine: Machine, fd: int) -> int:
     new_fd = REAL_DUP(fd)
     machine.raw_descriptors.add(new_fd)
     if machine.files is not None and machine.files.number_of(fd) in machine.files.open:
-        machine.files.clear_sync_flag(new_fd)
+        _clear_sync_flag(machine, new_fd)
         machine.files.opened("", new_fd, None)
         if machine.files.synchronous(fd) is not None:
             machine.files.make_synchronous(new_fd)
     return new_fd
+
+
+def _clear_sync_flag(machine: Machine, fd: int) -> None:
+    """Reset a new descriptor, whose number may have belonged to a synchronous one."""
+    if machine.files is not None and machine.compat_flags.clears_sync_flags:
+        machine.files.clear_sync_flag(fd)
 
 
 def _flock(machine: Machine, fd: Any, operation: int) -> None:
