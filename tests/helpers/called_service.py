@@ -220,6 +220,8 @@ async def attempt(name: str) -> str:
             asyncio.get_running_loop().stop()
         elif name == "leave":
             sys.exit(3)
+        elif name == "exit_immediately":
+            os._exit(3)
     except Exception:
         return "nothing happened"
     return "done"

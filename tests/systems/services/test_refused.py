@@ -21,6 +21,7 @@ REFUSED = {
     "elsewhere": "for writing, which is not simulated: write to the directory passed to `main`",
     "stop": "has ended with RuntimeError: Event loop stopped before Future completed.",
     "leave": "the program called sys.exit(3)",
+    "exit_immediately": "ended the program with os._exit(3)",
 }
 
 
@@ -115,6 +116,13 @@ async def leaves(name: str, port: int, peers: tuple[str, ...], directory: str) -
         sys.exit(3)
 
 
+async def exits_immediately(name: str, port: int, peers: tuple[str, ...], directory: str) -> None:
+    try:
+        await called_service.main(name, port, peers, directory)
+    finally:
+        os._exit(3)
+
+
 async def sleeps(name: str, port: int, peers: tuple[str, ...], directory: str) -> None:
     try:
         await called_service.main(name, port, peers, directory)
@@ -122,7 +130,7 @@ async def sleeps(name: str, port: int, peers: tuple[str, ...], directory: str) -
         time.sleep(1)
 
 
-@pytest.mark.parametrize("main", [key_error, leaves, sleeps])
+@pytest.mark.parametrize("main", [key_error, leaves, exits_immediately, sleeps])
 def test_what_a_program_does_wrong_when_the_run_is_over_has_no_effect(main: Any) -> None:
     with simulated(service("x", main, called_service.Session)) as asked:
         asked.ask("remember", "s1", ("x", 1))

@@ -15,7 +15,7 @@ from typing import Any, Final, NoReturn
 from splitbrain.reports.model.origin import CRASH, Origin, exit_name
 
 from ...crash import CrashError
-from ..machine.machine import Machine, PowerCut, outside
+from ..machine.machine import Machine, PowerCut
 from ..machine.unsupported import line_of, rejecting, unsupported_error
 from ..network.endpoints import os_error
 
@@ -56,9 +56,7 @@ def _raise(machine: Machine, number: int = signal.SIGINT) -> None:
             os.write(signals.wakeup, bytes([number]))
         handler(number, sys._getframe())
     elif handler == signal.SIG_DFL and SIGNAL_NAMES.get(number) not in NON_FATAL_SIGNALS:
-        sentence = f"{line_of(sys._getframe())} ended the program with {SIGNAL_NAMES.get(number, number)}"
-        machine.fail(CrashError(sentence, Origin(CRASH, error=exit_name(-number))))
-        raise PowerCut  # unwinds the program, as after a kill
+        _crash(machine, SIGNAL_NAMES.get(number, str(number)), -number)
 
 
 def _kill(machine: Machine, process: int, number: int) -> None:
@@ -69,13 +67,14 @@ def _kill(machine: Machine, process: int, number: int) -> None:
 
 
 def _exit(machine: Machine, code: int) -> NoReturn:
-    """End the real process, as `os._exit` promises, but always with a message and exit code 1."""
-    with outside():
-        where = line_of(sys._getframe())
-        os.write(
-            2, f"splitbrain: {where} called os._exit({code}), which also terminates Splitbrain: use sys.exit\n".encode()
-        )
-        os._exit(1)
+    _crash(machine, f"os._exit({code})", code)
+
+
+def _crash(machine: Machine, cause: str, exit_code: int) -> NoReturn:
+    """Report that the program has ended itself. A negative `exit_code` is a signal."""
+    sentence = f"{line_of(sys._getframe())} ended the program with {cause}"
+    machine.fail(CrashError(sentence, Origin(CRASH, error=exit_name(exit_code))))
+    raise PowerCut  # unwinds the program, as after a kill
 
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
