@@ -1,6 +1,6 @@
 """Rules of the native kernel broken on purpose, one at a time: histories of the differential tests must notice each.
 
-python tests/helpers/mutants.py [NAME...]
+python tests/helpers/kernel_mutants.py [NAME...]
 
 Each mutant is a copy of the kernel with a few words changed, compiled and held against an oracle that tries every
 order. Prints what became of each, or of those whose name contains a NAME; exits with 1 if one went unnoticed. It needs
@@ -221,7 +221,7 @@ def is_noticed(mutant: Mutant | None, copy: Path, compiler: str) -> bool:
     kernel_file = native / "_kernel.abi3.so"
     subprocess.run([compiler, *options, str(native / "binding.cpp"), "-o", str(kernel_file)], check=True)
     environment = {**os.environ, "PYTHONPATH": str(copy)}
-    command = [sys.executable, str(copy / "tests" / "helpers" / "mutants.py"), "--decide", str(kernel_file)]
+    command = [sys.executable, str(copy / "tests" / "helpers" / "kernel_mutants.py"), "--decide", str(kernel_file)]
     try:
         return subprocess.run(command, env=environment, capture_output=True, timeout=60).returncode != 0
     except subprocess.TimeoutExpired:
