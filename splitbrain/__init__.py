@@ -14,7 +14,7 @@ Each name is loaded when it is first used.
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 
 if TYPE_CHECKING:
     from .bench.campaign.grouping.dataframe import campaign_results as campaign_results
