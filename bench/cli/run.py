@@ -188,7 +188,8 @@ def run_many(job: Job, series: Series, seed_note: str) -> RunResult | None:
     """Run every seed of the series, save the runs that do not pass, and return `SeriesRunner.last_failure`."""
     name = series.tally.name_of(job.test.system)
     extent = f" for {duration(series.time_limit)}," if series.time_limit else f", {series.seeds}"
-    announce(f"running {name}{extent} seeds starting at {job.test.seed}{seed_note}")
+    noun = "seed" if series.seeds == 1 else "seeds"
+    announce(f"running {name}{extent} {noun} starting at {job.test.seed}{seed_note}")
     search = None
     guard = VerdictGuard("the search", lambda: series.tally.failures)
     with reporter(name) as progress, guard, suppress(KeyboardInterrupt):
