@@ -98,6 +98,7 @@ class SiteCoverage:
 def last_faults_at_points(effects: Iterable[Effect], count: int) -> tuple[list[Effect], bool]:
     """Return the last `count` faults at crash or suspension points, and whether the run has no other such faults."""
     at_points = [effect for effect in effects if effect.place is not None]
+    at_points.sort(key=lambda effect: effect.started or 0)  # Triggers can fire in another order than the plan's.
     if 0 < count < len(at_points) and all(effect.family == "stall" for effect in at_points):
         # Fault localization suspends threads many times at each point. Keep only the last suspension.
         last_at = {effect.place.site: effect for effect in at_points if effect.place}
