@@ -91,6 +91,12 @@ def own_state(tmp_path_factory: pytest.TempPathFactory) -> None:
 
 
 @pytest.fixture
+def in_tmp_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Use the test's temporary folder as the working directory."""
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
 def brief(monkeypatch: pytest.MonkeyPatch) -> None:
     """Use the default output instead of verbose output."""
     monkeypatch.delenv("SPLITBRAIN_VERBOSE")

@@ -9,6 +9,7 @@ import pytest
 
 from splitbrain import campaign_results
 from splitbrain.bench.cli import main
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 ROOT = Path(__file__).parents[1]
 README = (ROOT / "README.md").read_text("utf-8")
@@ -46,7 +47,7 @@ def test_each_command_uses_the_newest_result(tmp_path, monkeypatch, capsys, brie
     def follow_readme_campaign():
         campaign = created_by(command_in(README, "campaign"), 0)
         assert chosen_by("show") == campaign
-        output_of("explain", 254)
+        output_of("explain", BAD_INPUT)
         return campaign
 
     def follow_guide(campaign_file, exit_code):

@@ -15,6 +15,7 @@ from seed_search import proves_nothing
 from splitbrain import ClientNode, Deployment, FaultModel, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.new import KINDS, TEMPLATES
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.kits.catalogue import KITS
 from splitbrain.bench.runtimes.simulated import Simulation
 
@@ -130,11 +131,11 @@ def test_a_new_project_replaces_nothing(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "tickets.py").write_text("mine")
-    assert main.run(["new", "."]) == 254
+    assert main.run(["new", "."]) == BAD_INPUT
     assert capsys.readouterr().err == ("splitbrain: tickets.py already exists: choose a different directory\n")
     assert [path.name for path in tmp_path.iterdir()] == ["tickets.py"]
-    assert main.run(["new", "tickets.py/inside"]) == 254
-    assert main.run(["new", "other", "--kind", "sever"]) == 254
+    assert main.run(["new", "tickets.py/inside"]) == BAD_INPUT
+    assert main.run(["new", "other", "--kind", "sever"]) == BAD_INPUT
     assert capsys.readouterr().err == (
         "splitbrain: tickets.py/inside: cannot be written: Not a directory\n"
         f"splitbrain: --kind sever: choose from {', '.join([*KINDS, *KITS])}\n"

@@ -23,9 +23,8 @@ CAMPAIGN = ["campaign", SYSTEM, "--faults=kill", "--operations=20", "--seed=0", 
 
 
 @pytest.fixture(autouse=True)
-def elsewhere(tmp_path, monkeypatch, brief):
+def elsewhere(monkeypatch, brief, in_tmp_path):
     """Campaigns run in this process, whose messages may be reworded."""
-    monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("splitbrain.bench.campaign.orchestration.Pool", lambda *_, early, **__: _InProcess(None, early))
 
 

@@ -22,6 +22,8 @@ from splitbrain.bench.run_analysis import RunAnalysis
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.reports.model.trace_summary import TraceSummary
 
+pytestmark = pytest.mark.usefixtures("brief", "in_tmp_path")
+
 TEST = [STORE, "--world", "simulated", "--seed", "1"]
 SEARCH = ["run", *TEST, "--until-failure", "--seeds", "8", "--shrink"]
 CAMPAIGN = ["campaign", *TEST, "--seeds", "6", "--keep", "1", "--shrink"]
@@ -29,11 +31,6 @@ COMMANDS = {"run": ["run", *TEST, "--shrink"], "search": SEARCH, "campaign": CAM
 FAILURES = ("lost write", "value nobody wrote", "crash")
 RISKY = {"idle", "large"}
 ACCIDENTS = [KeyboardInterrupt(), OSError(errno.ENOSPC, "No space left on device"), ZeroDivisionError("ours")]
-
-
-@pytest.fixture(autouse=True)
-def elsewhere(tmp_path, monkeypatch, brief):
-    monkeypatch.chdir(tmp_path)
 
 
 def random_server(seed):

@@ -18,6 +18,7 @@ from little_room import little_room
 
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.test import Test
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.run import run
 from splitbrain.bench.storage.run_directory import read_record
 from splitbrain.errors import RunDirectoryError
@@ -28,16 +29,13 @@ from splitbrain.histories.operation import Operation
 from splitbrain.histories.store import load, save
 from splitbrain.support.interrupts import INTERRUPTS
 
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
+
 LONG = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "2h", "--keys", "1000"]
 FAILING = [
     *("run", "primary_backup", "--bug", "no-backup-ack", "--workload", "register", "--seed", "1279"),
     *("--faults", "none", "--clients", "4", "--keys", "2", "--operations", "60"),
 ]
-
-
-@pytest.fixture(autouse=True)
-def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
 
 
 def start(arguments: Sequence[str], before: Callable[[], None] | None = None) -> "subprocess.Popen[str]":
@@ -227,7 +225,7 @@ def test_too_few_file_descriptors_are_called_that() -> None:
 
     with start(["run", "raft", "--world", "local", "--seed", "1"], before) as process:
         _, err = process.communicate()
-    assert process.returncode == 254
+    assert process.returncode == BAD_INPUT
     assert "too few file descriptors: raise the limit" in err.splitlines()[-1]
 
 

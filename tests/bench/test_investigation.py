@@ -30,12 +30,9 @@ from splitbrain.checkers.models.model import UNNAMED
 from splitbrain.reports.model.record import Liveness
 from splitbrain.support.units import SECOND
 
+pytestmark = pytest.mark.usefixtures("brief", "in_tmp_path")
+
 TEST = [STORE, "--world", "simulated", "--seed", "1"]
-
-
-@pytest.fixture(autouse=True)
-def elsewhere(tmp_path, monkeypatch, brief):
-    monkeypatch.chdir(tmp_path)
 
 
 def made_up(monkeypatch, needs=("kill",), step=lambda phase: None):

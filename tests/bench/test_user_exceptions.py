@@ -9,20 +9,20 @@ import raising
 from traced import needs_tracer
 
 from splitbrain.bench.cli import main
+from splitbrain.bench.exit_codes import BAD_INPUT, INVALID, NOT_A_PASS, OWN_ERROR
 
 NODES = "raising:nodes --faults kill"
 SERVICE = "raising:asyncio_service --faults none"
 DATABASE = "raising:database --faults none --clients 1 --rate 1000 --network loopback"
 TRACED = "raising:database --faults none --clients 1 --world simulated"
 
-FAILED, UNKNOWN, BAD_INPUT, OWN_ERROR = 1, 2, 254, 255
 SIMULATED = {
     **{(NODES, place): BAD_INPUT for place in ("deploy", "node", "handler", "monitor", "calls", "signatures")},
-    **{(NODES, place): FAILED for place in ("client", "role", "generator", "generator_update", "probe", "final")},
-    **{(NODES, place): UNKNOWN for place in ("checker", "model")},
+    **{(NODES, place): INVALID for place in ("client", "role", "generator", "generator_update", "probe", "final")},
+    **{(NODES, place): NOT_A_PASS for place in ("checker", "model")},
     **{(NODES, place): OWN_ERROR for place in ("spare", "excerpt")},
     **{(SERVICE, place): BAD_INPUT for place in ("main", "ready", "leads")},
-    **{(SERVICE, place): FAILED for place in ("open", "invoke")},
+    **{(SERVICE, place): INVALID for place in ("open", "invoke")},
 }
 """The exit code after an exception, by system and place."""
 METHODS = ["prepare", "commands", "environment", "reads_by_quorum", "ready", "role", "set_up", "connect", "invoke"]
@@ -31,9 +31,8 @@ Run = Callable[..., tuple[int, str]]
 
 
 @pytest.fixture
-def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Run:
+def run(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], in_tmp_path: None) -> Run:
     """Gives the exit code of a run, and its output in one line."""
-    monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PYTHONPATH", str(Path(raising.__file__).parent), prepend=os.pathsep)
 
     def ran(system: str, place: str = "", error: str = "") -> tuple[int, str]:
@@ -83,11 +82,16 @@ def test_an_exit_in_the_thread_that_asks_for_roles_is_noticed(run: Run) -> None:
 @pytest.mark.parametrize(
     ("system", "error", "expected", "words"),
     [
-        (DATABASE, "AssertionError", FAILED, "INVALID invariant convergence broken at n1: charged twice (raising.py:"),
-        (DATABASE, "KeyError", UNKNOWN, "`differences` did not finish: KeyError: 'charged twice' (raising.py:"),
-        (DATABASE, "ConnectionError", UNKNOWN, "`differences` did not finish: ConnectionError: charged twice"),
-        (DATABASE, "SystemExit", UNKNOWN, "`differences` did not finish: RuntimeError: the adapter raised SystemExit"),
-        pytest.param(TRACED, "AssertionError", FAILED, "broken at n1: charged twice", marks=needs_tracer),
+        (DATABASE, "AssertionError", INVALID, "INVALID invariant convergence broken at n1: charged twice (raising.py:"),
+        (DATABASE, "KeyError", NOT_A_PASS, "`differences` did not finish: KeyError: 'charged twice' (raising.py:"),
+        (DATABASE, "ConnectionError", NOT_A_PASS, "`differences` did not finish: ConnectionError: charged twice"),
+        (
+            DATABASE,
+            "SystemExit",
+            NOT_A_PASS,
+            "`differences` did not finish: RuntimeError: the adapter raised SystemExit",
+        ),
+        pytest.param(TRACED, "AssertionError", INVALID, "broken at n1: charged twice", marks=needs_tracer),
     ],
 )
 def test_a_last_check_that_raises_is_no_pass(run: Run, system: str, error: str, expected: int, words: str) -> None:

@@ -18,6 +18,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.errors import HistoryError
 from splitbrain.histories.formats.detect import FORMATS
 from splitbrain.histories.store import load
@@ -186,7 +187,7 @@ def _check(path: Path, *options: str) -> dict[str, Any]:
     out, err = io.StringIO(), io.StringIO()
     with redirect_stdout(out), redirect_stderr(err):
         code = run(["check", "--json", "--time", "2s", *options, str(path)])
-    if code == 254:
+    if code == BAD_INPUT:
         message = err.getvalue()
         assert out.getvalue() == "", path.read_bytes()
         assert message.startswith(f"splitbrain: {path}"), message

@@ -26,6 +26,7 @@ from recorders.notation_records import Drawing, Notation
 from recorders.notation_texts import CONTAINERS
 
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 
 @dataclass(frozen=True)
@@ -49,7 +50,7 @@ class Verdicts:
     @property
     def result(self) -> str:
         """`right`, `asked` or `wrong`."""
-        if self.code in (2, 254):
+        if self.code in (2, BAD_INPUT):
             return "asked"
         return "right" if self.code == (0 if self.written.valid else 1) else "wrong"
 

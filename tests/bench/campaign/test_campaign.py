@@ -12,14 +12,12 @@ from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.store import read_metadata
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.campaign_file import read
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.errors import UsageError
 
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
+
 HUNTS = Path(__file__).parents[3] / "benchmarks" / "databases" / "hunts"
-
-
-@pytest.fixture(autouse=True)
-def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
 
 
 def campaign(*arguments: object) -> int:
@@ -155,7 +153,7 @@ def test_an_example_that_was_cut_short_is_kept_anew() -> None:
 def test_what_cannot_be_meant_is_told_in_a_line(
     arguments: Sequence[object], message: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert campaign(*arguments) == 254
+    assert campaign(*arguments) == BAD_INPUT
     assert message in capsys.readouterr().err.splitlines()[-1]
     assert not Path("runs").exists()
 
@@ -163,7 +161,7 @@ def test_what_cannot_be_meant_is_told_in_a_line(
 @pytest.mark.slow
 def test_other_tests_are_not_mixed_with_those_that_are_done(capsys: pytest.CaptureFixture[str]) -> None:
     assert campaign("ping_pong", "--seeds", 1) == 0
-    assert campaign("ping_pong", "--seeds", 1, "--resume", "--faults", "none") == 254
+    assert campaign("ping_pong", "--seeds", 1, "--resume", "--faults", "none") == BAD_INPUT
     assert "has different configurations: omit --resume" in capsys.readouterr().err
 
 

@@ -16,6 +16,8 @@ from splitbrain.bench.campaign.execution.job import run_job
 from splitbrain.bench.cli import main
 from splitbrain.bench.runtimes.processes.throttling import process_tree
 
+pytestmark = pytest.mark.usefixtures("brief", "in_tmp_path")
+
 OWN_SYSTEM = """
 from dataclasses import replace
 
@@ -37,11 +39,6 @@ sys.exit(main.run(sys.argv[1:]))
 
 RARE_BUG = ["exactly_once", "--bug", "volatile-table", "--seed", "0"]
 FAILING = ["ping_pong", "--bug", "previous-ping", "--faults", "none", "--operations", "10", "--seed", "1"]
-
-
-@pytest.fixture(autouse=True)
-def somewhere(brief, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
 
 
 def outcome(folder: Path, jobs: int, arguments: list[str]) -> dict[str, object]:

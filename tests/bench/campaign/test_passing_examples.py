@@ -12,14 +12,9 @@ from splitbrain.bench.campaign.execution.store import read_rows
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.storage.run_directory import read_record
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("in_tmp_path")]
 
 DIRECTORY = Path("runs/nightly")
-
-
-@pytest.fixture(autouse=True)
-def folder(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
 
 
 def campaign(arguments):

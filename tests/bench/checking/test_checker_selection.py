@@ -10,13 +10,11 @@ from stored_plans import stored
 
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.test import Test
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.run import run
 from splitbrain.reports.counterexample.explain import explain
 
-
-@pytest.fixture(autouse=True)
-def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
 
 def paired(*rows: tuple[int, str, object, object], key: str | None = None) -> str:
@@ -118,7 +116,7 @@ def test_operations_by_other_names(capsys: pytest.CaptureFixture[str]) -> None:
     assert check(path) == 2
     assert "no model supports the operations read, swap-if, write" in capsys.readouterr().out
     assert check(path, "--f", "store=write,load=read", "--f", "swap-if=cas") == 0
-    assert check(path, "--f", "store") == 254
+    assert check(path, "--f", "store") == BAD_INPUT
     assert "as in put=write" in capsys.readouterr().err
 
 
@@ -129,7 +127,7 @@ def test_collections_by_name(capsys: pytest.CaptureFixture[str]) -> None:
     assert check(path, "--json") == 1
     (finding,) = json.loads(capsys.readouterr().out)["details"]["findings"]
     assert (finding["anomaly"], finding["value"]) == ("given out twice", 7)
-    assert check(path, "--model", "total-queue") == 254
+    assert check(path, "--model", "total-queue") == BAD_INPUT
     assert "is a generate: the checker total-queue supports dequeue, drain, enqueue" in capsys.readouterr().err
     path = paired((0, "acquire", None, 2), (1, "acquire", None, 3))
     assert check(path, "--model", "lock") == 1

@@ -6,11 +6,9 @@ from pathlib import Path
 import pytest
 
 from splitbrain.bench.cli import main
+from splitbrain.bench.exit_codes import BAD_INPUT
 
-
-@pytest.fixture(autouse=True)
-def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
 
 def check(operations, *options: str) -> int:
@@ -97,10 +95,10 @@ def test_transactions_that_read_an_unwritten_zero_get_a_question(capsys: pytest.
     ],
 )
 def test_first_values_that_cannot_count_are_refused(operations, options, words, capsys) -> None:
-    assert check(operations, *options) == 254
+    assert check(operations, *options) == BAD_INPUT
     assert words in capsys.readouterr().err
 
 
 def test_a_format_in_which_keys_start_at_zero_takes_no_other_first_value() -> None:
     Path("h.txt").write_text("r(1,0,0,0)\nw(1,5,0,0)\nr(1,5,1,1)\n")
-    assert [main.run(["check", "h.txt", "--initial", each]) for each in ("0", "null", "3")] == [0, 0, 254]
+    assert [main.run(["check", "h.txt", "--initial", each]) for each in ("0", "null", "3")] == [0, 0, BAD_INPUT]

@@ -13,6 +13,7 @@ from splitbrain import Budget, History, Test, Verdict, Workload
 from splitbrain.bench.checking.check_history import CheckOptions, check_history
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import WORKLOADS, workload
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.checkers.data_types.sets import set_full
 from splitbrain.checkers.input_validation import validate_and_check
 from splitbrain.checkers.models.catalogue import NAMES, named
@@ -21,14 +22,11 @@ from splitbrain.checkers.transactions import EVERY, isolation
 from splitbrain.errors import HistoryError, SplitbrainError
 from splitbrain.histories.store import load, save
 
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
+
 FINDINGS = sorted((Path(__file__).parents[2] / "findings").iterdir())
 CASES = Path(__file__).parents[2] / "histories" / "cases"
 SYNCED = [("add", 1, None), ("sync", None, None), ("read", None, (1,))]
-
-
-@pytest.fixture(autouse=True)
-def somewhere(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
 
 
 def check(*arguments):
@@ -95,13 +93,13 @@ def test_every_bundled_checker_declares_its_operations():
 @pytest.mark.parametrize(("file", "line"), [("h.jsonl", 4), ("h.jsonl.gz", 4), ("h.edn", 3)])
 def test_the_line_of_an_unknown_operation_is_named(file, line, capsys):
     save(in_turn(SYNCED), file)
-    assert check(file, "--model", "set-full") == 254
+    assert check(file, "--model", "set-full") == BAD_INPUT
     assert f"{file}:{line}: operation 1 is a sync: the checker set-full supports add, read." in capsys.readouterr().err
 
 
 def test_the_advice_to_leave_an_operation_out_leads_to_a_verdict(capsys):
     save(in_turn(SYNCED), "h.edn")
-    assert check("h.edn", "--workload", "set") == 254
+    assert check("h.edn", "--workload", "set") == BAD_INPUT
     assert capsys.readouterr().err.endswith("--f sync=none\n")
     assert check("h.edn", "--workload", "set", "--f", "sync=none") == 0
     assert "--f excluded 1 of 3 operations" in capsys.readouterr().out
@@ -109,7 +107,7 @@ def test_the_advice_to_leave_an_operation_out_leads_to_a_verdict(capsys):
 
 def test_the_first_misfit_is_named_at_the_line_of_its_answer(capsys):
     save(in_turn([("add", 1, None), ("read", None, 7), ("sync", None, None)]), "h.jsonl")
-    assert check("h.jsonl", "--model", "set-full") == 254
+    assert check("h.jsonl", "--model", "set-full") == BAD_INPUT
     assert (
         "h.jsonl:5: operation 1: for the checker set-full, the output of read must be a list" in capsys.readouterr().err
     )
@@ -128,7 +126,7 @@ def test_an_error_of_a_model_has_its_line_too():
 def test_a_level_does_not_pass_over_other_operations():
     read = (("r", 5, None),)
     save(in_turn([("init", ((5, 0),), None), ("txn", read, read)]), "h.edn")
-    assert check("h.edn", "--level", "strict-serializable") == 254
+    assert check("h.edn", "--level", "strict-serializable") == BAD_INPUT
 
 
 def test_evidence_of_transactions_keeps_the_numbers_of_operations_when_others_are_left_out(capsys):
@@ -154,7 +152,7 @@ def test_evidence_of_transactions_keeps_the_numbers_of_operations_when_others_ar
 )
 def test_answers_that_prove_nothing_are_no_pass(calls, option):
     save(in_turn(calls), "h.jsonl")
-    assert check("h.jsonl", option) in (2, 254)
+    assert check("h.jsonl", option) in (2, BAD_INPUT)
 
 
 @pytest.mark.parametrize(("joined", "code"), [(True, 0), (False, 1)])

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 OPS = (
     "{:type :invoke, :f :write, :value [3 1], :process 0, :time 10, :index 0}\n"
@@ -78,7 +79,7 @@ def test_what_somebody_else_put_there_counts(store: Path, capsys: pytest.Capture
 
 def test_results_are_no_history(store: Path, capsys: pytest.CaptureFixture[str]) -> None:
     code, _, err = check(store / "latest" / "results.edn", capsys)
-    assert code == 254
+    assert code == BAD_INPUT
     assert "file, not a history" in err
 
 
@@ -89,7 +90,7 @@ def test_an_archive(kind: str, store: Path, tmp_path: Path, capsys: pytest.Captu
     assert (code, [line.split("/")[0] for line in found], err) == (1, ["INVALID store", "VALID store"], "")
     inside = archive / "store" / "register" / "20260302T090000.000Z" / "history.edn"
     assert run(["check", str(inside)]) == 0
-    assert run(["check", str(archive / "store" / "nothing.edn")]) == 254
+    assert run(["check", str(archive / "store" / "nothing.edn")]) == BAD_INPUT
     assert "no such file" in capsys.readouterr().err
 
 
@@ -98,7 +99,7 @@ def test_an_archive_that_is_torn(tmp_path: Path, capsys: pytest.CaptureFixture[s
     with tarfile.open(tmp_path / "h.tar", "w") as archive:
         archive.add(tmp_path / "h.edn", "h.edn")
     (tmp_path / "h.tar").write_bytes((tmp_path / "h.tar").read_bytes()[:5000])
-    assert run(["check", str(tmp_path / "h.tar")]) == 254
+    assert run(["check", str(tmp_path / "h.tar")]) == BAD_INPUT
     err = capsys.readouterr().err
     assert "the archive cannot be read" in err
     assert err.count("\n") == 1

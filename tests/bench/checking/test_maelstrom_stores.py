@@ -6,6 +6,9 @@ from pathlib import Path
 import pytest
 
 from splitbrain.bench.cli import main
+from splitbrain.bench.exit_codes import BAD_INPUT
+
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
 BODY = '{:type "echo_ok", :echo %s, :in_reply_to 1}'
 SET = [(0, "add", 1, 1), (1, "read", "nil", "[]"), (1, "add", 2, 2), (0, "read", "nil", "[1 2]")]
@@ -45,11 +48,6 @@ WORKLOADS = {
 }
 """The first operations, the last request, its right answer, and wrong ones. An answer of None is a timeout."""
 FILES = ("history.edn", "history.txt", "jepsen.log")
-
-
-@pytest.fixture(autouse=True)
-def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
 
 
 def store(workload: str, answer: object, options: str = ":consistency-models [:strict-serializable]") -> Path:
@@ -176,4 +174,4 @@ def test_the_exception_of_a_client_does_not_change_how_answers_are_read() -> Non
     file = store("pn-counter", '"2"') / "history.edn"
     trace = ':type :info, :exception {:trace [[clojure.lang.AFn invoke "AFn.java" 1]]}'
     file.write_text(file.read_text().replace(":type :info", trace))
-    assert check(file) == 254
+    assert check(file) == BAD_INPUT

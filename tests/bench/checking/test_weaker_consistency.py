@@ -22,8 +22,7 @@ SENTENCE = 'not linearizable, but sequentially consistent; the stalest reads wer
 
 
 @pytest.fixture(autouse=True)
-def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
+def history_files(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> None:
     monkeypatch.setenv("COLUMNS", "100")
     Path("stale.jsonl").write_text(STALE)
     Path("fresh.jsonl").write_text(STALE.replace('"output":1', '"output":2'))

@@ -10,6 +10,7 @@ from seed_search import passing
 import splitbrain
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.checkers.models import NAMES
 
 EXITS = {"valid": 0, "invalid": 1, "unknown": 2}
@@ -65,7 +66,7 @@ def test_python_takes_every_name(name: str, tmp_path: Path) -> None:
     try:
         found = EXITS[splitbrain.check(path, name).validity]
     except splitbrain.SplitbrainError:
-        found = 254
+        found = BAD_INPUT
     assert said(str(path), "--model", name) == found
 
 

@@ -16,6 +16,7 @@ from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.run_output import brief as lines_of
 from splitbrain.bench.cli.series import Series
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.storage.run_directory import find_run, read_results
 from splitbrain.bench.web.index import RunIndex
 from splitbrain.compat.stored_text import title
@@ -27,8 +28,7 @@ CUT = '[{"family": "partition", "shape": "isolate", "on": "leader", "at": "400ms
 
 
 @pytest.fixture(autouse=True)
-def somewhere(brief, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
+def narrow_terminal_and_schedule(brief, monkeypatch, in_tmp_path):
     monkeypatch.setenv("COLUMNS", "80")
     Path("cut.json").write_text(CUT)
 
@@ -166,7 +166,7 @@ def test_a_series_lists_a_few_failures_and_writes_junit(printed):
     assert lines[-1].startswith("15 failed in ")
     assert ElementTree.parse("results.xml").find(".//failure").get("message").startswith("15 × invalid")
     assert json.loads((find_run("latest", Path("runs")) / "test.json").read_text())["test"]["seed"] == 15
-    assert "there is no directory nowhere" in printed(254, "run", *BUG, "--junit", "nowhere/results.xml")[0]
+    assert "there is no directory nowhere" in printed(BAD_INPUT, "run", *BUG, "--junit", "nowhere/results.xml")[0]
 
 
 @pytest.mark.slow

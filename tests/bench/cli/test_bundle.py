@@ -16,6 +16,7 @@ from splitbrain.bench.campaign.execution.batches import BatchQueue
 from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.paths import display_path, staged_path
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runtimes.bundle import bundle_of
 from splitbrain.bench.storage.stored_bundles import store_bundle, unpack_bundle
 from splitbrain.support.installation import install_command
@@ -109,7 +110,7 @@ def test_a_campaign_that_cannot_simulate_runs_nothing(project, monkeypatch):
     monkeypatch.setattr(
         "splitbrain.bench.runtimes.tracer.simulation.tracer_unavailable_reason", lambda: "it forbids namespaces"
     )
-    assert main.run(["campaign", "compacting_store:system", "--world", "simulated"]) == 254
+    assert main.run(["campaign", "compacting_store:system", "--world", "simulated"]) == BAD_INPUT
     assert not Path("runs").exists()
 
 
@@ -136,7 +137,7 @@ def test_a_downloaded_artifact_replays_without_a_rebuild(tmp_path):
     assert f"{run.name}/report.html" in (laptop / "runs/night/index.html").read_text()
 
     refused = splitbrain(laptop, "replay", "night", "--exact")
-    assert refused.returncode == 254
+    assert refused.returncode == BAD_INPUT
     assert commit[:10] in refused.stderr
     assert "--bundle" in refused.stderr
     replayed = splitbrain(laptop, "replay", "night", "--bundle", "--json")

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain.bench.cli import main, terminal
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.terminal.verbose import STYLES
@@ -28,8 +29,7 @@ ZERO = """{:process 0, :type :invoke, :f :read}
 
 
 @pytest.fixture(autouse=True)
-def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
+def fixed_terminal_width(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> None:
     monkeypatch.setenv("COLUMNS", "100")
 
 
@@ -81,8 +81,8 @@ STALE_IN_CLOJURE = """(def h [
     [
         ("sql.csv", STALE_IN_SQL, 1),
         ("test.clj", STALE_IN_CLOJURE, 1),
-        ("no-times.csv", "client,op,value\n1,write,1\n1,read,2\n", 254),
-        ("empty.jsonl", "", 254),
+        ("no-times.csv", "client,op,value\n1,write,1\n1,read,2\n", BAD_INPUT),
+        ("empty.jsonl", "", BAD_INPUT),
         ("metrics.csv", "time,cpu,memory\n1,20,300\n2,25,310\n", 0),
         ("settings.json", '{"clients": 5, "mode": "read", "seed": 7}', 0),
         ("notes.txt", "Clients read and write.\n", 0),
@@ -132,7 +132,7 @@ def test_files_of_clients_are_no_histories_each(capsys: pytest.CaptureFixture[st
 
 def test_a_folder_without_a_history_is_an_error(capsys: pytest.CaptureFixture[str]) -> None:
     write("f/README.md", "# Histories\n")
-    assert check("f") == 254
+    assert check("f") == BAD_INPUT
     assert capsys.readouterr().err == "splitbrain: f: a folder without a history\n"
 
 
@@ -162,7 +162,7 @@ def test_a_model_may_be_told_what_it_holds_at_first(capsys: pytest.CaptureFixtur
     ],
 )
 def test_models_that_there_are_not(model: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert check(write("h.edn", ZERO), "--model", model) == 254
+    assert check(write("h.edn", ZERO), "--model", model) == BAD_INPUT
     assert capsys.readouterr().err.startswith(f"splitbrain: {message}")
 
 
@@ -186,14 +186,14 @@ def test_an_engine_by_name(engine: str, decided: str, capsys: pytest.CaptureFixt
 
 
 def test_an_engine_that_does_not_apply(capsys: pytest.CaptureFixture[str]) -> None:
-    assert check(write("h.jsonl", OURS), "--engine", "queues") == 254
+    assert check(write("h.jsonl", OURS), "--engine", "queues") == BAD_INPUT
     assert capsys.readouterr().err.startswith('splitbrain: h.jsonl: engine queues does not apply to key "x": ')
 
 
 def test_a_format_by_name(capsys: pytest.CaptureFixture[str]) -> None:
     path = write("h", ZERO)
     assert check(path, "--format", "jepsen", "--model", "register:0") == 0
-    assert check(path, "--format", "elle") == 254
+    assert check(path, "--format", "elle") == BAD_INPUT
     assert capsys.readouterr().err.startswith("splitbrain: h:1: ")
 
 
@@ -224,13 +224,13 @@ def test_help_states_the_default_budgets(capsys: pytest.CaptureFixture[str]) -> 
     ("given", "fine"), [("1.5G", True), ("500MiB", True), ("1024", True), ("0", False), ("x", False)]
 )
 def test_amounts_of_memory(given: str, fine: bool, capsys: pytest.CaptureFixture[str]) -> None:
-    assert check(write("h.jsonl", OURS), "--memory", given) == (0 if fine else 254)
+    assert check(write("h.jsonl", OURS), "--memory", given) == (0 if fine else BAD_INPUT)
     assert ("is not a memory size" in capsys.readouterr().err) is not fine
 
 
 def test_a_malformed_line_gives_file_line_and_reason_in_one_line(capsys: pytest.CaptureFixture[str]) -> None:
     path = write("h.jsonl", OURS.replace('"process":1,"f"', '"process":"one","f"'))
-    assert check(path) == 254
+    assert check(path) == BAD_INPUT
     (line,) = capsys.readouterr().err.splitlines()
     assert line.startswith("splitbrain: h.jsonl:4: field `process`: ")
 
@@ -277,7 +277,7 @@ def test_answers_of_our_own_runs_are_values_whatever_they_say() -> None:
 
 
 def test_devices_are_refused(capsys: pytest.CaptureFixture[str]) -> None:
-    assert check("/dev/zero") == 254
+    assert check("/dev/zero") == BAD_INPUT
     assert capsys.readouterr().err == "splitbrain: /dev/zero: a device, not a file\n"
 
 

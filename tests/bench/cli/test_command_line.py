@@ -19,6 +19,7 @@ from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import system
+from splitbrain.bench.exit_codes import BAD_INPUT, OWN_ERROR
 from splitbrain.bench.storage.run_directory import read_recorded, read_results
 from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.reports.model.record import RunRecord
@@ -33,9 +34,8 @@ STALE_READ = """{"format":"splitbrain","version":1}
 
 
 @pytest.fixture(autouse=True)
-def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def command_environment(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> None:
     """A folder of its own for every test, from which `faulty_systems` can be imported."""
-    monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "path", [str(HERE), *sys.path])
     monkeypatch.setenv("COLUMNS", "100")
 
@@ -82,10 +82,10 @@ def test_check_writes_a_page_on_one_history(capsys: pytest.CaptureFixture[str]) 
     page = Path("page.html").read_text()
     assert "h.jsonl" in page
     assert "not linearizable" in page
-    assert splitbrain("check", path, path, "--report", "page.html") == 254
-    assert splitbrain("check", path, "--report", path) == 254
+    assert splitbrain("check", path, path, "--report", "page.html") == BAD_INPUT
+    assert splitbrain("check", path, "--report", path) == BAD_INPUT
     assert path.read_text() == INVALID
-    assert splitbrain("check", path, "--report", "nowhere/page.html") == 254
+    assert splitbrain("check", path, "--report", "nowhere/page.html") == BAD_INPUT
     assert "--report nowhere/page.html: directory nowhere does not exist" in capsys.readouterr().err
 
 
@@ -216,7 +216,7 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.Ca
 def test_254_for_bad_arguments_in_one_line(
     arguments: Sequence[str], message: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert splitbrain(*arguments) == 254
+    assert splitbrain(*arguments) == BAD_INPUT
     out, err = capsys.readouterr()
     assert out == ""
     assert message in err.splitlines()[-1]
@@ -233,7 +233,7 @@ def test_254_for_bad_arguments_in_one_line(
     ],
 )
 def test_254_for_a_malformed_history(text: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("check", history("h.jsonl", text)) == 254
+    assert splitbrain("check", history("h.jsonl", text)) == BAD_INPUT
     out, err = capsys.readouterr()
     assert (out, err.count("\n")) == ("", 1)
     assert message in err
@@ -247,7 +247,7 @@ def test_a_torn_last_line_is_noted(capsys: pytest.CaptureFixture[str]) -> None:
 def test_254_for_a_place_that_cannot_be_written(capsys: pytest.CaptureFixture[str]) -> None:
     Path("runs").mkdir()
     Path("runs/default").write_text("in the way")
-    assert splitbrain("run", "ping_pong", "--seed", 1) == 254
+    assert splitbrain("run", "ping_pong", "--seed", 1) == BAD_INPUT
     err = capsys.readouterr().err.splitlines()
     assert err[-1].startswith("splitbrain: runs/default/")
     assert err[-1].endswith("cannot be written: Not a directory")
@@ -282,7 +282,7 @@ def test_a_campaign_tells_what_it_knows_when_the_disk_is_full(room: int, lost: s
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("text", "code"), [(VALID, 254), (INVALID, 1)])
+@pytest.mark.parametrize(("text", "code"), [(VALID, BAD_INPUT), (INVALID, 1)])
 def test_a_report_that_finds_no_room_costs_no_verdict(text: str, code: int) -> None:
     history("h.jsonl", text)
     history("page.html", "an older one")
@@ -304,7 +304,7 @@ def test_an_error_of_our_own_costs_its_seed_only(
         return run_job(job, *more)
 
     monkeypatch.setattr("splitbrain.bench.campaign.execution.in_process.run_job", wrong)
-    assert splitbrain("run", "ping_pong", "--seed", 1, "--seeds", 3) == 255
+    assert splitbrain("run", "ping_pong", "--seed", 1, "--seeds", 3) == OWN_ERROR
     out = capsys.readouterr().out
     assert "KeyError: 'never' (test_command_line.py:" in out
     assert out.splitlines()[-1].startswith("2 passed, 1 error in ")
@@ -313,7 +313,7 @@ def test_an_error_of_our_own_costs_its_seed_only(
 def test_a_project_is_written_whole_or_not_at_all() -> None:
     with start(["new", "mine"], before=little_room(1000)) as process:
         _, err = process.communicate()
-    assert (process.returncode, err) == (254, "splitbrain: mine: cannot be written: File too large\n")
+    assert (process.returncode, err) == (BAD_INPUT, "splitbrain: mine: cannot be written: File too large\n")
     assert not any(Path("mine").iterdir())
     assert splitbrain("new", "mine") == 0
 
@@ -322,7 +322,7 @@ def test_another_folder_is_never_overwritten(capsys: pytest.CaptureFixture[str])
     assert splitbrain("run", "ping_pong", "--seed", 1) == 0
     (place,) = Path("runs/default").iterdir()
     (place / "test.json").rename(place / "mine.json")
-    assert splitbrain("run", "ping_pong", "--seed", 1) == 254
+    assert splitbrain("run", "ping_pong", "--seed", 1) == BAD_INPUT
     assert "exists and is not a run directory" in capsys.readouterr().err
     assert (place / "mine.json").exists()
 
@@ -363,7 +363,7 @@ def test_a_checker_that_raises_is_no_verdict(options: Sequence[str], capsys: pyt
     assert ping("misjudged", *options) == 2
     assert latest_record().grade == "unknown"
     assert capsys.readouterr().out.startswith("INCONCLUSIVE  the checker linearizable raised ZeroDivisionError: ")
-    assert splitbrain("check", "runs/latest", "--model", "register") == 254
+    assert splitbrain("check", "runs/latest", "--model", "register") == BAD_INPUT
     assert Path("runs/latest/report.html").exists()
 
 
@@ -379,7 +379,7 @@ def test_a_crash_ends_no_series_of_seeds(capsys: pytest.CaptureFixture[str]) -> 
 
 
 def test_a_system_that_fails_to_start_now_and_then_ends_no_series(capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping("fails_to_start", "--seed", 2, "--seeds", 10) == 254
+    assert ping("fails_to_start", "--seed", 2, "--seeds", 10) == BAD_INPUT
     out = capsys.readouterr().out
     assert "FAILED   seed " in out
     assert "KeyError: 'no luck'" in out
@@ -417,7 +417,7 @@ def test_what_goes_wrong_after_the_start_is_a_crash_whenever_the_seed_asks_first
     ],
 )
 def test_254_for_a_system_that_does_not_start(attribute: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping(attribute) == 254
+    assert ping(attribute) == BAD_INPUT
     out, err = capsys.readouterr()
     assert out == ""
     assert "the system under test does not start: " in err.splitlines()[-1]
@@ -454,7 +454,7 @@ def test_replay_warns_of_fields_that_it_does_not_know(capsys: pytest.CaptureFixt
     capsys.readouterr()
     assert splitbrain("replay", "latest") == 0
     assert "/test.json: this version does not support test.sped\\x1b" in capsys.readouterr().err
-    assert splitbrain("replay", "latest", "--exact") == 254
+    assert splitbrain("replay", "latest", "--exact") == BAD_INPUT
 
 
 def test_255_for_our_own_error_with_the_way_to_its_traceback(
@@ -464,12 +464,12 @@ def test_255_for_our_own_error_with_the_way_to_its_traceback(
         raise RuntimeError("two\nlines")
 
     monkeypatch.setattr("splitbrain.bench.definition.catalogue.system", fail)
-    assert splitbrain("run", "ping_pong") == 255
+    assert splitbrain("run", "ping_pong") == OWN_ERROR
     assert capsys.readouterr().err == (
         "splitbrain: internal error: RuntimeError: two lines (set SPLITBRAIN_TRACEBACK=1 for the traceback)\n"
     )
     monkeypatch.setenv("SPLITBRAIN_TRACEBACK", "1")
-    assert splitbrain("run", "ping_pong") == 255
+    assert splitbrain("run", "ping_pong") == OWN_ERROR
     assert "Traceback" in capsys.readouterr().err
 
 
@@ -481,7 +481,7 @@ def test_of_several_histories_every_line_is_printed_and_the_worst_code_counts(
     out, err = capsys.readouterr()
     assert [line.split()[0] for line in out.splitlines() if ".jsonl" in line] == ["VALID", "INVALID", "VALID"]
     assert "missing.jsonl: no such file" in err
-    assert splitbrain("check", good, "missing.jsonl") == 254
+    assert splitbrain("check", good, "missing.jsonl") == BAD_INPUT
 
 
 def test_check_answers_in_json(capsys: pytest.CaptureFixture[str]) -> None:
@@ -510,7 +510,7 @@ def test_a_reader_that_goes_away_changes_no_verdict() -> None:
         (["check", "bad.jsonl"], "| true", 1),
         (["check", "good.jsonl"], "2>&-", 0),
         (["check", "bad.jsonl"], "<&- >&- 2>&-", 1),
-        (["check", "missing.jsonl"], "2>&1 | true", 254),
+        (["check", "missing.jsonl"], "2>&1 | true", BAD_INPUT),
         (["list", "systems"], "| true", 0),
         (["run", "ping_pong", "--seed", "1"], "2>&1 | true", 0),
     ],
@@ -530,11 +530,11 @@ def test_254_if_the_output_cannot_be_written() -> None:
     history("bad.jsonl", INVALID)
     command = [sys.executable, "-m", "splitbrain", "list", "systems"]
     with open("/dev/full", "w") as full:
-        for name, code in (("good.jsonl", 254), ("bad.jsonl", 1)):
+        for name, code in (("good.jsonl", BAD_INPUT), ("bad.jsonl", 1)):
             assert subprocess.run([*command[:-2], "check", name], stdout=full).returncode == code
         done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True)
-        assert (done.returncode, done.stderr) == (254, "splitbrain: standard output: No space left on device\n")
-        assert subprocess.run([*command[:-1], "planets"], stderr=full).returncode == 254
+        assert (done.returncode, done.stderr) == (BAD_INPUT, "splitbrain: standard output: No space left on device\n")
+        assert subprocess.run([*command[:-1], "planets"], stderr=full).returncode == BAD_INPUT
 
 
 def test_several_seeds_one_line_each(capsys: pytest.CaptureFixture[str]) -> None:
@@ -597,11 +597,11 @@ def test_replay_takes_the_plan_that_was_recorded(capsys: pytest.CaptureFixture[s
         assert "Same as recorded" in out
         assert "splitbrain replay runs/default/" in out
     (recorded / "plan.json").write_text('{"format": 1, "faults": [{"family": "typhoon"}]}')
-    assert splitbrain("replay", recorded) == 254
+    assert splitbrain("replay", recorded) == BAD_INPUT
     assert "plan.json: invalid fault schedule" in capsys.readouterr().err
     (recorded / "plan.json").unlink()
     (recorded / "faults.jsonl").write_text('{"fault": {"family": "typhoon"}}\n')
-    assert splitbrain("replay", recorded) == 254
+    assert splitbrain("replay", recorded) == BAD_INPUT
     assert "faults.jsonl: line 1 is not a valid fault" in capsys.readouterr().err
     (recorded / "faults.jsonl").unlink()
     assert splitbrain("replay", recorded) == 0
@@ -622,7 +622,7 @@ def test_254_for_a_recorded_test_without_clients(capsys: pytest.CaptureFixture[s
     assert splitbrain("run", "ping_pong", "--seed", 3) == 0
     recorded = Path("runs/latest/test.json")
     recorded.write_text(recorded.read_text().replace('"clients": 5', '"clients": 0'))
-    assert splitbrain("replay", "latest") == 254
+    assert splitbrain("replay", "latest") == BAD_INPUT
     assert "clients is 0" in capsys.readouterr().err
 
 
@@ -647,7 +647,7 @@ def test_replay_by_other_code_warns_and_exact_refuses(capsys: pytest.CaptureFixt
     assert "Python 3.5, now 3." in err
     assert "NOT the same as recorded" in out
 
-    assert splitbrain("replay", place, "--exact") == 254
+    assert splitbrain("replay", place, "--exact") == BAD_INPUT
     out, err = capsys.readouterr()
     assert out == ""
     assert "replay without --exact" in err
@@ -717,7 +717,7 @@ def test_the_demo_fails_loudly_if_the_bug_is_not_found(
     from splitbrain.bench.cli import demo
 
     monkeypatch.setattr(demo, "DEMO", msgspec.structs.replace(demo.DEMO, operations=1))
-    assert splitbrain("demo") == 255
+    assert splitbrain("demo") == OWN_ERROR
     assert "the demo failed: " in capsys.readouterr().err
 
 

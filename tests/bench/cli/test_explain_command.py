@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from splitbrain import run
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.list import KINDS
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.shrinking import workers
 from splitbrain.bench.storage.run_directory import read_recorded
 from splitbrain.reports.trace.storage import read_trace
@@ -38,9 +39,8 @@ def field_names(data: object) -> Iterator[str]:
 
 
 @pytest.fixture
-def ask(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Ask:
+def ask(capsys: pytest.CaptureFixture[str], in_tmp_path: None) -> Ask:
     """Runs a command with --json in an empty folder. Every field of its output must be in the manual."""
-    monkeypatch.chdir(tmp_path)
     Path("copies.json").write_text(COPIES)
 
     def asked(command: str) -> Any:
@@ -125,7 +125,7 @@ def test_filters_narrow_the_events(ask: Ask, capsys: pytest.CaptureFixture[str])
     assert {shown for shown, _ in rows(f"--all --since {time}ms --until {time}ms")} == {time}
     assert re.search(r"def on_Request.*\n(.*\n)*  \* +\d+ ", printed(f"--since {time}ms --until {time}ms"))
     for options, message in (("--node s9", "no node 's9'; it has c0"), ("--since 2s --until 1s", "later than")):
-        assert main.run(["explain", *options.split()]) == 254
+        assert main.run(["explain", *options.split()]) == BAD_INPUT
         assert message in capsys.readouterr().err
 
 
@@ -136,7 +136,7 @@ def test_a_run_without_a_readable_trace_is_explained_from_its_results(
     Path(found["run"], "trace.json.gz").write_text("damaged")
     assert main.run(["explain"]) == 1
     assert found["explanation"]["events"][-1]["text"] in capsys.readouterr().out
-    assert main.run(["explain", "--all"]) == 254
+    assert main.run(["explain", "--all"]) == BAD_INPUT
 
 
 def test_a_failure_without_events_says_how_to_record_them(ask: Ask, capsys: pytest.CaptureFixture[str]) -> None:
@@ -183,7 +183,7 @@ def test_results_of_format_1_are_explained(ask: Ask) -> None:
     old = ask("explain")
     assert all(old[name] == found[name] for name in ("violation", "cause", "operations"))
     path.write_text("{")
-    assert main.run(["explain"]) == 254
+    assert main.run(["explain"]) == BAD_INPUT
 
 
 @pytest.mark.slow
@@ -215,5 +215,5 @@ def test_the_guide_has_real_options_and_replaces_nothing(capsys: pytest.CaptureF
         assert main.run([name, "--help-all" if name in ("run", "campaign") else "--help"]) == 0
         assert set(re.findall(r"--[\w-]+", rest)) <= set(re.findall(r"--[\w-]+", capsys.readouterr().out))
     guide.write_text("mine")
-    assert main.run(["skill", "skills/splitbrain"]) == 254
+    assert main.run(["skill", "skills/splitbrain"]) == BAD_INPUT
     assert guide.read_text() == "mine"

@@ -9,10 +9,7 @@ import splitbrain
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition import catalogue
 
-
-@pytest.fixture(autouse=True)
-def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
 
 @pytest.mark.slow

@@ -12,6 +12,7 @@ import pytest
 
 from splitbrain import Test
 from splitbrain.bench.cli.handler_watchdog import THREADS, code_of, handler_of
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runner.replay_command import replay_guarantee
 
 SHOWS = """
@@ -26,7 +27,7 @@ def shown(folder: Path, **variables: str) -> str:
     clean = {name: value for name, value in os.environ.items() if name != "PYTHONHASHSEED"}
     command = [sys.executable, "-m", "splitbrain", "run", "shows:system"]
     done = subprocess.run(command, capture_output=True, text=True, cwd=folder, env=clean | variables)
-    assert done.returncode == 254, done.stderr
+    assert done.returncode == BAD_INPUT, done.stderr
     return done.stdout
 
 

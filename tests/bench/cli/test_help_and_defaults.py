@@ -15,6 +15,7 @@ from click.shell_completion import ShellComplete
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.commands import COMMANDS, EXAMPLES, cli
 from splitbrain.bench.definition import catalogue
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runtimes.processes.launch import search_path
 from splitbrain.bench.storage.run_directory import find_run, read_recorded
 
@@ -22,8 +23,7 @@ PING = "from splitbrain.systems.ping_pong import system as {}\n"
 
 
 @pytest.fixture(autouse=True)
-def somewhere(brief, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
+def restore_sys_path(brief, monkeypatch, in_tmp_path):
     monkeypatch.setattr(sys, "path", [*sys.path])
 
 
@@ -102,7 +102,7 @@ def test_names_are_completed(line, found):
 def test_lists_by_system(printed):
     assert {each["system"] for each in json.loads(printed(0, "list bugs raft --json"))["items"]} == {"raft"}
     assert [each["name"] for each in json.loads(printed(0, "list workloads ping-pong --json"))["items"]] == ["ping"]
-    assert "not listed by system" in printed(254, "list models raft")
+    assert "not listed by system" in printed(BAD_INPUT, "list models raft")
 
 
 def test_bundled_systems_and_databases_are_apart(printed):
@@ -157,7 +157,7 @@ def test_paths_in_defaults_start_at_the_folder_of_the_file(printed, monkeypatch)
 )
 def test_a_wrong_default_stops_a_check_too(printed, text, problem):
     Path("pyproject.toml").write_text(text)
-    assert problem in printed(254, "check latest")
+    assert problem in printed(BAD_INPUT, "check latest")
 
 
 def test_a_printed_command_repeats_the_test_whatever_the_defaults_are(printed):
@@ -182,7 +182,7 @@ def test_a_printed_command_repeats_the_test_whatever_the_defaults_are(printed):
 )
 def test_a_wrong_default_gets_one_line(printed, text, problem):
     Path("pyproject.toml").write_text(text)
-    (line,) = printed(254, "run ping_pong").splitlines()
+    (line,) = printed(BAD_INPUT, "run ping_pong").splitlines()
     assert "pyproject.toml: " in line
     assert problem in line
 
@@ -226,4 +226,4 @@ def test_other_processes_import_the_given_file_and_not_one_of_its_name_in_the_wo
 )
 def test_a_file_without_one_system_is_refused(printed, file, text, given, problem):
     Path(file).write_text(text)
-    assert problem in printed(254, f"run {given}")
+    assert problem in printed(BAD_INPUT, f"run {given}")

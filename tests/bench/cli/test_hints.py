@@ -15,6 +15,7 @@ from splitbrain.bench.cli.commands import COMMANDS, _load
 from splitbrain.bench.cli.list import KINDS
 from splitbrain.bench.cli.series import Series
 from splitbrain.bench.definition import catalogue
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runner.replay_command import command
 from splitbrain.errors import UsageError
 
@@ -22,13 +23,12 @@ SHORT = "ping_pong --faults none --operations 5 --seed 1 -j 1"
 
 
 @pytest.fixture
-def cli(tmp_path, monkeypatch, capsys):
-    monkeypatch.chdir(tmp_path)
+def cli(capsys, in_tmp_path):
 
     def call(line, code=0):
         assert main.run(shlex.split(line)) == code
         out, err = capsys.readouterr()
-        return err.splitlines()[-1] if code == 254 else out
+        return err.splitlines()[-1] if code == BAD_INPUT else out
 
     return call
 
@@ -75,12 +75,12 @@ def cli(tmp_path, monkeypatch, capsys):
     ],
 )
 def test_hint(cli, line, hint):
-    assert hint in cli(line, 254)
+    assert hint in cli(line, BAD_INPUT)
 
 
 @pytest.mark.parametrize("line", ["dance", "run raft --color", "run raft --faults meteor", "run raft --workload wr"])
 def test_nothing_is_suggested_without_an_equivalent(cli, line):
-    assert "you mean" not in cli(line, 254)
+    assert "you mean" not in cli(line, BAD_INPUT)
 
 
 def test_hints_name_only_what_exists():
@@ -91,14 +91,14 @@ def test_hints_name_only_what_exists():
 
 def test_run_points_a_campaign_file_to_campaign(cli):
     Path("stores.toml").write_text('[[tests]]\nsystem = "raft"')
-    assert "`splitbrain campaign stores.toml`" in cli("run stores.toml", 254)
+    assert "`splitbrain campaign stores.toml`" in cli("run stores.toml", BAD_INPUT)
     Path("cluster.toml").write_text('client = "abacus"')
-    assert "campaign" not in cli("run cluster.toml", 254)
+    assert "campaign" not in cli("run cluster.toml", BAD_INPUT)
 
 
 def test_a_campaign_file_points_other_options_to_the_command_line(cli):
     Path("stores.toml").write_text('system = "raft"\nkeep = 1')
-    assert "pass --keep " in cli("campaign stores.toml", 254)
+    assert "pass --keep " in cli("campaign stores.toml", BAD_INPUT)
 
 
 def test_list_without_arguments_gives_an_overview(cli):
@@ -110,7 +110,7 @@ def test_list_without_arguments_gives_an_overview(cli):
 def test_run_for_starts_seeds_until_the_time_has_passed(cli, monkeypatch, limit, runs):
     monkeypatch.setattr(Series, "seconds", property(lambda series: series.count + 1.0))
     assert json.loads(cli(f"run {SHORT} --for {limit} --json"))["grades"] == {"valid": runs}
-    assert "--seeds" in cli(f"run {SHORT} --for {limit} --seeds 2", 254)
+    assert "--seeds" in cli(f"run {SHORT} --for {limit} --seeds 2", BAD_INPUT)
 
 
 def test_an_interrupted_timed_run_does_not_pass(cli, monkeypatch):
@@ -162,10 +162,10 @@ def test_replay_names_a_downloaded_run_by_a_path_that_lasts(cli):
 
 def test_a_program_or_campaign_in_the_wrong_place_gets_advice(cli):
     Path("kvd").touch(0o755)
-    assert "--kind store" in cli("run ./kvd", 254)
+    assert "--kind store" in cli("run ./kvd", BAD_INPUT)
     Path("nightly").mkdir()
     Path("nightly/campaign.json").touch()
-    assert "is a campaign" in cli("explain nightly", 254)
+    assert "is a campaign" in cli("explain nightly", BAD_INPUT)
 
 
 @pytest.mark.parametrize(("name", "hint"), [("stale", "-o bug=stale"), ("stael", "-o bug=none or -o bug=stale")])

@@ -6,6 +6,7 @@ import sys
 import pytest
 
 import splitbrain
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.histories import general_reader
 
 HUNGRY = """
@@ -29,7 +30,7 @@ sys.exit(main.run(["check", "history.jsonl"]))
 def test_lack_of_memory_is_one_line(limit, field, tmp_path):
     command = [sys.executable, "-c", HUNGRY.format(limit=limit, field=field)]
     ended = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False)
-    assert (ended.returncode, ended.stdout) == (254, "")
+    assert (ended.returncode, ended.stdout) == (BAD_INPUT, "")
     (line,) = ended.stderr.splitlines()
     assert line.startswith("splitbrain: history.jsonl: not enough memory")
 

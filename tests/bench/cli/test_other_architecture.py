@@ -16,6 +16,7 @@ from splitbrain import Fault, Request, Test, UsageError, run, verify
 from splitbrain.bench.applications.service import service_of
 from splitbrain.bench.campaign.execution.code_version import changes
 from splitbrain.bench.campaign.execution.inventory import Inventory, mismatches
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runtimes.arch.host import ARCHITECTURES, host_architecture_name
 from splitbrain.bench.runtimes.provenance import host_changes
 from splitbrain.bench.shrinking.regression_test import regression_test_source
@@ -67,7 +68,7 @@ def on_arm64(tmp_path):
 )
 def test_a_rerun_of_external_servers_is_refused_in_one_line(on_arm64, release, command, stored):
     code, output = on_arm64(*command.split(), stored, release=release)
-    assert (code, len(output.splitlines())) == (254, 1), output
+    assert (code, len(output.splitlines())) == (BAD_INPUT, 1), output
     assert REASON in output
 
 

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from seed_search import passing
 
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runtimes.capabilities import CONTAINER_COMMAND
 from splitbrain.support import shell
 
@@ -73,7 +74,7 @@ def test_anything_that_needs_linux_is_refused_in_one_line(tmp_path: Path) -> Non
     (tmp_path / "mine.py").write_text(SERVICE)
     commands = ("run raft --world local --seed 1", "run etcd --seeds 3", "campaign etcd --seeds 5", "run mine:system")
     codes, text = elsewhere(tmp_path, *commands)
-    assert codes == [254] * 4, text
+    assert codes == [BAD_INPUT] * 4, text
     lines = [line for line in text.splitlines() if not line.startswith(("exit ", "running "))]
     assert ["needs Linux, but this is" in line for line in lines] == [True] * 4, text
     if sys.platform != "win32":

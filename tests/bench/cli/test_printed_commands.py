@@ -11,6 +11,8 @@ from pathlib import Path
 import graded_register
 import pytest
 
+from splitbrain.bench.exit_codes import BAD_INPUT
+
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform == "win32", reason="the commands are for sh")]
 
 RUN = "splitbrain run store.py --bug forgets --faults kill --seed 1"
@@ -72,7 +74,7 @@ def test_a_changed_file_promises_nothing():
     assert "Reproduce:" in pasted("splitbrain explain")
     change("store.py")
     assert "perhaps not exactly, because store.py has changed" in pasted("splitbrain explain")
-    assert "store.py has changed" in pasted("splitbrain replay --exact", 254)
+    assert "store.py has changed" in pasted("splitbrain replay --exact", BAD_INPUT)
     Path("store.py").unlink()
     assert "store.py is missing" in pasted("splitbrain explain")
 
@@ -83,7 +85,7 @@ def test_a_campaign_is_not_resumed_with_a_changed_import():
     pasted(f"{campaign} --seeds 1")
     pasted(f"{campaign} --seeds 2 --resume")
     change("store.py")
-    assert "store.py has changed" in pasted(f"{campaign} --seeds 3 --resume", 254)
+    assert "store.py has changed" in pasted(f"{campaign} --seeds 3 --resume", BAD_INPUT)
 
 
 @pytest.mark.parametrize("module", ["store", "package.store"])

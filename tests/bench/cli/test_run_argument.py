@@ -7,6 +7,7 @@ import pytest
 
 from splitbrain import Test, run
 from splitbrain.bench.cli import main
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.storage.run_directory import find_run, link_latest
 from splitbrain.errors import RunDirectoryError
 
@@ -15,9 +16,8 @@ FAILED, PASSED = RUNS / "default/abc111111111", RUNS / "default/abc222222222"
 
 
 @pytest.fixture(autouse=True)
-def opened(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
+def opened(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> list[str]:
     """Saves a failure and then a pass. Returns the URLs that the browser is asked to open."""
-    monkeypatch.chdir(tmp_path)
     for directory, bug in ((FAILED, "previous-ping"), (PASSED, None)):
         run(Test(system="ping_pong", bug=bug, seed=0, operations=3, faults="none"), directory)
     link_latest(RUNS, PASSED)
@@ -47,7 +47,7 @@ def test_show_opens_a_passing_run_if_it_is_named_or_none_failed(opened: list[str
     assert main.run(["show"]) == 0
     assert opened == [(PASSED / "report.html").resolve().as_uri()] * 3
     (PASSED / "report.html").unlink()
-    assert main.run(["show"]) == main.run(["show", "--runs-dir", "missing"]) == 254
+    assert main.run(["show"]) == main.run(["show", "--runs-dir", "missing"]) == BAD_INPUT
 
 
 def test_a_prefix_must_match_one_run_id() -> None:

@@ -10,6 +10,7 @@ import pytest
 
 import splitbrain
 from splitbrain.bench.cli import main
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runner.main_loop import EventRecorder
 
 GRADES = "valid|invalid|crashed|inconclusive|interrupted"
@@ -92,8 +93,7 @@ class Places:
 
 
 @pytest.fixture
-def places(tmp_path, monkeypatch, capsys, brief):
-    monkeypatch.chdir(tmp_path)
+def places(monkeypatch, capsys, brief, in_tmp_path):
     monkeypatch.setattr("splitbrain.bench.diagnosis.trace_rerun.TraceRerun._observe", lambda *_: None)  # It takes long.
     return Places(capsys)
 
@@ -179,5 +179,5 @@ def test_a_guessed_model_does_not_overrule_the_checkers_of_a_run(places):
 
 
 def test_a_mistake_in_the_users_workload_is_bad_input(places, capsys):
-    assert main.run(["run", "graded_register:system", "--workload", "graded_register:mistyped"]) == 254
+    assert main.run(["run", "graded_register:system", "--workload", "graded_register:mistyped"]) == BAD_INPUT
     assert re.search(r"raised AttributeError: .*cliens.* \(graded_register.py:\d+\)", capsys.readouterr().err)

@@ -17,6 +17,7 @@ from splitbrain.bench.campaign.execution.pool import Limits
 from splitbrain.bench.cli.recorded_runs import in_bundle
 from splitbrain.bench.definition.input_files import current_hashes, input_hashes
 from splitbrain.bench.definition.user_files import comparable_hashes, file_at, hashes
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runner.preparation import provenance_of
 from splitbrain.bench.runtimes.bundle import bundle_of
 from splitbrain.bench.runtimes.provenance import changed_files
@@ -100,7 +101,7 @@ def test_a_file_that_only_the_server_names_is_bundled_and_hashed(project, tmp_pa
     (project / edited).write_text("changed")
     for command in (("replay", "--exact"), (*campaign, "--resume")):
         refused = splitbrain(project, *command)
-        assert refused.returncode == 254
+        assert refused.returncode == BAD_INPUT
         assert f"{edited} has changed" in refused.stderr
 
     shutil.copytree(project / "runs", tmp_path / "download" / "runs")

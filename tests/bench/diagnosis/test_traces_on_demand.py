@@ -14,8 +14,7 @@ SAVED = Path("runs/saved")
 
 
 @pytest.fixture(autouse=True)
-def somewhere(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
+def no_browser(monkeypatch, in_tmp_path):
     monkeypatch.setattr(webbrowser, "open", lambda url: True)
 
 

@@ -12,6 +12,7 @@ import pytest
 from traced import needs_tracer
 
 from splitbrain.bench.cli.new import command as new
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.kits.dslabs import detect
 
 STAND_IN = Path(__file__).with_name("stand_ins") / "dslabs"
@@ -102,7 +103,7 @@ def test_classpath_of_each_build_tool(tmp_path: Path, classes: str) -> None:
 class TestRuns:
     def test_uncompiled_host_gets_one_line(self, tmp_path: Path) -> None:
         done = run_lab(install(tmp_path), "paxos", "-q")
-        assert done.returncode == 254
+        assert done.returncode == BAD_INPUT
         (line,) = done.stdout.splitlines()
         assert line.startswith("splitbrain: the dslabs host is not compiled: run make")
 

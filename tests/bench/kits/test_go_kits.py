@@ -13,6 +13,7 @@ from traced import needs_tracer
 
 from splitbrain import UsageError
 from splitbrain.bench.cli.new import command as new
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.kits import labrpc, unixrpc
 from splitbrain.bench.kits.catalogue import KITS
 
@@ -118,7 +119,7 @@ class TestRuns:
         solution = Solution(tmp_path, "classic")
         solution.install()
         done = solution.run("raft", [], "-q")
-        assert done.returncode == 254
+        assert done.returncode == BAD_INPUT
         (line,) = done.stdout.splitlines()
         assert line.startswith("splitbrain: the host is not compiled")
         assert "go build -o ../splitbrain_raft.bin" in line
@@ -161,7 +162,7 @@ class TestRuns:
         solution.replace(omitted, "")
         solution.build("sharded")
         done = solution.run("sharded", [])
-        assert done.returncode == 254
+        assert done.returncode == BAD_INPUT
         assert error in done.stdout
 
     @pytest.mark.parametrize(("layout", "lab"), [("classic", "raft"), ("unixrpc", "paxos")])

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain.bench.cli import main
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.kits.catalogue import KITS
 from splitbrain.bench.kits.kit import Installation, Kit, find_files
 
@@ -49,7 +50,7 @@ def test_repeating_the_command_adds_only_missing_files(project: Path, capsys: py
 
 def test_nothing_is_written_if_a_file_differs(project: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (project / "lab.py").write_text("edited")
-    assert main.run(NEW) == 254
+    assert main.run(NEW) == BAD_INPUT
     assert "lab.py already exists: it differs" in capsys.readouterr().err
     assert (project / "lab.py").read_text() == "edited"
     assert not (project / "src/rpc/host.go").exists()
@@ -58,6 +59,6 @@ def test_nothing_is_written_if_a_file_differs(project: Path, capsys: pytest.Capt
 @pytest.mark.parametrize("kind", ["course", *KITS])
 @pytest.mark.parametrize("directory", ["missing", "project/src/rpc", "project/src/rpc/rpc.go"])
 def test_unknown_layout_gets_one_line(kind: str, directory: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main.run(["new", directory, "--kind", kind]) == 254
+    assert main.run(["new", directory, "--kind", kind]) == BAD_INPUT
     (line,) = capsys.readouterr().err.splitlines()
     assert line.endswith(f"is not a {kind} project: pass the directory with {KITS[kind].expected}")

@@ -20,6 +20,7 @@ from report_data import all_text, runs_in
 
 from splitbrain import Test, run
 from splitbrain.bench.cli import main
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.labs import grading, handouts
 from splitbrain.bench.labs.catalogue import bundled
 from splitbrain.bench.labs.exam import Exam
@@ -49,8 +50,7 @@ class Client(ClientNode):
 
 
 @pytest.fixture(autouse=True)
-def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
+def restore_meta_path(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> None:
     monkeypatch.setattr(sys, "meta_path", sys.meta_path[:])
 
 
@@ -148,7 +148,7 @@ def test_a_failure_costs_one_case_and_its_command_shows_it_again(capsys: pytest.
 @pytest.mark.parametrize("lab", LABS)
 def test_the_skeleton_starts_and_the_reference_passes_in_the_sandbox(lab: str) -> None:
     assert main.run(["lab", "start", lab, "skeleton"]) == 0
-    assert main.run(["lab", "start", lab, "skeleton"]) == 254
+    assert main.run(["lab", "start", lab, "skeleton"]) == BAD_INPUT
     assert marked(Path("skeleton")).page
     folder = write_solution(lab, Path("reference"))
     for number, case in enumerate(cases_of(lab), 1):
@@ -176,7 +176,7 @@ def negative(run):
     assert (failed["case"], failed["seed"], Path(failed["page"]).exists()) == ("negative", 5839201746, True)
     assert main.run(shlex.split(failed["command"])[1:]) == 1
     shutil.copy("secret.py", "all/ada")
-    assert main.run(["lab", "grade", "all", "--secret", "all/ada/secret.py"]) == 254
+    assert main.run(["lab", "grade", "all", "--secret", "all/ada/secret.py"]) == BAD_INPUT
 
 
 @pytest.mark.slow
@@ -205,7 +205,7 @@ def test_a_class_is_not_taken_for_one_student(
         Path("class", file).parent.mkdir(parents=True, exist_ok=True)
         Path("class", file).write_text("x =")
     shutil.make_archive("class", "zip", "class")
-    assert main.run(["lab", "grade", given, "--secret", "secret.py"]) == 254
+    assert main.run(["lab", "grade", given, "--secret", "secret.py"]) == BAD_INPUT
     assert f"{lost} would not be graded" in capsys.readouterr().err
     assert not Path("grades").exists()
 
@@ -377,7 +377,7 @@ def test_the_lab_of_the_manual_can_be_started_checked_and_graded(capsys: pytest.
         assert main.run(["lab", "start", "tickets", name]) == 0
     assert "lab check . --lab ../../tickets" in Path("all/ada/HANDOUT.md").read_text()
     Path("all/bob/solution.py").write_text(TICKETS.replace("ctx.storage.sync()", "pass"))
-    assert main.run(["lab", "check", "all/ada"]) == 254
+    assert main.run(["lab", "check", "all/ada"]) == BAD_INPUT
     assert "pass its folder with --lab" in capsys.readouterr().err
     assert main.run(["lab", "check", "all/ada", "--lab", "tickets", "--trusted"]) == 0
     Path("secret.py").write_text('from cases import TICKETS\nLAB, SEEDS = "tickets", [7]')
@@ -417,7 +417,7 @@ def test_search_shows_the_shortest_trace(capsys: pytest.CaptureFixture[str]) -> 
 
 def test_search_refuses_the_reference_as_check_does(capsys: pytest.CaptureFixture[str]) -> None:
     write_solution("ping_pong", Path("mine"), "import splitbrain.systems.ping_pong")
-    assert main.run(["lab", "search", "mine", "--operations", "1"]) == 254
+    assert main.run(["lab", "search", "mine", "--operations", "1"]) == BAD_INPUT
     assert "a solution cannot import splitbrain.systems" in capsys.readouterr().err
 
 

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from splitbrain import Completion, History, Invocation, Test, UsageError, Validity, cas_register, check, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.moves import Move, parse
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.model_checking.breadth_first import NATIVE, search
 from splitbrain.bench.model_checking.configurations import Configurations
 from splitbrain.bench.model_checking.execution import Execution, Step
@@ -230,11 +231,11 @@ def test_moves_are_read_as_they_are_written() -> None:
         ("raft --timers 9 --memory 100K", 2, "OUT OF MEMORY"),
         ("raft --timers 9 --for 1ns", 2, "OUT OF TIME"),
         ("raft --first king --for 1ns", 2, "'king' was not reached"),
-        ("raft --goal fast", 254, "choose from linearizable, invariants, one-leader"),
-        ("raft --only jump", 254, "choose from read, write, cas"),
-        ("raft --duplicates some", 254, "or any"),
-        ("explored_systems:ordered --kills 1", 254, "--kills 0"),
-        ("etcd", 254, "splitbrain run"),
+        ("raft --goal fast", BAD_INPUT, "choose from linearizable, invariants, one-leader"),
+        ("raft --only jump", BAD_INPUT, "choose from read, write, cas"),
+        ("raft --duplicates some", BAD_INPUT, "or any"),
+        ("explored_systems:ordered --kills 1", BAD_INPUT, "--kills 0"),
+        ("etcd", BAD_INPUT, "splitbrain run"),
     ],
 )
 def test_the_command_tells_its_results_apart(

@@ -32,8 +32,7 @@ def splitbrain(command: str, profile: str = "", **variables: str) -> tuple[int, 
 
 
 @pytest.fixture(autouse=True)
-def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
+def project(in_tmp_path: None) -> None:
     assert splitbrain("new . --kind store")[0] == 0
 
 

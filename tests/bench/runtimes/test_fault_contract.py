@@ -19,6 +19,7 @@ from compose_project import until
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.definition.network_names import FAULTS_BY_NETWORK
 from splitbrain.bench.definition.test import Test
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.bench.runtimes.processes.networks import network
 from splitbrain.bench.runtimes.processes.shims import library
@@ -232,7 +233,7 @@ def test_the_other_families_are_refused_by_name_and_in_a_plan(case: Case, capsys
     for family in (family for family in FAMILIES if family not in case.able | with_threads):
         plans = [] if family in NOT_OF_WORLDS else [[fault(family, 0, case.lasts)]]
         for faults in (family, *plans):
-            assert ran(case, faults) == 254, faults
+            assert ran(case, faults) == BAD_INPUT, faults
             lines = capsys.readouterr().err.splitlines()
             (line,) = (line for line in lines if not line.startswith(("running ", "note: ")))
             assert line.startswith("splitbrain: faults: ")

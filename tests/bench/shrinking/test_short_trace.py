@@ -24,8 +24,7 @@ def full(tmp_path_factory):
 
 
 @pytest.fixture
-def arguments(full, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
+def arguments(full, in_tmp_path):
     return ["run", "primary_backup", "--bug=no-dedup", f"--seed={full.test.seed}", "--shrink", "-j1"]
 
 

@@ -14,6 +14,7 @@ from stored_plans import stored
 from splitbrain import Fault, Request, Test, Trigger, check, load, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.shrink import _progress
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.run import Recording, RunResult
 from splitbrain.bench.run_settings import Annotations
 from splitbrain.bench.shrinking.code_format import Bracketed, folded
@@ -211,7 +212,7 @@ def test_from_the_command_line(
     assert "Test: test_mine.py" in said
     assert main.run(command.split()) == 1
     assert "Same as recorded" in capsys.readouterr().out
-    assert main.run(["shrink", "mine", "--emit-test", "test_mine.py"]) == 254
+    assert main.run(["shrink", "mine", "--emit-test", "test_mine.py"]) == BAD_INPUT
     assert "test_mine.py already exists" in capsys.readouterr().err
 
 
@@ -229,12 +230,12 @@ def test_of_a_run_in_real_time_the_history_is_made_small(
     small = load(tmp_path / "runs" / "shrunk" / "mine.jsonl")
     assert len(small) <= 5
     assert check(small, "kv").validity == "invalid"
-    assert main.run(["shrink", "mine", "--emit-test", "test_mine.py"]) == 254
+    assert main.run(["shrink", "mine", "--emit-test", "test_mine.py"]) == BAD_INPUT
 
 
 def test_a_run_that_passes_cannot_be_shrunk(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     run(Test(system="ping_pong", seed=0, operations=20, faults="none"), tmp_path / "mine")
-    assert main.run(["shrink", str(tmp_path / "mine")]) == 254
+    assert main.run(["shrink", str(tmp_path / "mine")]) == BAD_INPUT
     assert "does not fail with this code: it is valid" in capsys.readouterr().err
 
 

@@ -9,6 +9,7 @@ import pytest
 
 from splitbrain import RunDirectoryError, campaign_results, verify
 from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.storage.lookup import outdated_warning, resolve_campaign, resolve_result, resolve_run
 from splitbrain.bench.storage.run_directory import link_latest, mark_campaign
 
@@ -19,8 +20,7 @@ FAILING = f"{PASSING} --bug previous-ping"
 
 
 @pytest.fixture(autouse=True)
-def folder(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
+def folder(monkeypatch, in_tmp_path):
     monkeypatch.setattr("webbrowser.open", lambda _: True)
 
 
@@ -124,7 +124,7 @@ def test_an_unfinished_campaign_is_not_replaced_by_an_older_one():
     link_latest(RUNS, stored_run(stored_campaign("nightly", "nightly") / "abc123"))
     killed = stored_campaign("nightly-2", "nightly")
     mark_campaign(killed)
-    assert cli("show") == 254
+    assert cli("show") == BAD_INPUT
     with pytest.raises(RunDirectoryError, match=r"nightly-2.*--resume"):
         resolve_run(None, RUNS)
     held = stored_run(killed / "held/7")
@@ -165,7 +165,7 @@ def test_an_earlier_failure_must_be_named_after_a_passing_campaign(capsys):
     assert cli("show") == cli("check ping_pong") == cli("check latest") == 0
     capsys.readouterr()
     for line in ("explain", "shrink", "replay", "explain latest", "explain ping_pong", "versions --binary a"):
-        assert cli(line) == 254
+        assert cli(line) == BAD_INPUT
         assert f"pass {failure}" in capsys.readouterr().err
     for name in ("check", "explain", "replay"):
         assert cli(f"{name} {failure} -q") in (0, 1)  # The history alone may be valid.

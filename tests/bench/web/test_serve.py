@@ -11,6 +11,7 @@ import pytest
 from served_runs import LINE, ROW, served
 
 from splitbrain.bench.cli import main
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.web.server import RunServer
 
 
@@ -72,5 +73,5 @@ def test_only_files_inside_the_directory_are_served(server: RunServer, tmp_path:
 
 
 def test_a_port_in_use_is_one_line(server: RunServer, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main.run(["serve", "--port", str(server.server_address[1])]) == 254
+    assert main.run(["serve", "--port", str(server.server_address[1])]) == BAD_INPUT
     assert "cannot listen on 127.0.0.1" in capsys.readouterr().err

@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 import pytest
 
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 
 class Done(NamedTuple):
@@ -182,9 +183,9 @@ def test_the_verdict_is_right(name: str, tmp_path: Path) -> None:
     ("rows", "codes"),
     [
         ("0,add,1,0,1\n0,add,2,2,3\n1,read,{},4,5", {'"{1, 2}"': 0, '"{2}"': 1}),
-        ("0,write,1,0,1\n..,..,..,..,..\n0,read,{},4,5", {"1": 254}),
-        ("0,write,1,23:59:58,23:59:59\n0,read,{},00:00:01,00:00:02", {"1": 254, "": 254}),
-        ("0,write,1,11:59:58 PM,11:59:59 PM\n1,read,{},12:00:01 AM,12:00:02 AM", {"1": 254, "": 254}),
+        ("0,write,1,0,1\n..,..,..,..,..\n0,read,{},4,5", {"1": BAD_INPUT}),
+        ("0,write,1,23:59:58,23:59:59\n0,read,{},00:00:01,00:00:02", {"1": BAD_INPUT, "": BAD_INPUT}),
+        ("0,write,1,11:59:58 PM,11:59:59 PM\n1,read,{},12:00:01 AM,12:00:02 AM", {"1": BAD_INPUT, "": BAD_INPUT}),
         ("0,write,1,11:59:58 AM,11:59:59 AM\n1,read,{},12:00:01 PM,1:00:02 PM", {"1": 0, "": 1}),
     ],
     ids=["sets of Python", "not whole", "past midnight", "past 12 AM", "past 12 PM"],
@@ -253,7 +254,7 @@ def test_what_is_refused(
     records = (
         {"client": 0, "op": "write", "value": at, "start": at, "end": None} | each for at, each in enumerate(more)
     )
-    assert code_of(tmp_path, "\n".join(map(json.dumps, records))) == 254
+    assert code_of(tmp_path, "\n".join(map(json.dumps, records))) == BAD_INPUT
     assert why in capsys.readouterr().err
 
 

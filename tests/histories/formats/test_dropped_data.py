@@ -8,6 +8,7 @@ import pytest
 
 import splitbrain
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 
 def records(text):
@@ -207,7 +208,7 @@ PLAIN = records("client,op,value,zork 0,write,1,5 1,read,1,6")
 )
 def test_an_option_that_changes_nothing_is_an_error(option, check):
     code, said = check(PLAIN, option)
-    assert (code, f"{option} has no effect" in said, said.count("\n")) == (254, True, 1)
+    assert (code, f"{option} has no effect" in said, said.count("\n")) == (BAD_INPUT, True, 1)
 
 
 def test_the_same_from_python():
@@ -221,7 +222,7 @@ def test_options_for_several_files_must_change_one(tmp_path: Path, check):
         as_records(records("client,op,value,status 0,write,1,ok 0,write,2,Zork 1,read,1,ok"))
     )
     assert check(PLAIN, f"{tmp_path}/other --answers Zork=fail")[0] == 0
-    assert check(PLAIN, f"{tmp_path}/other --answers Zrok=fail")[0] == 254
+    assert check(PLAIN, f"{tmp_path}/other --answers Zrok=fail")[0] == BAD_INPUT
 
 
 def test_an_error_beside_a_type_gets_the_given_meaning(check):

@@ -10,6 +10,7 @@ from zipfile import ZipFile
 import pytest
 
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.histories.store import load
 
 Row = dict[str, Any]
@@ -175,7 +176,7 @@ def test_what_one_client_did_is_not_judged_alone(tmp_path: Path, capsys: pytest.
     store.record(0, 0, 1, 2, store.txn([put("a", "1")]))
     store.record(1, 1, 3, 4, store.range("a"))
     report = store.save(tmp_path / "report")
-    assert run(["check", str(report / "client-1" / "operations.json")]) == 254
+    assert run(["check", str(report / "client-1" / "operations.json")]) == BAD_INPUT
     assert "check the directory that contains all clients" in capsys.readouterr().err
     with ZipFile(tmp_path / "report.zip", "w") as archive:
         for file in report.rglob("*.json"):

@@ -8,6 +8,7 @@ from typing import Any, Final
 import pytest
 
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 Done = tuple[int, int, str, int | None, int | None, bool]
 """Place, client, operation, input, answer, and whether there was one."""
@@ -117,7 +118,7 @@ def test_durations_in_the_unit_of_the_clock(tmp_path: Path) -> None:
 
 def test_a_last_line_that_is_whole_and_wrong_is_no_torn_one(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     line = '{"process":0,"type":"%s","f":"write","value":1,"time":%s}'
-    assert judged(tmp_path, "\n".join((line % ("invoke", 1), line % ("ok", "2,")))) == 254
+    assert judged(tmp_path, "\n".join((line % ("invoke", 1), line % ("ok", "2,")))) == BAD_INPUT
     assert "trailing comma" in capsys.readouterr().err
 
 

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.errors import HistoryError
 from splitbrain.histories.store import load
 
@@ -115,7 +116,7 @@ def test_a_list_for_each_client(tmp_path: Path) -> None:
     for found, code in ((2, 0), (1, 1)):
         done = [{name: value for name, value in each.items() if name != "client"} for each in records(found)]
         assert code_of(tmp_path, json.dumps({"p0": done[:2], "p1": done[2:]})) == code
-    assert code_of(tmp_path, json.dumps({"run1": done[:2], "run2": done[2:]})) == 254
+    assert code_of(tmp_path, json.dumps({"run1": done[:2], "run2": done[2:]})) == BAD_INPUT
 
 
 def code_of(folder: Path, text: str) -> int:

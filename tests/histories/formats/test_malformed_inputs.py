@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 
 @pytest.mark.parametrize(("name", "options"), [("compare-exchange", []), ("frob", ["--f", "frob=cas"])])
@@ -14,7 +15,7 @@ def test_a_comparison_needs_a_pair(
 ) -> None:
     path = tmp_path / "history.jsonl"
     path.write_text(json.dumps({"client": 0, "op": name, "in": 3, "out": 1, "call": 3, "return": 4}) + "\n")
-    assert run(["check", str(path), *options]) == 254
+    assert run(["check", str(path), *options]) == BAD_INPUT
     assert f"the input of {name} is 3: it must be the list [expected, new]" in capsys.readouterr().err
 
 

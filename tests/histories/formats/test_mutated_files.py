@@ -9,6 +9,8 @@ from collections import Counter
 import mutated_files
 import pytest
 
+from splitbrain.bench.exit_codes import BAD_INPUT, OWN_ERROR
+
 
 @pytest.mark.parametrize("name", mutated_files.SAMPLES)
 def test_each_sample_is_judged(name, tmp_path, monkeypatch):
@@ -31,6 +33,6 @@ def test_native_code_and_python_agree_on_mutants(each):
     native, python = outcomes("", count), outcomes("python", count)
     codes = Counter(code for _, _, code, *_ in native)
     assert codes.total() == count
-    assert codes.keys() == {0, 1, 2, 254}, [each for each in native if each[2] == 255]
-    assert min(codes[0], codes[1], codes[254]) > count // 20
+    assert codes.keys() == {0, 1, 2, BAD_INPUT}, [each for each in native if each[2] == OWN_ERROR]
+    assert min(codes[0], codes[1], codes[BAD_INPUT]) > count // 20
     assert [pair for pair in zip(native, python, strict=True) if pair[0] != pair[1]] == []

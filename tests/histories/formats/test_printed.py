@@ -10,6 +10,7 @@ from pprint import pformat
 import pytest
 
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.histories.store import load
 
 GO = "{{ClientId:{who} Input:{{Op:{f} Key:a b Value:{given}}} Call:{at} Output:{found} Return:{end}}}"
@@ -57,7 +58,7 @@ def test_structs_as_they_are_printed(form: str, before: str, between: str, tmp_p
 def test_a_printed_record_without_its_end(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "printed"
     file.write_text("{Client:0 Op:write Value:1 Start:0 End:5}\n{Client:0 Op:write Val")
-    assert run(["check", str(file)]) == 254
+    assert run(["check", str(file)]) == BAD_INPUT
     assert "printed:2: the record is unterminated" in capsys.readouterr().err
 
 
@@ -72,7 +73,7 @@ def test_a_damaged_record_does_not_swallow_the_next(
         "Op(client=1, op=read, value=1, start=9, end=12)]",
     )
     (tmp_path / "printed").write_text("\n".join((first, second, last)))
-    assert run(["check", str(tmp_path / "printed")]) == 254
+    assert run(["check", str(tmp_path / "printed")]) == BAD_INPUT
     assert "printed:2: the record is unterminated" in capsys.readouterr().err
 
 
@@ -139,5 +140,5 @@ def test_a_record_that_is_cut_off_does_not_end_in_the_next_line(
     lines: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "printed").write_text("\n".join(lines))
-    assert run(["check", str(tmp_path / "printed")]) == 254
+    assert run(["check", str(tmp_path / "printed")]) == BAD_INPUT
     assert "printed:2: the record is unterminated" in capsys.readouterr().err

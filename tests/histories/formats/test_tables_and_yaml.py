@@ -9,6 +9,7 @@ import yaml
 
 from splitbrain import HistoryError, check, load
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 
 def saved(folder, text):
@@ -149,7 +150,7 @@ def test_a_workbook_gets_advice(sheets, tmp_path, capsys):
     with ZipFile(tmp_path / "book", "w") as book:
         for name in sheets:
             book.writestr(name, "application/vnd.oasis.opendocument.spreadsheet" if name == "mimetype" else "<a b=1/>")
-    assert run(["check", str(tmp_path / "book")]) == 254
+    assert run(["check", str(tmp_path / "book")]) == BAD_INPUT
     assert "save the history sheet as CSV" in capsys.readouterr().err
     table(tmp_path, (1, "write", "x", 1), (1, "read", "x", 1))
     assert run(["check", str(tmp_path)]) == 0

@@ -13,6 +13,7 @@ from traced import needs_tracer
 
 from splitbrain import run
 from splitbrain.bench.cli import main
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.storage.stored_run import read_run
 from splitbrain.reports.events.schema import Event, Message
 from splitbrain.reports.html.viewer.redaction import redacted, without_solution
@@ -122,7 +123,7 @@ def test_show_writes_a_copy_and_refuses_a_damaged_run(tmp_path: Path, monkeypatc
 
     copy.unlink()
     (report.parent / "results.json").write_text("{")
-    assert main.run(command) == 254
+    assert main.run(command) == BAD_INPUT
     assert not copy.exists()
 
 

@@ -8,6 +8,7 @@ import pytest
 
 from splitbrain import Test, UsageError
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.bench.runner.replay_command import command
 from splitbrain.systems.cluster import RunningCluster
@@ -19,8 +20,7 @@ NODES = '[nodes]\na = "127.0.0.1:1"\nb = "127.0.0.1:2"\n'
 
 
 @pytest.fixture(autouse=True)
-def alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
+def alone(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> None:
     for name in [name for name in os.environ if name.startswith(("PG", "SPLITBRAIN_", "ETCDCTL_", "NATS_", "REDIS"))]:
         monkeypatch.delenv(name)
 
@@ -64,7 +64,7 @@ def test_a_test_has_the_url_without_its_password(url: str, nodes: str, settings:
     ],
 )
 def test_an_error_does_not_show_the_password(url: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert run(["run", url]) == 254
+    assert run(["run", url]) == BAD_INPUT
     error = capsys.readouterr().err
     assert "URL" in error
     assert "xyzzy" not in error

@@ -74,8 +74,7 @@ class KvStub:
 
 
 @pytest.fixture(autouse=True)
-def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
+def project(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> None:
     monkeypatch.setenv("PYTHONPATH", str(HELPERS), prepend=os.pathsep)
 
 

@@ -23,15 +23,15 @@ from splitbrain.bench.campaign.execution import dask_messages, dask_pool
 from splitbrain.bench.campaign.execution.job import Job
 from splitbrain.bench.campaign.execution.pool import Limits
 from splitbrain.bench.cli import main
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runtimes.bundle import bundle_of
 
 distributed = pytest.importorskip("distributed")
 
 
 @pytest.fixture
-def address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest) -> Iterator[str]:
+def address(tmp_path: Path, request: pytest.FixtureRequest, in_tmp_path: None) -> Iterator[str]:
     """The scheduler of a cluster with one worker, all on this machine. A parameter names the one without Splitbrain."""
-    monkeypatch.chdir(tmp_path)
     Path("without").mkdir()
     Path("without/splitbrain.py").write_text("raise ModuleNotFoundError('No module named splitbrain')")
     here = [*LOOPBACK, "--scheduler-file", "scheduler.json"]
@@ -95,7 +95,7 @@ def test_a_cluster_without_splitbrain_is_refused_at_the_start(
 ) -> None:
     with distributed.Client(address, set_as_default=False) as client:
         client.wait_for_workers(1)
-    assert main.run(["campaign", "ping_pong", "--seeds", "1", "--cluster", address]) == 254
+    assert main.run(["campaign", "ping_pong", "--seeds", "1", "--cluster", address]) == BAD_INPUT
     [line] = capsys.readouterr().err.splitlines()
     assert line.startswith(f"splitbrain: the {request.node.callspec.params['address']} tcp://127.0.0.1:")
     assert "cannot load Splitbrain" in line
@@ -156,8 +156,8 @@ def test_files_come_back_whole_also_by_the_tarfile_of_python_3_11_2(
 
 def test_an_address_where_nobody_is(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.campaign.execution.dask_calls.CALL_TIMEOUT_SECONDS", 0.1)
-    assert main.run(["campaign", "ping_pong", "--cluster", "tcp://127.0.0.1:1"]) == 254
+    assert main.run(["campaign", "ping_pong", "--cluster", "tcp://127.0.0.1:1"]) == BAD_INPUT
     assert "tcp://127.0.0.1:1: no Dask scheduler responds" in capsys.readouterr().err
-    assert main.run(["campaign", "ping_pong", "--cluster", "127.0.0.1"]) == 254
+    assert main.run(["campaign", "ping_pong", "--cluster", "127.0.0.1"]) == BAD_INPUT
     assert "--cluster must be an address such as tcp://scheduler:8786, not '127.0.0.1'" in capsys.readouterr().err
     assert not Path("runs/ping_pong").exists()

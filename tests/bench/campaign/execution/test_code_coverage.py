@@ -12,6 +12,7 @@ from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.campaign.grouping.branch_coverage import branches
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.test import Test
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 STORE = """
 import asyncio, json
@@ -108,5 +109,5 @@ def test_a_file_that_is_gone_is_passed_over(tmp_path: Path) -> None:
 
 
 def test_servers_in_other_processes_are_refused(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main.run(["run", "raft", "--world", "local", "--coverage"]) == 254
+    assert main.run(["run", "raft", "--world", "local", "--coverage"]) == BAD_INPUT
     assert "--coverage needs a Python system in simulated mode" in capsys.readouterr().err

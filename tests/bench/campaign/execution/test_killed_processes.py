@@ -10,15 +10,11 @@ from pathlib import Path
 import pytest
 from killable import CYCLES, begin, lines, require_complete, wait_for_a_moment
 
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runtimes.processes.throttling import process_tree
 from splitbrain.bench.runtimes.processes.workspace import start_time_of
 
-pytestmark = pytest.mark.parametrize("seed", range(CYCLES))
-
-
-@pytest.fixture(autouse=True)
-def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
+pytestmark = [pytest.mark.parametrize("seed", range(CYCLES)), pytest.mark.usefixtures("in_tmp_path")]
 
 
 @pytest.mark.slow
@@ -58,10 +54,10 @@ def test_a_full_disk(seed: int) -> None:
     try:
         code = begin().wait()
         before = lines()
-        assert code == (1 if before else 254)  # what is known to be wrong is told
+        assert code == (1 if before else BAD_INPUT)  # what is known to be wrong is told
         with pytest.raises(OSError, match="No space"):  # a page that did not fit has left its room free
             (runs / "ballast").write_bytes(bytes(2048 * size))
-        assert begin().wait() == 254  # there is no room for another
+        assert begin().wait() == BAD_INPUT  # there is no room for another
         subprocess.run(["mount", "-o", "remount,size=16m", runs], check=True)
         assert begin("--resume").wait() == 1
         assert lines()[: len(before)] == before

@@ -20,6 +20,7 @@ from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.tracking.failure_db import Example, RerunCounts, Sample, TrackedFailure
 from splitbrain.bench.campaign.tracking.resolution import chance_of_none, is_resolved, missing_passes
 from splitbrain.bench.cli import main
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.origin import Origin
 
@@ -108,8 +109,7 @@ class Nights:
 
 
 @pytest.fixture
-def night(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Nights:
-    monkeypatch.chdir(tmp_path)
+def night(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], in_tmp_path: None) -> Nights:
     return Nights(monkeypatch, capsys)
 
 
@@ -289,7 +289,7 @@ def test_damaged_files_do_not_stop_the_next_campaign(night: Nights) -> None:
     assert night(only(0), 1) == STILL
     assert "cannot load the failure groups of campaign n-2" in night.printed.err
     Path("runs/n-3/causes.json").write_text('{"format": 2}')
-    assert main.run(["campaign", "raft", "--name", "n"]) == 254
+    assert main.run(["campaign", "raft", "--name", "n"]) == BAD_INPUT
 
 
 def test_old_campaigns_are_removed_but_not_open_examples(night: Nights, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -400,5 +400,5 @@ def test_few_inconclusive_runs_pass_and_many_do_not(
 
 
 def test_one_run_that_does_not_start_fails_a_campaign_and_so_does_no_run_at_all(night: Nights) -> None:
-    assert night(only(0, "!"), 20)[0] == 254
+    assert night(only(0, "!"), 20)[0] == BAD_INPUT
     assert main.run(["campaign", "raft", "--for", "1us"]) == 2

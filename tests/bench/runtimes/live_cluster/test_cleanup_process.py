@@ -15,9 +15,8 @@ from splitbrain.systems.running.engine import SHELL
 
 
 @pytest.fixture
-def ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[UndoLog]:
+def ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> Iterator[UndoLog]:
     """The ledger of a cluster whose engine does not answer."""
-    monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     cluster = RunningCluster(
         source="c.toml",

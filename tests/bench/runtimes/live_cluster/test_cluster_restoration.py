@@ -36,6 +36,7 @@ from docker_engine import (
 
 from splitbrain import Test, UsageError
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.bench.runtimes.live_cluster.containers.helper_image import helper_image
 from splitbrain.bench.runtimes.live_cluster.undo_log import abandoned
@@ -324,10 +325,10 @@ def test_redis_is_asked_whether_the_users_keys_outlive_a_kill(capsys: pytest.Cap
     with containers(f"--name=db --publish=127.0.0.1:7003:6379 {IMAGE} {REDIS}") as file:
         until(lambda: keys(7003) is not None)
         docker("exec", "db", "redis-cli", "set", "mine", "precious")
-        assert run(["run", file, "--faults", "kill"]) == 254
+        assert run(["run", file, "--faults", "kill"]) == BAD_INPUT
         assert "kill is refused: db has unsaved changes" in capsys.readouterr().err
         docker("exec", "db", "redis-cli", "config", "set", "save", "")
-        assert run(["run", file, "--faults", "kill"]) == 254
+        assert run(["run", file, "--faults", "kill"]) == BAD_INPUT
         assert "kill is refused: db keeps its keys only in memory" in capsys.readouterr().err
 
         record, _ = splitbrain(f"run {file} --time 2s --rate 20")

@@ -15,6 +15,7 @@ from compose_project import Project, project, until
 
 from splitbrain import Invocation, UsageError, load
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runtimes.adapters.programs import find
 from splitbrain.bench.runtimes.live_cluster.undo_log import abandoned
 from splitbrain.bench.storage.run_directory import read_record, read_recorded
@@ -235,7 +236,7 @@ def test_all_problems_are_listed_before_anything_runs(team: Project, capsys: pyt
     text = Path("cluster.toml").read_text().replace("mend.sh", "absent.sh").replace(":23792", ":23799")
     Path("broken.toml").write_text(text)
     asked = (team.services / "asked").read_text()
-    assert run(["run", "broken.toml"]) == 254
+    assert run(["run", "broken.toml"]) == BAD_INPUT
     error = capsys.readouterr().err
     assert "./absent.sh is not an executable file" in error
     assert ":23799: Connection refused" in error

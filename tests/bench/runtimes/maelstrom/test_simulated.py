@@ -20,6 +20,7 @@ from traces import trace_of
 import splitbrain
 from splitbrain import Fault, Request
 from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.runtimes.tracer import simulation
 from splitbrain.bench.shrinking.regression_test import regression_test_source
@@ -28,7 +29,7 @@ from splitbrain.errors import ContractError, UsageError
 from splitbrain.reports.model.record import EXACT_REPLAY
 from splitbrain.support.units import MILLISECOND, SECOND
 
-pytestmark = needs_tracer
+pytestmark = [needs_tracer, pytest.mark.usefixtures("in_tmp_path")]
 
 NODES = Path(__file__).parent / "maelstrom_nodes"
 HEARTBEAT = shlex.join([sys.executable, "-S", str(languages.PROGRAMS / "heartbeat.py")])
@@ -42,11 +43,6 @@ for line in sys.stdin:
         reply["echo"] = %s
     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": reply}), flush=True)
 """
-
-
-@pytest.fixture(autouse=True)
-def _in_own_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
 
 
 @pytest.fixture
@@ -101,7 +97,7 @@ def test_a_run_is_replayed_and_a_changed_program_is_noticed(capsys: pytest.Captu
     assert command(["replay", "latest"]) == 1
     assert "Same as recorded" in capsys.readouterr().out
     echoing("body['echo']")
-    assert command(["replay", "latest", "--exact"]) == 254
+    assert command(["replay", "latest", "--exact"]) == BAD_INPUT
     assert re.search(r"echo.py \(\w{12}\), now ", capsys.readouterr().err)
 
 
@@ -264,7 +260,7 @@ def test_a_machine_without_the_tracer_is_told_why(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(simulation, "tracer_unavailable_reason", lambda: "this machine or container forbids ptrace")
-    assert command(["run", "maelstrom", "--bin", "cat", "--world", "simulated"]) == 254
+    assert command(["run", "maelstrom", "--bin", "cat", "--world", "simulated"]) == BAD_INPUT
     said = capsys.readouterr().err
     assert "programs cannot be simulated here, because this machine or container forbids ptrace: " in said
     assert said.endswith("; or use --mode real\n")

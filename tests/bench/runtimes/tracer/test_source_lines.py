@@ -32,8 +32,7 @@ PYTHON = f"""printf '#!/bin/sh\\nexec {sys.executable} -I %s/replica.py $1' "$PW
 
 
 @pytest.fixture(autouse=True)
-def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
+def project(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> None:
     monkeypatch.syspath_prepend(PROGRAMS)
     monkeypatch.delenv("SPLITBRAIN_SOURCE")
 

@@ -10,6 +10,7 @@ import pytest
 
 import splitbrain
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 
 def table(folder: Path, text: str) -> str:
@@ -283,14 +284,14 @@ def test_too_many_readings_are_no_pass(tmp_path: Path) -> None:
 
 def test_conditions_and_batches_are_not_judged_as_plain_operations(tmp_path: Path) -> None:
     path = table(tmp_path, "op,expected,value put,,a put,z,b get,,b")
-    assert (run(["check", path]), run(["check", path, "--fields", "none=expected"])) == (254, 0)
+    assert (run(["check", path]), run(["check", path, "--fields", "none=expected"])) == (BAD_INPUT, 0)
     assert run(["check", table(tmp_path, "op,value enqueue,1 dequeue,[1]")]) == 2
 
 
 @pytest.mark.parametrize(("field", "word"), [("mode", "shared"), ("access", "READ"), ("shared", "true")])
 def test_shared_locks_are_not_judged_as_a_mutex(field: str, word: str, tmp_path: Path) -> None:
     path = table(tmp_path, f"client,op,key,{field} 1,lock,a,{word} 2,lock,a,{word}")
-    assert run(["check", path]) == 254
+    assert run(["check", path]) == BAD_INPUT
     assert run(["check", path, "--fields", f"none={field}"]) == 1
 
 

@@ -9,6 +9,7 @@ import pytest
 
 import splitbrain
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 Check = Callable[..., tuple[int, str]]
 
@@ -49,7 +50,7 @@ def page(*descriptions: str) -> str:
         (["put('k', 'b', '0') -> ('OK')"], 1),
         (["put('k', 'b', '1') -> ('ErrVersion')"], 1),
         (["get('k') -> ('', '0', 'ErrNoKey')"], 1),
-        (["put('k', 'b', 'soon') -> ('OK')"], 254),
+        (["put('k', 'b', 'soon') -> ('OK')"], BAD_INPUT),
     ],
 )
 def test_the_page_of_the_lab_with_versions(last: list[str], code: int, check: Check) -> None:

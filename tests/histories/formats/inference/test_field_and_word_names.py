@@ -7,6 +7,7 @@ from typing import Any, Final
 import pytest
 
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 Done = tuple[int, str, Any, Any]
 """Client, operation, input and answer, one after the other."""
@@ -196,7 +197,7 @@ def test_balances_in_a_column_for_each_account(after: int, tmp_path: Path) -> No
     assert code_of(tmp_path, text) == (after != 15)
 
 
-@pytest.mark.parametrize(("second", "code"), [('"a\nb"', 1), ('"a', 254)])
+@pytest.mark.parametrize(("second", "code"), [('"a\nb"', 1), ('"a', BAD_INPUT)])
 def test_an_open_quotation_mark_does_not_swallow_rows(
     second: str, code: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

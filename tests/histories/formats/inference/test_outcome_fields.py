@@ -10,6 +10,7 @@ import pytest
 
 from splitbrain import check, load
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 
 Row = dict[str, Any]
 Recorder = Callable[[int, str, int | None, int, int, str], Row]
@@ -71,14 +72,14 @@ def test_the_same_whoever_recorded_it(recorder: Recorder, name: str, tmp_path: P
 def test_digits_that_a_spreadsheet_has_lost(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "history.csv"
     file.write_text("client,op,value,start,end\n0,write,1,1.70E+12,1.70E+12\n1,read,,1.70E+12,1.70E+12\n")
-    assert run(["check", str(file)]) == 254
+    assert run(["check", str(file)]) == BAD_INPUT
     assert "was rounded by a spreadsheet" in capsys.readouterr().err
 
 
 def test_a_packed_file_that_is_cut_off(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "history.jsonl.gz"
     file.write_bytes(gzip.compress(json.dumps(op("write", 1, value=1)).encode())[:30])
-    assert run(["check", str(file)]) == 254
+    assert run(["check", str(file)]) == BAD_INPUT
     assert "is truncated: copy it again" in capsys.readouterr().err
 
 

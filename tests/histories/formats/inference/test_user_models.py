@@ -10,6 +10,7 @@ from msgspec.structs import replace
 import splitbrain
 from splitbrain import ANY, History, Model
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.histories.formats.vocabulary import OPERATIONS
@@ -153,9 +154,9 @@ def test_the_command_loads_a_model_from_a_module(tmp_path, monkeypatch, capsys):
     for last, code in ((False, 0), (True, 1)):
         (tmp_path / "h.json").write_text(json.dumps(pushes(True, True, last)))
         assert run(["check", "h.json", "--model", "two_places:TWO"]) == code
-    assert run(["check", "h.json", "--model", "two_places:TOO"]) == 254
+    assert run(["check", "h.json", "--model", "two_places:TOO"]) == BAD_INPUT
     assert "did you mean two_places:TWO?" in capsys.readouterr().err
-    assert run(["check", "h.json", "--model", "two_places:BAD"]) == 254
+    assert run(["check", "h.json", "--model", "two_places:BAD"]) == BAD_INPUT
     assert "two_places.py:3" in capsys.readouterr().err
 
 
