@@ -69,7 +69,6 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "long: a slow test that `.ci/run` leaves to `.ci/long`, such as a wide sweep")
     # Adopt the orphaned children of killed xdist workers.
     if sys.platform == "linux" and config.getoption("numprocesses", None):
         ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)

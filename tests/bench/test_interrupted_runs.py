@@ -29,7 +29,7 @@ from splitbrain.histories.operation import Operation
 from splitbrain.histories.store import load, save
 from splitbrain.support.interrupts import INTERRUPTS
 
-pytestmark = pytest.mark.usefixtures("in_tmp_path")
+pytestmark = [pytest.mark.usefixtures("in_tmp_path"), pytest.mark.real_time]
 
 LONG = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "2h", "--keys", "1000"]
 FAILING = [

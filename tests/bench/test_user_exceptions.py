@@ -11,6 +11,8 @@ from traced import needs_tracer
 from splitbrain.bench.cli import main
 from splitbrain.bench.exit_codes import BAD_INPUT, INVALID, NOT_A_PASS, OWN_ERROR
 
+pytestmark = pytest.mark.real_time
+
 NODES = "raising:nodes --faults kill"
 SERVICE = "raising:asyncio_service --faults none"
 DATABASE = "raising:database --faults none --clients 1 --rate 1000 --network loopback"

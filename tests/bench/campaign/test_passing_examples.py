@@ -12,7 +12,7 @@ from splitbrain.bench.campaign.execution.store import read_rows
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.storage.run_directory import read_record
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("in_tmp_path")]
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("in_tmp_path"), pytest.mark.real_time]
 
 DIRECTORY = Path("runs/nightly")
 

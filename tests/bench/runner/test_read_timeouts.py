@@ -10,6 +10,8 @@ from splitbrain.bench.definition import catalogue
 from splitbrain.bench.workloads import register, set
 from splitbrain.checkers.verdict import Validity
 
+pytestmark = pytest.mark.real_time
+
 
 class OwnChecker:
     name = "own"

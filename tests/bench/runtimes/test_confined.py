@@ -12,7 +12,7 @@ from traced import needs_namespaces
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.storage.run_directory import read_recorded
 
-pytestmark = [needs_namespaces, pytest.mark.slow]
+pytestmark = [needs_namespaces, pytest.mark.slow, pytest.mark.real_time]
 
 STORE = "run kvstore.py --operations 20 --seed 1 --no-shrink"
 UDP_ON_WRITE = """

@@ -9,7 +9,10 @@ from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
 from splitbrain.nemesis.injection.injector import FaultInjector
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="programs are run on Linux only")
+pytestmark = [
+    pytest.mark.skipif(sys.platform != "linux", reason="programs are run on Linux only"),
+    pytest.mark.real_time,
+]
 
 MORTAL = """
 import json, os, sys

@@ -16,6 +16,8 @@ from splitbrain.errors import BenchError, RunDirectoryError
 from splitbrain.support.units import SECOND
 from splitbrain.systems import temporary
 
+pytestmark = pytest.mark.real_time
+
 
 async def diarist(name, port, peers, directory):
     await asyncio.start_server(lambda reader, writer: writer.close(), port=port)

@@ -31,6 +31,8 @@ from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.support.loading import resolve
 from splitbrain.support.units import MILLISECOND, SECOND
 
+pytestmark = pytest.mark.real_time
+
 SERVER = Path(__file__).resolve().parents[2] / "helpers" / "single_server"
 NODE = shlex.join([sys.executable, str(Path(__file__).parent / "maelstrom" / "maelstrom_nodes" / "broadcast.py")])
 

@@ -17,6 +17,8 @@ from splitbrain.bench.runtimes.processes.networks.valve import PACING_DURATION_N
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import MILLISECOND
 
+pytestmark = pytest.mark.real_time
+
 
 def hold(unit: int = 0, **fields: Any) -> Fault:
     return Fault(unit=unit, family="links.hold", at=0, lasts=1, **fields)

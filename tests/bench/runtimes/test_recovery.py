@@ -11,6 +11,8 @@ import pytest
 from splitbrain import Database, Fault, Site, Test, Tolerance, external, run
 from splitbrain.support.units import MILLISECOND, SECOND
 
+pytestmark = pytest.mark.real_time
+
 HERE = Path(__file__).parent
 SERVER = HERE.parents[1] / "helpers" / "single_server"
 ECHO = f"{sys.executable} {HERE / 'maelstrom' / 'maelstrom_nodes' / 'echo.py'}"

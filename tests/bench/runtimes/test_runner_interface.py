@@ -15,6 +15,8 @@ from splitbrain.nemesis.fault import Trigger, TriggerEvent
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.mode_names import STORED_MODES
 
+pytestmark = pytest.mark.real_time
+
 MOMENTS: tuple[TriggerEvent, ...] = ("before_send", "after_send", "deliver", "sync_start", "sync_done")
 
 

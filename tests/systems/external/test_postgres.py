@@ -15,6 +15,8 @@ from splitbrain.systems.external.commands import unprivileged_prefix
 from splitbrain.systems.external.postgres.server import Postgres
 from splitbrain.systems.temporary import root
 
+pytestmark = pytest.mark.real_time
+
 
 @pytest.fixture
 def installed() -> None:

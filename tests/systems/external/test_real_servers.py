@@ -16,7 +16,7 @@ from splitbrain.reports.model.failure import failure_of
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import programs_of
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 SHORT: dict[str, Any] = {"seed": 1, "network": "loopback", "time": 3 * SECOND, "rate": 100}
 
 

@@ -16,6 +16,8 @@ from splitbrain.systems.running.clients import client_named, sites_of
 from splitbrain.systems.running.description import cluster_of
 from splitbrain.systems.running.names import public
 
+pytestmark = pytest.mark.real_time
+
 pytest.importorskip("botocore")
 
 

@@ -10,7 +10,7 @@ from splitbrain import Fault, RunResult, Trigger, run
 from splitbrain.reports.model.failure import failure_of
 from splitbrain.support.units import SECOND
 
-pytestmark = [pytest.mark.servers, pytest.mark.slow]
+pytestmark = [pytest.mark.servers, pytest.mark.slow, pytest.mark.real_time]
 
 Installed = Callable[[str], dict[str, str]]
 

@@ -12,7 +12,7 @@ from splitbrain import Fault, run
 from splitbrain.reports.model.failure import failure_of
 from splitbrain.support.units import MILLISECOND, SECOND
 
-pytestmark = [pytest.mark.servers, pytest.mark.slow]
+pytestmark = [pytest.mark.servers, pytest.mark.slow, pytest.mark.real_time]
 
 Installed = Callable[[str], dict[str, str]]
 SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "rate": 20, "keys": 1}

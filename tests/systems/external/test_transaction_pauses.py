@@ -6,6 +6,8 @@ from splitbrain import Request, run
 from splitbrain.support.units import SECOND
 from splitbrain.systems.external import sql
 
+pytestmark = pytest.mark.real_time
+
 STEPS = (("r", 0, None), ("r", 1, None), ("r", 2, None))
 
 

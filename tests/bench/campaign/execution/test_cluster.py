@@ -26,6 +26,8 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runtimes.bundle import bundle_of
 
+pytestmark = pytest.mark.real_time
+
 distributed = pytest.importorskip("distributed")
 
 

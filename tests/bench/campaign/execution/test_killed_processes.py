@@ -14,7 +14,11 @@ from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runtimes.processes.throttling import process_tree
 from splitbrain.bench.runtimes.processes.workspace import start_time_of
 
-pytestmark = [pytest.mark.parametrize("seed", range(CYCLES)), pytest.mark.usefixtures("in_tmp_path")]
+pytestmark = [
+    pytest.mark.parametrize("seed", range(CYCLES)),
+    pytest.mark.usefixtures("in_tmp_path"),
+    pytest.mark.real_time,
+]
 
 
 @pytest.mark.slow

@@ -18,6 +18,8 @@ from splitbrain.bench.definition.test import Test
 from splitbrain.bench.runtimes.processes.launch import search_path
 from splitbrain.bench.runtimes.processes.throttling import process_tree
 
+pytestmark = pytest.mark.real_time
+
 
 @pytest.fixture(autouse=True)
 def importable(monkeypatch: pytest.MonkeyPatch) -> None:

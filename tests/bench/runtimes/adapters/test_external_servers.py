@@ -43,6 +43,8 @@ from splitbrain.support.linux import pidfd_open, pidfd_send_signal
 from splitbrain.systems import temporary
 from splitbrain.systems.database import Refused, Unknown
 
+pytestmark = pytest.mark.real_time
+
 SERVER = Path(__file__).resolve().parents[3] / "helpers" / "single_server"
 SECOND = 1_000_000_000
 SYSTEM = "registers:system"

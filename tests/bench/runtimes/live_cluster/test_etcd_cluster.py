@@ -26,7 +26,7 @@ from splitbrain.systems.external.etcd.server import Etcd
 from splitbrain.systems.running.clients import sites_of
 from splitbrain.systems.running.description import cluster_of
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 LATEST = Path("runs/latest")
 
 

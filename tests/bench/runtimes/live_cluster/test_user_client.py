@@ -7,6 +7,8 @@ import pytest
 from splitbrain import Test, run
 from splitbrain.systems.running.own_client import OwnClient
 
+pytestmark = pytest.mark.real_time
+
 CLIENT = """
 from splitbrain.systems.database import Refused
 

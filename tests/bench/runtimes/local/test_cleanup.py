@@ -12,6 +12,8 @@ import pytest
 from splitbrain.bench.runtimes.processes.workspace import PROCESS_LIST_FILE, Removed, Workspace, clean, start_time_of
 from splitbrain.systems import temporary
 
+pytestmark = pytest.mark.real_time
+
 SLEEPER = [sys.executable, "-c", "import sys; sys.stdin.read()"]
 
 

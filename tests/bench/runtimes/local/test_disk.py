@@ -10,6 +10,8 @@ from hypothesis import strategies as st
 from splitbrain.bench.runtimes.local.disk import FileDisk, read, save
 from splitbrain.systems.storage import Disk
 
+pytestmark = pytest.mark.real_time
+
 KEYS = st.sampled_from("abc")
 STEPS = st.lists(
     st.one_of(st.tuples(st.just("put"), KEYS, st.integers()), st.tuples(st.just("delete"), KEYS), st.none())

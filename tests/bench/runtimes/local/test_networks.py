@@ -35,6 +35,8 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems import temporary
 
+pytestmark = pytest.mark.real_time
+
 CYCLES = int(os.environ.get("SPLITBRAIN_CYCLES", "1"))
 """How often a network is made and removed; 50 by hand."""
 

@@ -24,6 +24,8 @@ from splitbrain.reports.model.record import NO_PROMISE
 from splitbrain.support.units import SECOND
 from splitbrain.systems import temporary
 
+pytestmark = pytest.mark.real_time
+
 CYCLES = int(os.environ.get("SPLITBRAIN_CYCLES", "1"))
 """How often a world is opened and closed; 50 by hand."""
 

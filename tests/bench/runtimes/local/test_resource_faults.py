@@ -14,6 +14,8 @@ from splitbrain.bench.runtimes.actions import Undo
 from splitbrain.bench.runtimes.local.runtime import LocalRuntime
 from splitbrain.errors import UsageError
 
+pytestmark = pytest.mark.real_time
+
 
 @pytest.fixture(scope="module")
 def world() -> Iterator[LocalRuntime]:

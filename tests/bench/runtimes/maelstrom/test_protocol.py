@@ -23,6 +23,8 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.maelstrom import OPTIONS
 from splitbrain.systems.temporary import root
 
+pytestmark = pytest.mark.real_time
+
 NODES = Path(__file__).parent / "maelstrom_nodes"
 SERVICES = ("lin-kv", "seq-kv", "lww-kv", "lin-tso")
 

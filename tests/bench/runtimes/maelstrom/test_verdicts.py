@@ -30,6 +30,8 @@ from splitbrain.histories.operation import Value
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.support.units import MILLISECOND, SECOND
 
+pytestmark = pytest.mark.real_time
+
 NODES = Path(__file__).parent / "maelstrom_nodes"
 
 linux = pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="programs are run on Linux only")

@@ -21,6 +21,8 @@ from splitbrain.bench.runtimes.processes.shims.library import library, missing
 from splitbrain.errors import UsageError
 from splitbrain.systems.database import programs_of
 
+pytestmark = pytest.mark.real_time
+
 SECOND = 1_000_000_000
 MINUTE = 60 * SECOND
 HOUR = 60 * MINUTE

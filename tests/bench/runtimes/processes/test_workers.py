@@ -16,6 +16,8 @@ from splitbrain import ContractError, Database, Group, Test, UsageError, externa
 from splitbrain.bench.definition.network_names import FAULTS_BY_NETWORK
 from splitbrain.bench.runtimes.processes.networks.network import missing
 
+pytestmark = pytest.mark.real_time
+
 SECOND = 1_000_000_000
 HELPERS = Path(adapters.__file__).parent
 PACKAGES = [entry for entry in sys.path if not entry.startswith(sys.base_prefix) or "-packages" in entry]

@@ -15,6 +15,7 @@ from splitbrain.bench.runtimes.ssh.ssh import connect
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(os.geteuid() != 0 or not shutil.which(SSHD), reason="only root can start sshd"),
+    pytest.mark.real_time,
 ]
 OTHERS = "@cert-authority *.example {ca}\n@revoked * {other}\ndb9 ssh-ed25519 AAAAC3Nz\n@cert-authority\n|1|x y z\n"
 CASES = {

@@ -20,6 +20,7 @@ from splitbrain.bench.runtimes.ssh.ssh import connect
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(os.geteuid() != 0 or not shutil.which(SSHD), reason="only root can start sshd"),
+    pytest.mark.real_time,
 ]
 AGENT, KEY = "IdentityAgent {0}/agent\n", "IdentityFile {0}/id\n"
 CASES = {

@@ -17,7 +17,7 @@ from splitbrain.bench.runtimes.ssh.ssh import connect
 from splitbrain.support.units import SECOND
 from splitbrain.systems.external.etcd.server import Etcd
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 ALIASES = Remote(hosts=("db1", "db2", "db3"), python=sys.executable)
 
 if reason := sshd.missing():

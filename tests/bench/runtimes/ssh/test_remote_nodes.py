@@ -27,6 +27,8 @@ from splitbrain.bench.runtimes.ssh import agent_connection
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.support.units import MILLISECOND, SECOND
 
+pytestmark = pytest.mark.real_time
+
 CYCLES = int(os.environ.get("SPLITBRAIN_CYCLES", "1"))
 """How often a world is opened and closed; 50 by hand."""
 

@@ -23,6 +23,8 @@ from splitbrain.errors import ContractError
 from splitbrain.systems.node import Node
 from splitbrain.systems.system import FaultModel
 
+pytestmark = pytest.mark.real_time
+
 
 class Elsewhere(ThisMachine):
     """Servers of this machine, which the bench takes for those of others."""
