@@ -8,7 +8,8 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from itertools import count
 from math import inf
 from pathlib import Path
@@ -38,14 +39,20 @@ FAILING = [
 ]
 
 
-def start(arguments: Sequence[str], before: Callable[[], None] | None = None) -> "subprocess.Popen[str]":
-    return subprocess.Popen(
+@contextmanager
+def start(arguments: Sequence[str], before: Callable[[], None] | None = None) -> Iterator[subprocess.Popen[str]]:
+    """Start the command, and kill it at the end. `Popen` alone would wait for a hung command even after a timeout."""
+    with subprocess.Popen(
         [sys.executable, "-m", "splitbrain", *arguments],
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
         preexec_fn=before,
-    )
+    ) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
 
 
 def operation(number: int, f: str, given: int | None, answer: int | None) -> Operation:
