@@ -96,6 +96,14 @@ def in_tmp_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
+def cli(request: pytest.FixtureRequest, capsys: pytest.CaptureFixture[str]) -> Callable[..., Any]:
+    """A function that runs the `splitbrain` command, and returns its exit code and output."""
+    from cli_runner import CliRunner
+
+    return CliRunner(request.node, capsys)
+
+
+@pytest.fixture
 def brief(monkeypatch: pytest.MonkeyPatch) -> None:
     """Use the default output instead of verbose output."""
     monkeypatch.delenv("SPLITBRAIN_VERBOSE")

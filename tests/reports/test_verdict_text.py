@@ -9,21 +9,18 @@ import pytest
 from report_data import runs_in
 
 import splitbrain
-from splitbrain.bench.cli.main import run
 from splitbrain.reports.counterexample.explain import MAX_ROWS, explanations
 
 
 @pytest.fixture
-def said(tmp_path, capsys):
+def said(tmp_path, cli):
     """A function that gives the three outputs for the text of an invalid history."""
 
     def check(text, *options):
         path, page = tmp_path / "history", tmp_path / "page.html"
         path.write_text(text)
-        assert run(["check", str(path), "--report", str(page), *options]) == 1
-        terminal = capsys.readouterr().out
-        run(["check", str(path), "--json", *options])
-        data = json.dumps(json.loads(capsys.readouterr().out), ensure_ascii=False)
+        terminal = cli("check", path, "--report", page, *options, expect=1).stdout
+        data = json.dumps(json.loads(cli("check", path, "--json", *options).stdout), ensure_ascii=False)
         shown = re.sub(r"(?s)<(style|script).*?</\1>|<[^>]*>", " ", page.read_text())
         return terminal, unescape(shown), data
 

@@ -2,15 +2,16 @@
 
 import json
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from shutil import rmtree
 from xml.etree import ElementTree
 
 import pytest
+from cli_runner import Command
 
 from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.store import read_metadata
-from splitbrain.bench.cli import main
 from splitbrain.bench.cli.campaign_file import read
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.errors import UsageError
@@ -20,8 +21,9 @@ pytestmark = pytest.mark.usefixtures("in_tmp_path")
 HUNTS = Path(__file__).parents[3] / "benchmarks" / "databases" / "hunts"
 
 
-def campaign(*arguments: object) -> int:
-    return main.run(["campaign", "--processes", "1", *map(str, arguments)])
+@pytest.fixture
+def campaign(cli: Command) -> Command:
+    return partial(cli, "campaign --processes 1")
 
 
 def rows(name: str) -> list[dict[str, object]]:
@@ -29,10 +31,11 @@ def rows(name: str) -> list[dict[str, object]]:
 
 
 @pytest.mark.slow
-def test_failures_are_grouped_and_what_is_new_is_said(capsys: pytest.CaptureFixture[str]) -> None:
+def test_failures_are_grouped_and_what_is_new_is_said(campaign: Command) -> None:
     Path("mine.toml").write_text('system = "ping_pong"\nfaults = "none"\nbug = "previous-ping"\nseeds = 4\n')
-    assert campaign("mine.toml") == 1
-    out = capsys.readouterr().out
+    result = campaign("mine.toml")
+    assert result.exit_code == 1
+    out = result.stdout
     assert out.count("× ping_pong: echo") == 1
     assert "4 × ping_pong: echo" in out
     assert "splitbrain run ping_pong --bug previous-ping " in out
@@ -46,10 +49,10 @@ def test_failures_are_grouped_and_what_is_new_is_said(capsys: pytest.CaptureFixt
 
 
 @pytest.mark.slow
-def test_what_failed_is_kept_and_reported() -> None:
+def test_what_failed_is_kept_and_reported(campaign: Command) -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
     written = ("--junit", "junit.xml", "--markdown", "summary.md")
-    assert campaign("ping_pong", "--seeds", 3, "--keep", 2, "--no-shrink", *bug, *written) == 1
+    assert campaign("ping_pong", "--seeds", 3, "--keep", 2, "--no-shrink", *bug, *written).exit_code == 1
     kept = [path.parent.name for path in Path("runs/ping_pong").glob("*/report.html")]
     assert len(kept) == 2
     page = Path("runs/ping_pong/index.html").read_text()
@@ -62,42 +65,43 @@ def test_what_failed_is_kept_and_reported() -> None:
 
 
 @pytest.mark.slow
-def test_all_runs_that_are_kept_can_be_checked(capsys: pytest.CaptureFixture[str]) -> None:
-    assert campaign("ping_pong", "--seeds", 2) == 0
-    assert main.run(["run", "ping_pong", "--seed", "1"]) == 0
-    capsys.readouterr()
-    assert main.run(["check", "runs"]) == 0
-    assert capsys.readouterr().err == ""
+def test_all_runs_that_are_kept_can_be_checked(campaign: Command, cli: Command) -> None:
+    assert campaign("ping_pong", "--seeds", 2).exit_code == 0
+    assert cli("run", "ping_pong", "--seed", "1").exit_code == 0
+    result = cli("check", "runs")
+    assert result.exit_code == 0
+    assert result.stderr == ""
 
 
-def test_runs_are_listed_failures_first(capsys: pytest.CaptureFixture[str]) -> None:
-    main.run(["run", "ping_pong", "--seed", "1", "--bug", "previous-ping", "--faults", "none"])
-    main.run(["run", "ping_pong", "--seed", "2", "--faults", "none"])
-    main.run(["run", "ping_pong", "--seed", "3", "--faults", "none"])
-    capsys.readouterr()
-    assert main.run(["list", "runs"]) == 0
-    told = [entry.split() for entry in capsys.readouterr().out.split("runs/default/")[1:]]
+def test_runs_are_listed_failures_first(cli: Command) -> None:
+    cli("run", "ping_pong", "--seed", "1", "--bug", "previous-ping", "--faults", "none")
+    cli("run", "ping_pong", "--seed", "2", "--faults", "none")
+    cli("run", "ping_pong", "--seed", "3", "--faults", "none")
+    result = cli("list", "runs")
+    assert result.exit_code == 0
+    told = [entry.split() for entry in result.stdout.split("runs/default/")[1:]]
     assert [(words[3], words[6]) for words in told] == [("invalid", "1:"), ("valid", "3:"), ("valid", "2:")]
 
 
 @pytest.mark.slow
-def test_a_campaign_goes_on_where_it_ended(capsys: pytest.CaptureFixture[str]) -> None:
-    assert campaign("ping_pong", "--seeds", 3) == 0
+def test_a_campaign_goes_on_where_it_ended(campaign: Command) -> None:
+    assert campaign("ping_pong", "--seeds", 3).exit_code == 0
     path = Path("runs/ping_pong/results.jsonl")
     whole = path.read_text().splitlines(keepends=True)
     path.write_text(whole[0] + whole[2][:40])  # the second is missing, the last one torn
-    assert campaign("ping_pong", "--seeds", 5, "--resume") == 0
+    result = campaign("ping_pong", "--seeds", 5, "--resume")
+    assert result.exit_code == 0
     assert sorted(str(row["number"]) for row in rows("ping_pong")) == ["0", "1", "2", "3", "4"]
     assert path.read_text().startswith(whole[0])
-    assert "5 runs, 1 already done" in capsys.readouterr().err
+    assert "5 runs, 1 already done" in result.stderr
 
 
 @pytest.mark.slow
-def test_old_campaigns_may_be_removed() -> None:
+def test_old_campaigns_may_be_removed(campaign: Command) -> None:
     for _ in range(2):
-        assert campaign("ping_pong", "--seeds", 1) == 0
+        assert campaign("ping_pong", "--seeds", 1).exit_code == 0
     rmtree("runs/ping_pong")
-    assert campaign("ping_pong", "--seeds", 1) == 0
+    assert campaign("ping_pong", "--seeds", 1).exit_code == 0
     assert sorted(path.name for path in Path("runs").glob("[!.]*")) == [
         "latest.campaign",
         "ping_pong-2",
@@ -108,7 +112,7 @@ def test_old_campaigns_may_be_removed() -> None:
 
 
 @pytest.mark.slow
-def test_a_campaign_of_a_given_length_goes_on_with_new_seeds() -> None:
+def test_a_campaign_of_a_given_length_goes_on_with_new_seeds(campaign: Command) -> None:
     def first_seed(name: str, *arguments: object) -> int:
         campaign("ping_pong", "--faults", "none", *arguments)
         return read_metadata(Path("runs", name)).plan.tests[0].test.seed
@@ -122,20 +126,21 @@ def test_a_campaign_of_a_given_length_goes_on_with_new_seeds() -> None:
 
 
 @pytest.mark.slow
-def test_equal_tests_are_one(capsys: pytest.CaptureFixture[str]) -> None:
-    assert campaign("ping_pong", "ping_pong", "--seeds", 1) == 0
+def test_equal_tests_are_one(campaign: Command) -> None:
+    result = campaign("ping_pong", "ping_pong", "--seeds", 1)
+    assert result.exit_code == 0
     assert len(rows("ping_pong")) == 1
-    assert "campaign ping_pong: 1 run, one at a time" in capsys.readouterr().err
+    assert "campaign ping_pong: 1 run, one at a time" in result.stderr
 
 
 @pytest.mark.slow
-def test_an_example_that_was_cut_short_is_kept_anew() -> None:
+def test_an_example_that_was_cut_short_is_kept_anew(campaign: Command) -> None:
     some = ("ping_pong", "--seeds", 1, "--bug", "previous-ping", "--faults", "none")
-    assert campaign(*some) == 1
+    assert campaign(*some).exit_code == 1
     (report,) = Path("runs/ping_pong").glob("*/report.html")
     report.unlink()
     (report.parent / "results.json").unlink()
-    assert campaign(*some, "--resume") == 1
+    assert campaign(*some, "--resume").exit_code == 1
     assert [*Path("runs/ping_pong").glob("*/report.html")] == [report]
 
 
@@ -150,19 +155,19 @@ def test_an_example_that_was_cut_short_is_kept_anew() -> None:
         (["ping_pong", "--junit", "no/junit.xml"], "no/junit.xml: there is no directory no"),
     ],
 )
-def test_what_cannot_be_meant_is_told_in_a_line(
-    arguments: Sequence[object], message: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert campaign(*arguments) == BAD_INPUT
-    assert message in capsys.readouterr().err.splitlines()[-1]
+def test_what_cannot_be_meant_is_told_in_a_line(arguments: Sequence[object], message: str, campaign: Command) -> None:
+    result = campaign(*arguments)
+    assert result.exit_code == BAD_INPUT
+    assert message in result.stderr.splitlines()[-1]
     assert not Path("runs").exists()
 
 
 @pytest.mark.slow
-def test_other_tests_are_not_mixed_with_those_that_are_done(capsys: pytest.CaptureFixture[str]) -> None:
-    assert campaign("ping_pong", "--seeds", 1) == 0
-    assert campaign("ping_pong", "--seeds", 1, "--resume", "--faults", "none") == BAD_INPUT
-    assert "has different configurations: omit --resume" in capsys.readouterr().err
+def test_other_tests_are_not_mixed_with_those_that_are_done(campaign: Command) -> None:
+    assert campaign("ping_pong", "--seeds", 1).exit_code == 0
+    result = campaign("ping_pong", "--seeds", 1, "--resume", "--faults", "none")
+    assert result.exit_code == BAD_INPUT
+    assert "has different configurations: omit --resume" in result.stderr
 
 
 def test_every_combination_is_tested() -> None:
@@ -196,7 +201,7 @@ def test_every_combination_is_tested() -> None:
 
 
 @pytest.mark.slow
-def test_the_command_line_overrides_the_file() -> None:
+def test_the_command_line_overrides_the_file(campaign: Command) -> None:
     Path("mine.toml").write_text(
         """
         seeds = 9
@@ -211,7 +216,7 @@ def test_the_command_line_overrides_the_file() -> None:
         """
     )
     overrides = ("--faults", "none", "--operations", 20, "--seed", 7, "--seeds", 1, "-o", "isolation=serializable")
-    assert campaign("mine.toml", *overrides) == 0
+    assert campaign("mine.toml", *overrides).exit_code == 0
     (job,) = read_metadata(Path("runs/mine")).plan.tests
     assert (job.test.faults, job.test.operations, job.test.clients) == ("none", 20, 2)
     assert [(row["seed"], row["options"]) for row in rows("mine")] == [(7, [["isolation", "serializable"]])]
@@ -255,7 +260,7 @@ def test_the_files_of_the_hunts_are_campaigns(path: Path) -> None:
     assert {job.test.system for job in read(path).tests} == {path.stem}
 
 
-def test_a_reported_failure_counts_when_the_cluster_is_lost(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_reported_failure_counts_when_the_cluster_is_lost(monkeypatch: pytest.MonkeyPatch, campaign: Command) -> None:
     wait = Pool.wait
 
     def lose_final_row(pool: Pool, seconds: float) -> list[object]:
@@ -264,5 +269,5 @@ def test_a_reported_failure_counts_when_the_cluster_is_lost(monkeypatch: pytest.
         return []
 
     monkeypatch.setattr(Pool, "wait", lose_final_row)
-    assert campaign("ping_pong", "--seeds", 1, "--bug", "previous-ping", "--faults", "none") == 1
+    assert campaign("ping_pong", "--seeds", 1, "--bug", "previous-ping", "--faults", "none").exit_code == 1
     assert [row["grade"] for row in rows("ping_pong")] == ["invalid"]

@@ -11,7 +11,6 @@ from samples.valid_histories import ARGUMENTS, in_turn, of_model, of_workload
 import splitbrain
 from splitbrain import Budget, History, Test, Verdict, Workload
 from splitbrain.bench.checking.check_history import CheckOptions, check_history
-from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import WORKLOADS, workload
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.checkers.data_types.sets import set_full
@@ -27,10 +26,6 @@ pytestmark = pytest.mark.usefixtures("in_tmp_path")
 FINDINGS = sorted((Path(__file__).parents[2] / "findings").iterdir())
 CASES = Path(__file__).parents[2] / "histories" / "cases"
 SYNCED = [("add", 1, None), ("sync", None, None), ("read", None, (1,))]
-
-
-def check(*arguments):
-    return main.run(["check", *arguments])
 
 
 def everything_to_ask():
@@ -75,11 +70,11 @@ def test_everything_on_a_recorded_history(path):
 
 @pytest.mark.parametrize("outcome", ["fail", "info"])
 @pytest.mark.parametrize("name", NAMES)
-def test_nothing_answered_is_no_pass(name, outcome):
+def test_nothing_answered_is_no_pass(name, outcome, cli):
     first = of_model(name)[0]
     history = build([(0, first.f, first.input, None, outcome, 0, 1)])
     save(history, "h.jsonl")
-    assert check("h.jsonl", "--model", ARGUMENTS.get(name, name)) == 2
+    assert cli("check", "h.jsonl", "--model", ARGUMENTS.get(name, name)).exit_code == 2
     verdict = splitbrain.check(history, ARGUMENTS.get(name, name))
     assert (verdict.validity, verdict.judged) == ("unknown", 0)
 
@@ -91,26 +86,28 @@ def test_every_bundled_checker_declares_its_operations():
 
 
 @pytest.mark.parametrize(("file", "line"), [("h.jsonl", 4), ("h.jsonl.gz", 4), ("h.edn", 3)])
-def test_the_line_of_an_unknown_operation_is_named(file, line, capsys):
+def test_the_line_of_an_unknown_operation_is_named(file, line, cli):
     save(in_turn(SYNCED), file)
-    assert check(file, "--model", "set-full") == BAD_INPUT
-    assert f"{file}:{line}: operation 1 is a sync: the checker set-full supports add, read." in capsys.readouterr().err
+    result = cli("check", file, "--model", "set-full")
+    assert result.exit_code == BAD_INPUT
+    assert f"{file}:{line}: operation 1 is a sync: the checker set-full supports add, read." in result.stderr
 
 
-def test_the_advice_to_leave_an_operation_out_leads_to_a_verdict(capsys):
+def test_the_advice_to_leave_an_operation_out_leads_to_a_verdict(cli):
     save(in_turn(SYNCED), "h.edn")
-    assert check("h.edn", "--workload", "set") == BAD_INPUT
-    assert capsys.readouterr().err.endswith("--f sync=none\n")
-    assert check("h.edn", "--workload", "set", "--f", "sync=none") == 0
-    assert "--f excluded 1 of 3 operations" in capsys.readouterr().out
+    result = cli("check", "h.edn", "--workload", "set")
+    assert result.exit_code == BAD_INPUT
+    assert result.stderr.endswith("--f sync=none\n")
+    result = cli("check", "h.edn", "--workload", "set", "--f", "sync=none")
+    assert result.exit_code == 0
+    assert "--f excluded 1 of 3 operations" in result.stdout
 
 
-def test_the_first_misfit_is_named_at_the_line_of_its_answer(capsys):
+def test_the_first_misfit_is_named_at_the_line_of_its_answer(cli):
     save(in_turn([("add", 1, None), ("read", None, 7), ("sync", None, None)]), "h.jsonl")
-    assert check("h.jsonl", "--model", "set-full") == BAD_INPUT
-    assert (
-        "h.jsonl:5: operation 1: for the checker set-full, the output of read must be a list" in capsys.readouterr().err
-    )
+    result = cli("check", "h.jsonl", "--model", "set-full")
+    assert result.exit_code == BAD_INPUT
+    assert "h.jsonl:5: operation 1: for the checker set-full, the output of read must be a list" in result.stderr
 
 
 def test_an_error_of_a_model_has_its_line_too():
@@ -123,17 +120,18 @@ def test_an_error_of_a_model_has_its_line_too():
     assert raised.value.line == 2
 
 
-def test_a_level_does_not_pass_over_other_operations():
+def test_a_level_does_not_pass_over_other_operations(cli):
     read = (("r", 5, None),)
     save(in_turn([("init", ((5, 0),), None), ("txn", read, read)]), "h.edn")
-    assert check("h.edn", "--level", "strict-serializable") == BAD_INPUT
+    assert cli("check", "h.edn", "--level", "strict-serializable").exit_code == BAD_INPUT
 
 
-def test_evidence_of_transactions_keeps_the_numbers_of_operations_when_others_are_left_out(capsys):
+def test_evidence_of_transactions_keeps_the_numbers_of_operations_when_others_are_left_out(cli):
     append, sync = (("append", 1, 1),), ("sync", None, None)
     save(in_turn([sync, ("txn", append, append), sync, ("txn", (("r", 1, None),), (("r", 1, ()),))]), "h.edn")
-    assert check("h.edn", "--f", "sync=none", "--json") == 1
-    (evidence,) = json.loads(capsys.readouterr().out)["evidence"]
+    result = cli("check", "h.edn", "--f", "sync=none", "--json")
+    assert result.exit_code == 1
+    (evidence,) = json.loads(result.stdout)["evidence"]
     assert (evidence["culprit"], {each["index"] for each in evidence["operations"]}) == (3, {1, 3})
 
 
@@ -150,21 +148,22 @@ def test_evidence_of_transactions_keeps_the_numbers_of_operations_when_others_ar
         ([("send", 1, 0), ("poll", 0, ())], "--workload=kafka"),
     ],
 )
-def test_answers_that_prove_nothing_are_no_pass(calls, option):
+def test_answers_that_prove_nothing_are_no_pass(calls, option, cli):
     save(in_turn(calls), "h.jsonl")
-    assert check("h.jsonl", option) in (2, BAD_INPUT)
+    assert cli("check", "h.jsonl", option).exit_code in (2, BAD_INPUT)
 
 
 @pytest.mark.parametrize(("joined", "code"), [(True, 0), (False, 1)])
-def test_the_responses_of_the_shard_master_are_checked(joined, code):
+def test_the_responses_of_the_shard_master_are_checked(joined, code, cli):
     save(in_turn([("join", "g3", joined)]), "h.jsonl")
-    assert check("h.jsonl", "--workload=sharded") == code
+    assert cli("check", "h.jsonl", "--workload=sharded").exit_code == code
 
 
-def test_json_has_the_number_of_operations_judged(capsys):
+def test_json_has_the_number_of_operations_judged(cli):
     save(build([(0, "write", 1, None, "ok", 0, 1), (0, "write", 2, None, "fail", 2, 3)]), "h.jsonl")
-    assert check("h.jsonl", "--json") == 2  # nothing was read
-    found = json.loads(capsys.readouterr().out)
+    result = cli("check", "h.jsonl", "--json")
+    assert result.exit_code == 2  # nothing was read
+    found = json.loads(result.stdout)
     assert (found["operations"], found["judged"], found["checkers"][0]["judged"]) == (2, 1, 1)
 
 

@@ -4,8 +4,8 @@ import shutil
 from pathlib import Path
 
 import pytest
+from cli_runner import Command
 
-from splitbrain.bench.cli import main
 from splitbrain.bench.exit_codes import BAD_INPUT
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
@@ -67,98 +67,100 @@ def store(workload: str, answer: object, options: str = ":consistency-models [:s
     return folder
 
 
-def check(*arguments: object) -> int:
-    return main.run(["check", *map(str, arguments)])
-
-
 @pytest.mark.parametrize("workload", WORKLOADS)
-def test_each_file_of_a_store_has_the_verdict_of_its_workload(workload: str) -> None:
+def test_each_file_of_a_store_has_the_verdict_of_its_workload(workload: str, cli: Command) -> None:
     *_, right, wrong = WORKLOADS[workload]
     for answer, code in ((right, 0), *((each, 1) for each in wrong)):
         folder = store(workload, answer)
-        assert [check(folder), *(check(folder / name) for name in FILES)] == [code] * 4, answer
+        assert [cli("check", folder).exit_code, *(cli("check", folder / name).exit_code for name in FILES)] == [
+            code
+        ] * 4, answer
 
 
 @pytest.mark.parametrize("workload", WORKLOADS)
-def test_the_workload_can_be_named_for_a_file_outside_a_store(workload: str) -> None:
+def test_the_workload_can_be_named_for_a_file_outside_a_store(workload: str, cli: Command) -> None:
     *_, right, wrong = WORKLOADS[workload]
     for answer, code in ((right, 0), (wrong[0], 1)):
         shutil.copy(store(workload, answer) / "history.txt", "copy.txt")
-        assert check("copy.txt", "--workload", workload) == code
+        assert cli("check", "copy.txt", "--workload", workload).exit_code == code
 
 
-def test_a_store_without_its_log_is_known_by_its_path_or_its_results() -> None:
+def test_a_store_without_its_log_is_known_by_its_path_or_its_results(cli: Command) -> None:
     folder = store("g-counter", 7)
     (folder / "jepsen.log").unlink()
     Path("store/latest").symlink_to(folder.relative_to("store"))
-    assert check("store/latest") == 0
+    assert cli("check", "store/latest").exit_code == 0
     copy = Path(shutil.copytree(folder, "copy"))
-    assert check(copy) == 1
+    assert cli("check", copy).exit_code == 1
     (copy / "results.edn").write_text("{:net {:valid? true},\n :workload {:valid? true, :final-reads (7 7)}}")
-    assert check(copy) == 0
+    assert cli("check", copy).exit_code == 0
 
 
-def test_a_store_in_an_archive_keeps_its_workload() -> None:
+def test_a_store_in_an_archive_keeps_its_workload(cli: Command) -> None:
     store("g-counter", 7)
-    assert check(shutil.make_archive("packed", "zip", ".", "store")) == 0
+    assert cli("check", shutil.make_archive("packed", "zip", ".", "store")).exit_code == 0
 
 
-def test_transactions_are_judged_at_the_levels_that_the_store_names(capsys: pytest.CaptureFixture[str]) -> None:
+def test_transactions_are_judged_at_the_levels_that_the_store_names(cli: Command) -> None:
     def stale(models: str) -> Path:
         return store("txn-rw-register", "[[:r 1 nil]]", f":consistency-models {models}")
 
-    assert check(stale("(:read-committed)")) == 0
-    assert check(stale("(:read-committed)"), "--level", "strict-serializable") == 1
-    assert check(stale("[:serializable\n  :strong-snapshot-isolation]")) == 1
-    assert check(stale("[:cursor-stability]")) == 2
-    assert "cursor-stability, which is not supported: choose a level with --level" in capsys.readouterr().out
+    assert cli("check", stale("(:read-committed)")).exit_code == 0
+    assert cli("check", stale("(:read-committed)"), "--level", "strict-serializable").exit_code == 1
+    assert cli("check", stale("[:serializable\n  :strong-snapshot-isolation]")).exit_code == 1
+    result = cli("check", stale("[:cursor-stability]"))
+    assert result.exit_code == 2
+    assert "cursor-stability, which is not supported: choose a level with --level" in result.stdout
 
 
-def test_the_level_is_also_found_in_the_binary_file_of_the_test() -> None:
+def test_the_level_is_also_found_in_the_binary_file_of_the_test(cli: Command) -> None:
     def keyword(name: bytes) -> bytes:
         return b"\xca\xf7\xcd\xe3%c%s" % (len(name), name)
 
     folder = store("txn-rw-register", "[[:r 1 nil]]")
     (folder / "jepsen.log").unlink()
-    assert check(folder) == 1
+    assert cli("check", folder).exit_code == 1
     models = keyword(b"consistency-models") + b"\xe5" + keyword(b"read-committed") + keyword(b"topology")
     (folder / "test.jepsen").write_bytes(
         keyword(b"log-net-send") + b"\xf6" + keyword(b"workload") + keyword(b"txn-rw-register") + models
     )
-    assert check(folder) == 0
+    assert cli("check", folder).exit_code == 0
 
 
-def test_the_availability_that_the_store_names_is_required(capsys: pytest.CaptureFixture[str]) -> None:
-    assert check(store("pn-counter", 7, ":availability 0.8")) == 0
-    assert check(store("pn-counter", 7, ":availability :total")) == 1
-    assert "5 of 6 operations succeeded, but the test requires 100.00%" in capsys.readouterr().out
+def test_the_availability_that_the_store_names_is_required(cli: Command) -> None:
+    assert cli("check", store("pn-counter", 7, ":availability 0.8")).exit_code == 0
+    result = cli("check", store("pn-counter", 7, ":availability :total"))
+    assert result.exit_code == 1
+    assert "5 of 6 operations succeeded, but the test requires 100.00%" in result.stdout
 
 
-def test_availability_without_client_operations_is_inconclusive(capsys: pytest.CaptureFixture[str]) -> None:
+def test_availability_without_client_operations_is_inconclusive(cli: Command) -> None:
     folder = store("pn-counter", 7, ":availability 0.8")
     (folder / "history.edn").write_text("{:type :info, :f :start, :process :nemesis, :value nil}\n")
-    assert check(folder) == 2
-    assert "availability was not measured" in capsys.readouterr().out
+    result = cli("check", folder)
+    assert result.exit_code == 2
+    assert "availability was not measured" in result.stdout
 
 
-def test_a_test_that_was_killed_has_no_final_reads() -> None:
+def test_a_test_that_was_killed_has_no_final_reads(cli: Command) -> None:
     log = store("g-counter", 4) / "jepsen.log"
     log.write_text(log.read_text().partition("INFO jepsen.core: Run complete")[0])
-    assert check(log) == 2
+    assert cli("check", log).exit_code == 2
 
 
-def test_marks_say_which_reads_are_final(capsys: pytest.CaptureFixture[str]) -> None:
+def test_marks_say_which_reads_are_final(cli: Command) -> None:
     """Process 0 has a stale read as its last one, which is not marked."""
     lines = (store("g-counter", 7) / "history.edn").read_text().replace(":value 7}", ":value 3}", 1).splitlines()
     Path("marked.edn").write_text("\n".join([*lines[:-2], *(f"{line[:-1]}, :final? true}}" for line in lines[-2:])]))
-    assert check("marked.edn", "--workload", "g_counter") == 0
-    assert check("marked.edn") == 2
-    assert "--workload pn_counter" in capsys.readouterr().out
+    assert cli("check", "marked.edn", "--workload", "g_counter").exit_code == 0
+    result = cli("check", "marked.edn")
+    assert result.exit_code == 2
+    assert "--workload pn_counter" in result.stdout
 
 
 @pytest.mark.parametrize("change", ["write", "add", "enqueue"])
 @pytest.mark.parametrize("word", ["nil", "0", "-1", '"1"', ":timeout", ":empty", "[]"])
-def test_a_word_means_the_same_in_both_files_of_jepsen(change: str, word: str) -> None:
+def test_a_word_means_the_same_in_both_files_of_jepsen(change: str, word: str, cli: Command) -> None:
     """A history.edn may have fields that its history.txt lacks."""
     read = "dequeue" if change == "enqueue" else "read"
     events = [("invoke", read, "nil"), ("ok", read, word)] * 2 + [("invoke", change, 1), ("ok", change, 1)]
@@ -167,11 +169,11 @@ def test_a_word_means_the_same_in_both_files_of_jepsen(change: str, word: str) -
     for more in ("", ", :debug {:a 1}"):
         maps = (f"{{:process 0, :type :{kind}, :f :{f}, :value {value}{more}}}\n" for kind, f, value in events)
         Path("h.edn").write_text("".join(maps))
-        assert check("h.edn") == check("h.txt")
+        assert cli("check", "h.edn").exit_code == cli("check", "h.txt").exit_code
 
 
-def test_the_exception_of_a_client_does_not_change_how_answers_are_read() -> None:
+def test_the_exception_of_a_client_does_not_change_how_answers_are_read(cli: Command) -> None:
     file = store("pn-counter", '"2"') / "history.edn"
     trace = ':type :info, :exception {:trace [[clojure.lang.AFn invoke "AFn.java" 1]]}'
     file.write_text(file.read_text().replace(":type :info", trace))
-    assert check(file) == BAD_INPUT
+    assert cli("check", file).exit_code == BAD_INPUT

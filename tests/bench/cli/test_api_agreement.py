@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 from campaign import finding
+from cli_runner import Command
 from seed_search import passing
 
 import splitbrain
-from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.checkers.models import NAMES
@@ -17,14 +17,9 @@ EXITS = {"valid": 0, "invalid": 1, "unknown": 2}
 HISTORIES = sorted((Path(__file__).resolve().parents[2] / "findings").iterdir())
 
 
-def said(*arguments: str) -> int:
-    """The exit code of `splitbrain check`."""
-    return main.run(["check", *arguments])
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("name", SYSTEMS)
-def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
     """Broken invariants and liveness included, which no history shows."""
     monkeypatch.setattr("splitbrain.bench.diagnosis.trace_rerun.TraceRerun._observe", lambda *_: None)  # It takes long.
     broken = finding(name, next(iter(system(name).bugs))).test
@@ -32,33 +27,33 @@ def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: py
         result = splitbrain.run(test, tmp_path / expected)
         assert result.record.grade == expected
         assert splitbrain.check(tmp_path / expected).validity == expected
-        assert said(str(tmp_path / expected)) == EXITS[expected]
+        assert cli("check", str(tmp_path / expected)).exit_code == EXITS[expected]
 
 
 @pytest.mark.parametrize("path", HISTORIES, ids=lambda path: path.name)
 @pytest.mark.slow
-def test_files_are_judged_the_same(path: Path) -> None:
-    assert said(str(path), "--time", "20s") == EXITS[splitbrain.check(path, budget=20).validity]
+def test_files_are_judged_the_same(path: Path, cli: Command) -> None:
+    assert cli("check", str(path), "--time", "20s").exit_code == EXITS[splitbrain.check(path, budget=20).validity]
 
 
-def test_what_a_run_found_beside_its_history_is_told_where_a_model_is_named(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_what_a_run_found_beside_its_history_is_told_where_a_model_is_named(tmp_path: Path, cli: Command) -> None:
     splitbrain.run(splitbrain.Test(system="raft", seed=1, operations=20, faults="none"), tmp_path / "run")
     results = tmp_path / "run" / "results.json"
     data = json.loads(results.read_text())
     data["record"]["liveness"] = {"promised": True, "met": False, "sentence": "nobody was served"}
     data["record"] |= {"grade": "invalid", "sentence": "no recovery after the faults: nobody was served"}
     results.write_text(json.dumps(data))
-    assert said(str(tmp_path / "run")) == 1
-    assert "INVALID" in capsys.readouterr().out
+    result = cli("check", str(tmp_path / "run"))
+    assert result.exit_code == 1
+    assert "INVALID" in result.stdout
     assert splitbrain.check(tmp_path / "run").reason == "no recovery after the faults: nobody was served"
-    assert said(str(tmp_path / "run"), "--model", "cas-register") == 0
-    assert "note: the run was invalid: no recovery after the faults" in capsys.readouterr().out
+    result = cli("check", str(tmp_path / "run"), "--model", "cas-register")
+    assert result.exit_code == 0
+    assert "note: the run was invalid: no recovery after the faults" in result.stdout
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_python_takes_every_name(name: str, tmp_path: Path) -> None:
+def test_python_takes_every_name(name: str, tmp_path: Path, cli: Command) -> None:
     """Of checkers of collections, too."""
     records = [{"client": 0, "op": "add", "value": 1, "start": 0, "end": 1}]
     path = tmp_path / "history.json"
@@ -67,7 +62,7 @@ def test_python_takes_every_name(name: str, tmp_path: Path) -> None:
         found = EXITS[splitbrain.check(path, name).validity]
     except splitbrain.SplitbrainError:
         found = BAD_INPUT
-    assert said(str(path), "--model", name) == found
+    assert cli("check", str(path), "--model", name).exit_code == found
 
 
 def test_ids_that_are_given_out_twice() -> None:

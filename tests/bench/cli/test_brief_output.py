@@ -13,7 +13,6 @@ from seed_search import passing
 
 from splitbrain import Test, run
 from splitbrain.bench.campaign.execution.job import Job, row_without_result
-from splitbrain.bench.cli import main
 from splitbrain.bench.cli.run_output import brief as lines_of
 from splitbrain.bench.cli.series import Series
 from splitbrain.bench.exit_codes import BAD_INPUT
@@ -34,12 +33,11 @@ def narrow_terminal_and_schedule(brief, monkeypatch, in_tmp_path):
 
 
 @pytest.fixture
-def printed(capsys):
+def printed(cli):
     def run(code, *arguments):
         """The lines of standard error, then those of standard output."""
-        assert main.run(list(map(str, arguments))) == code
-        out, err = capsys.readouterr()
-        return (err + out).splitlines()
+        result = cli(*arguments, expect=code)
+        return (result.stderr + result.stdout).splitlines()
 
     return run
 

@@ -7,8 +7,9 @@ import zipfile
 from pathlib import Path
 
 import pytest
+from cli_runner import Command
 
-from splitbrain.bench.cli import main, terminal
+from splitbrain.bench.cli import terminal
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.reports.terminal.line import Line
@@ -39,29 +40,27 @@ def write(path: str, text: str) -> str:
     return path
 
 
-def check(*arguments: str) -> int:
-    return main.run(["check", *arguments])
-
-
-def test_one_line_for_each_of_several(capsys: pytest.CaptureFixture[str]) -> None:
+def test_one_line_for_each_of_several(cli: Command) -> None:
     good, bad = write("good.jsonl", OURS), write("bad.jsonl", OURS.replace('"output":1', '"output":7'))
-    assert check(good, bad, good) == 1
-    lines = capsys.readouterr().out.splitlines()
+    result = cli("check", good, bad, good)
+    assert result.exit_code == 1
+    lines = result.stdout.splitlines()
     assert [line.split()[:2] for line in lines] == [["VALID", good], ["INVALID", bad], ["VALID", good]]
-    assert check(bad) == 1
-    assert len(capsys.readouterr().out.splitlines()) > 1
+    result = cli("check", bad)
+    assert result.exit_code == 1
+    assert len(result.stdout.splitlines()) > 1
 
 
-def test_a_folder_stands_for_the_histories_in_it(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_folder_stands_for_the_histories_in_it(cli: Command) -> None:
     for path in ("f/b.edn", "f/runs/one/history.jsonl", "f/deep/er/a.jsonl"):
         write(path, ZERO if path.endswith("edn") else OURS)
     write("f/README.md", "# Histories\n")
     write("f/runs/one/faults.jsonl", "{}\n")
     Path("f/runs/latest").symlink_to("one")
-    assert check("f", "--model", "*.edn=register:0") == 0
-    out, err = capsys.readouterr()
-    assert [line.split()[1] for line in out.splitlines()] == ["f/b.edn", "f/deep/er/a.jsonl", "f/runs/one"]
-    assert err == "splitbrain: f/README.md: skipped, unrecognized format\n"
+    result = cli("check", "f", "--model", "*.edn=register:0")
+    assert result.exit_code == 0
+    assert [line.split()[1] for line in result.stdout.splitlines()] == ["f/b.edn", "f/deep/er/a.jsonl", "f/runs/one"]
+    assert result.stderr == "splitbrain: f/README.md: skipped, unrecognized format\n"
 
 
 STALE_IN_SQL = """session,statement,result,start,end
@@ -88,62 +87,68 @@ STALE_IN_CLOJURE = """(def h [
         ("notes.txt", "Clients read and write.\n", 0),
     ],
 )
-def test_a_folder_passes_only_without_files_that_may_be_histories(good: str, name: str, text: str, code: int) -> None:
+def test_a_folder_passes_only_without_files_that_may_be_histories(
+    good: str, name: str, text: str, code: int, cli: Command
+) -> None:
     write(f"f/{good}", OURS)
     write(f"f/{name}", text)
-    assert check("f") == code
+    assert cli("check", "f").exit_code == code
 
 
-def test_an_archive_in_a_folder_is_opened() -> None:
+def test_an_archive_in_a_folder_is_opened(cli: Command) -> None:
     write("f/good.jsonl", OURS)
     with zipfile.ZipFile("f/older.zip", "w") as archive:
         archive.writestr("sql.csv", STALE_IN_SQL)
-    assert check("f") == 1
+    assert cli("check", "f").exit_code == 1
 
 
-def test_a_link_is_followed_out_of_a_folder_but_not_around_it(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_link_is_followed_out_of_a_folder_but_not_around_it(cli: Command) -> None:
     write("f/good.jsonl", OURS)
     write("g/bad.csv", STALE_IN_SQL)
     for name, target in {"out": "../g", "up": "..", "here": "."}.items():
         Path("f", name).symlink_to(target)
-    assert check("f") == 1
-    assert [line.split()[1] for line in capsys.readouterr().out.splitlines() if line[0] != " "] == [
+    result = cli("check", "f")
+    assert result.exit_code == 1
+    assert [line.split()[1] for line in result.stdout.splitlines() if line[0] != " "] == [
         "f/good.jsonl",
         "f/out/bad.csv",
     ]
 
 
-def test_a_level_without_real_time_needs_no_times() -> None:
+def test_a_level_without_real_time_needs_no_times(cli: Command) -> None:
     path = write("h.csv", "client,op,key,value\na,write,x,1\na,write,y,2\nb,read,y,2\nb,read,x,null\n")
     levels = ["causal", "sequential", "monotonic-reads", "linearizable"]
-    assert [check(path, "--level", level) for level in levels] == [1, 1, 0, 2]
+    assert [cli("check", path, "--level", level).exit_code for level in levels] == [1, 1, 0, 2]
 
 
-def test_files_of_clients_are_no_histories_each(capsys: pytest.CaptureFixture[str]) -> None:
+def test_files_of_clients_are_no_histories_each(cli: Command) -> None:
     alone = '{"client": %d, "op": "cas", "in": [5, 6], "out": false, "start": 1, "end": 2}'
-    assert check(*(write(f"g/client-{number}.jsonl", alone % 0) for number in range(2))) == 2
-    assert check(*(write(f"h/client-{number}.jsonl", alone % number) for number in range(2))) == 0  # also if joined
-    assert check(*(write(f"f/client-{number}.jsonl", f"{alone % 0}\n{alone % 1}") for number in range(3))) == 0
+    assert cli("check", *(write(f"g/client-{number}.jsonl", alone % 0) for number in range(2))).exit_code == 2
     assert (
-        "f/client-0.jsonl and 2 more files are named after clients, and were checked separately"
-        in capsys.readouterr().err
-    )
+        cli("check", *(write(f"h/client-{number}.jsonl", alone % number) for number in range(2))).exit_code == 0
+    )  # also if joined
+    result = cli("check", *(write(f"f/client-{number}.jsonl", f"{alone % 0}\n{alone % 1}") for number in range(3)))
+    assert result.exit_code == 0
+    assert "f/client-0.jsonl and 2 more files are named after clients, and were checked separately" in result.stderr
 
 
-def test_a_folder_without_a_history_is_an_error(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_folder_without_a_history_is_an_error(cli: Command) -> None:
     write("f/README.md", "# Histories\n")
-    assert check("f") == BAD_INPUT
-    assert capsys.readouterr().err == "splitbrain: f: a folder without a history\n"
+    result = cli("check", "f")
+    assert result.exit_code == BAD_INPUT
+    assert result.stderr == "splitbrain: f: a folder without a history\n"
 
 
-def test_a_model_may_be_told_what_it_holds_at_first(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_model_may_be_told_what_it_holds_at_first(cli: Command) -> None:
     path = write("h.edn", ZERO)
-    assert check(path, "--json") == 1
-    assert json.loads(capsys.readouterr().out)["evidence"][0]["anomaly"] == "value nobody wrote"
-    assert check(path, "--model", "register:0") == 0
-    assert "(model register:0; " in capsys.readouterr().out
-    assert check(path, "--model", "cas-register0") == 0
-    assert check(path, "--model", "register:1") == 1
+    result = cli("check", path, "--json")
+    assert result.exit_code == 1
+    assert json.loads(result.stdout)["evidence"][0]["anomaly"] == "value nobody wrote"
+    result = cli("check", path, "--model", "register:0")
+    assert result.exit_code == 0
+    assert "(model register:0; " in result.stdout
+    assert cli("check", path, "--model", "cas-register0").exit_code == 0
+    assert cli("check", path, "--model", "register:1").exit_code == 1
 
 
 @pytest.mark.parametrize(
@@ -161,15 +166,17 @@ def test_a_model_may_be_told_what_it_holds_at_first(capsys: pytest.CaptureFixtur
         ("counter:1.5", "'counter:1.5': the initial value of a counter or an account must be an integer"),
     ],
 )
-def test_models_that_there_are_not(model: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert check(write("h.edn", ZERO), "--model", model) == BAD_INPUT
-    assert capsys.readouterr().err.startswith(f"splitbrain: {message}")
+def test_models_that_there_are_not(model: str, message: str, cli: Command) -> None:
+    result = cli("check", write("h.edn", ZERO), "--model", model)
+    assert result.exit_code == BAD_INPUT
+    assert result.stderr.startswith(f"splitbrain: {message}")
 
 
-def test_the_last_pattern_that_fits_counts(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_last_pattern_that_fits_counts(cli: Command) -> None:
     path = write("a/h.edn", ZERO)
-    assert check(path, "--model", "register:0", "--model", "a/*=register:1", "--model", "b/*=register") == 1
-    assert "(model register:1; " in capsys.readouterr().out
+    result = cli("check", path, "--model", "register:0", "--model", "a/*=register:1", "--model", "b/*=register")
+    assert result.exit_code == 1
+    assert "(model register:1; " in result.stdout
 
 
 @pytest.mark.parametrize(
@@ -180,26 +187,30 @@ def test_the_last_pattern_that_fits_counts(capsys: pytest.CaptureFixture[str]) -
         ("porcupine", "engine porcupine, not native"),
     ],
 )
-def test_an_engine_by_name(engine: str, decided: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert check(write("h.jsonl", OURS), "--engine", engine) == 0
-    assert capsys.readouterr().out.endswith(f"({decided})\n".replace("(", "(model register; "))
+def test_an_engine_by_name(engine: str, decided: str, cli: Command) -> None:
+    result = cli("check", write("h.jsonl", OURS), "--engine", engine)
+    assert result.exit_code == 0
+    assert result.stdout.endswith(f"({decided})\n".replace("(", "(model register; "))
 
 
-def test_an_engine_that_does_not_apply(capsys: pytest.CaptureFixture[str]) -> None:
-    assert check(write("h.jsonl", OURS), "--engine", "queues") == BAD_INPUT
-    assert capsys.readouterr().err.startswith('splitbrain: h.jsonl: engine queues does not apply to key "x": ')
+def test_an_engine_that_does_not_apply(cli: Command) -> None:
+    result = cli("check", write("h.jsonl", OURS), "--engine", "queues")
+    assert result.exit_code == BAD_INPUT
+    assert result.stderr.startswith('splitbrain: h.jsonl: engine queues does not apply to key "x": ')
 
 
-def test_a_format_by_name(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_format_by_name(cli: Command) -> None:
     path = write("h", ZERO)
-    assert check(path, "--format", "jepsen", "--model", "register:0") == 0
-    assert check(path, "--format", "elle") == BAD_INPUT
-    assert capsys.readouterr().err.startswith("splitbrain: h:1: ")
+    assert cli("check", path, "--format", "jepsen", "--model", "register:0", expect=0).stderr == ""
+    result = cli("check", path, "--format", "elle")
+    assert result.exit_code == BAD_INPUT
+    assert result.stderr.startswith("splitbrain: h:1: ")
 
 
-def test_json_tells_the_engine_of_each_key(capsys: pytest.CaptureFixture[str]) -> None:
-    assert check(write("h.jsonl", OURS), "--json") == 0
-    found = json.loads(capsys.readouterr().out)
+def test_json_tells_the_engine_of_each_key(cli: Command) -> None:
+    result = cli("check", write("h.jsonl", OURS), "--json")
+    assert result.exit_code == 0
+    found = json.loads(result.stdout)
     assert (found["grade"], found["model"], found["operations"]) == ("valid", "register", 2)
     assert found["engines"] == {"zones": {"keys": 1, "native": kernel.NATIVE}}
     assert [(each["key"], each["engine"], each["native"]) for each in found["details"]["by_key"]] == [
@@ -207,14 +218,15 @@ def test_json_tells_the_engine_of_each_key(capsys: pytest.CaptureFixture[str]) -
     ]
 
 
-def test_the_report_names_the_engine() -> None:
-    assert check(write("h.jsonl", OURS), "--report", "page.html") == 0
+def test_the_report_names_the_engine(cli: Command) -> None:
+    assert cli("check", write("h.jsonl", OURS), "--report", "page.html").exit_code == 0
     assert f"engine zones, {NATIVE}" in Path("page.html").read_text()
 
 
-def test_help_states_the_default_budgets(capsys: pytest.CaptureFixture[str]) -> None:
-    assert check("--help") == 0
-    out = " ".join(capsys.readouterr().out.split())
+def test_help_states_the_default_budgets(cli: Command) -> None:
+    result = cli("check", "--help")
+    assert result.exit_code == 0
+    out = " ".join(result.stdout.split())
     assert "[default: 60s]" in out
     assert "[default: 2G]" in out
     assert "[default: 20000000]" in out
@@ -223,15 +235,17 @@ def test_help_states_the_default_budgets(capsys: pytest.CaptureFixture[str]) -> 
 @pytest.mark.parametrize(
     ("given", "fine"), [("1.5G", True), ("500MiB", True), ("1024", True), ("0", False), ("x", False)]
 )
-def test_amounts_of_memory(given: str, fine: bool, capsys: pytest.CaptureFixture[str]) -> None:
-    assert check(write("h.jsonl", OURS), "--memory", given) == (0 if fine else BAD_INPUT)
-    assert ("is not a memory size" in capsys.readouterr().err) is not fine
+def test_amounts_of_memory(given: str, fine: bool, cli: Command) -> None:
+    result = cli("check", write("h.jsonl", OURS), "--memory", given)
+    assert result.exit_code == (0 if fine else BAD_INPUT)
+    assert ("is not a memory size" in result.stderr) is not fine
 
 
-def test_a_malformed_line_gives_file_line_and_reason_in_one_line(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_malformed_line_gives_file_line_and_reason_in_one_line(cli: Command) -> None:
     path = write("h.jsonl", OURS.replace('"process":1,"f"', '"process":"one","f"'))
-    assert check(path) == BAD_INPUT
-    (line,) = capsys.readouterr().err.splitlines()
+    result = cli("check", path)
+    assert result.exit_code == BAD_INPUT
+    (line,) = result.stderr.splitlines()
     assert line.startswith("splitbrain: h.jsonl:4: field `process`: ")
 
 
@@ -271,14 +285,15 @@ def test_a_valid_file_of_pairs_loads_no_other_notation() -> None:
     assert not kernel.NATIVE or "parsers.edn" not in loaded
 
 
-def test_answers_of_our_own_runs_are_values_whatever_they_say() -> None:
+def test_answers_of_our_own_runs_are_values_whatever_they_say(cli: Command) -> None:
     """Other recorders write `timeout` where there was no answer; ours would have said so."""
-    assert check(write("h.jsonl", OURS.replace('"output":1', '"output":"timeout"'))) == 1
+    assert cli("check", write("h.jsonl", OURS.replace('"output":1', '"output":"timeout"'))).exit_code == 1
 
 
-def test_devices_are_refused(capsys: pytest.CaptureFixture[str]) -> None:
-    assert check("/dev/zero") == BAD_INPUT
-    assert capsys.readouterr().err == "splitbrain: /dev/zero: a device, not a file\n"
+def test_devices_are_refused(cli: Command) -> None:
+    result = cli("check", "/dev/zero")
+    assert result.exit_code == BAD_INPUT
+    assert result.stderr == "splitbrain: /dev/zero: a device, not a file\n"
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="rich chooses the colours there")

@@ -13,11 +13,11 @@ from typing import Any
 
 import msgspec
 import pytest
+from cli_runner import Command
 from little_room import little_room
 
 from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.campaign.execution.row import ResultRow
-from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import system
 from splitbrain.bench.exit_codes import BAD_INPUT, OWN_ERROR
 from splitbrain.bench.storage.run_directory import read_recorded, read_results
@@ -40,12 +40,10 @@ def command_environment(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> N
     monkeypatch.setenv("COLUMNS", "100")
 
 
-def splitbrain(*arguments: object) -> int:
-    return main.run([str(argument) for argument in arguments])
-
-
-def ping(system: str, *arguments: object) -> int:
-    return splitbrain("run", f"faulty_systems:{system}", "--faults", "none", "--operations", 10, *arguments)
+@pytest.fixture
+def ping(cli: Command) -> Command:
+    """A function that runs one of the systems in `faulty_systems` briefly."""
+    return lambda system, *options: cli(f"run faulty_systems:{system} --faults none --operations 10", *options)
 
 
 def latest_record() -> RunRecord:
@@ -62,80 +60,91 @@ NATIVE = "native" if kernel.NATIVE else "not native"
 VALID, INVALID = STALE_READ, STALE_READ.replace('"output":1', '"output":null')
 
 
-def test_0_for_a_valid_run(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("run", "ping-pong", "--seed", 1) == 0
-    out = capsys.readouterr().out
+def test_0_for_a_valid_run(cli: Command) -> None:
+    result = cli("run", "ping-pong", "--seed", 1)
+    assert result.exit_code == 0
+    out = result.stdout
     assert out.startswith("VALID  ")
     assert "splitbrain run ping_pong --seed 1\n" in out
 
 
-def test_0_for_a_valid_history(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("check", history("h.jsonl", VALID)) == 0
-    assert capsys.readouterr().out.splitlines() == [
+def test_0_for_a_valid_history(cli: Command) -> None:
+    result = cli("check", history("h.jsonl", VALID))
+    assert result.exit_code == 0
+    assert result.stdout.splitlines() == [
         f"VALID    h.jsonl  2 operations on 1 key linearizable (model register; engine zones, {NATIVE})"
     ]
 
 
-def test_check_writes_a_page_on_one_history(capsys: pytest.CaptureFixture[str]) -> None:
+def test_check_writes_a_page_on_one_history(cli: Command) -> None:
     path = history("h.jsonl", INVALID)
-    assert splitbrain("check", path, "--report", "page.html") == 1
+    assert cli("check", path, "--report", "page.html").exit_code == 1
     page = Path("page.html").read_text()
     assert "h.jsonl" in page
     assert "not linearizable" in page
-    assert splitbrain("check", path, path, "--report", "page.html") == BAD_INPUT
-    assert splitbrain("check", path, "--report", path) == BAD_INPUT
+    assert cli("check", path, path, "--report", "page.html").exit_code == BAD_INPUT
+    assert cli("check", path, "--report", path).exit_code == BAD_INPUT
     assert path.read_text() == INVALID
-    assert splitbrain("check", path, "--report", "nowhere/page.html") == BAD_INPUT
-    assert "--report nowhere/page.html: directory nowhere does not exist" in capsys.readouterr().err
+    result = cli("check", path, "--report", "nowhere/page.html")
+    assert result.exit_code == BAD_INPUT
+    assert "--report nowhere/page.html: directory nowhere does not exist" in result.stderr
 
 
-def test_1_for_a_history_that_is_not_linearizable(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("check", history("h.jsonl", INVALID)) == 1
-    out = capsys.readouterr().out
+def test_1_for_a_history_that_is_not_linearizable(cli: Command) -> None:
+    result = cli("check", history("h.jsonl", INVALID))
+    assert result.exit_code == 1
+    out = result.stdout
     assert out.startswith("INVALID  h.jsonl  ")
     assert "already acknowledged: write of 1 by process 0" in out
 
 
-def test_1_for_a_planted_bug_and_the_command_shows_it_again(capsys: pytest.CaptureFixture[str]) -> None:
+def test_1_for_a_planted_bug_and_the_command_shows_it_again(cli: Command) -> None:
     options = ("--bug", "previous-ping", "--faults", "none")
-    assert splitbrain("run", "ping_pong", "--seed", 1, *options) == 1
-    out = capsys.readouterr().out
+    result = cli("run", "ping_pong", "--seed", 1, *options)
+    assert result.exit_code == 1
+    out = result.stdout
     command = next(line.strip() for line in out.splitlines() if line.startswith("  splitbrain run"))
-    assert splitbrain(*command.split()[1:]) == 1
-    assert capsys.readouterr().out == out
+    result = cli(*command.split()[1:])
+    assert result.exit_code == 1
+    assert result.stdout == out
 
 
-def test_1_for_an_answer_that_is_none(capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping("parrot") == 1
-    assert "the output of a cas must be true or false, not (" in capsys.readouterr().out
+def test_1_for_an_answer_that_is_none(ping: Command) -> None:
+    result = ping("parrot")
+    assert result.exit_code == 1
+    assert "the output of a cas must be true or false, not (" in result.stdout
 
 
-def test_1_for_a_broken_invariant(capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping("broken") == 1
-    assert "invariant never broken at s1: it does not hold" in capsys.readouterr().out
+def test_1_for_a_broken_invariant(ping: Command) -> None:
+    result = ping("broken")
+    assert result.exit_code == 1
+    assert "invariant never broken at s1: it does not hold" in result.stdout
 
 
-def test_1_for_a_system_that_is_not_live_after_heal(capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping("tired") == 1
+def test_1_for_a_system_that_is_not_live_after_heal(ping: Command) -> None:
+    result = ping("tired")
+    assert result.exit_code == 1
     liveness = latest_record().liveness
     assert (liveness.promised, liveness.met, liveness.reason) == (True, False, "ping")
-    assert liveness.sentence in capsys.readouterr().out
+    assert liveness.sentence in result.stdout
 
 
-def test_2_for_a_vacuous_run(capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping("silent", "--beyond-tolerance") == 2
+def test_2_for_a_vacuous_run(ping: Command) -> None:
+    result = ping("silent", "--beyond-tolerance")
+    assert result.exit_code == 2
     record = latest_record()
     assert (record.grade, record.tested.succeeded) == ("vacuous", 0)
-    assert capsys.readouterr().out.startswith(f"INCONCLUSIVE  {record.sentence}")
+    assert result.stdout.startswith(f"INCONCLUSIVE  {record.sentence}")
 
 
-def test_2_for_an_inert_run(capsys: pytest.CaptureFixture[str]) -> None:
+def test_2_for_an_inert_run(cli: Command) -> None:
     late = [{"family": "kill", "on": "s1", "at": 10**15, "lasts": "1s"}]
     Path("late.json").write_text(json.dumps(late))
-    assert splitbrain("run", "faulty_systems:echo", "--faults", "late.json") == 2
+    result = cli("run", "faulty_systems:echo", "--faults", "late.json")
+    assert result.exit_code == 2
     record = latest_record()
     assert (record.grade, record.faults_begun) == ("inert", 0)
-    assert capsys.readouterr().out.startswith(f"INCONCLUSIVE  {record.sentence}")
+    assert result.stdout.startswith(f"INCONCLUSIVE  {record.sentence}")
 
 
 def hard(values: int) -> str:
@@ -156,15 +165,17 @@ def hard(values: int) -> str:
     return "".join(['{"format":"splitbrain","version":1}\n', *calls, *returns]).replace("None", "null")
 
 
-def test_2_for_unknown(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("check", history("h.jsonl", hard(9)), "--time", "1ns") == 2
-    assert capsys.readouterr().out.startswith("INCONCLUSIVE")
-    assert splitbrain("check", "h.jsonl", "--time", "1ns", "--json") == 2
-    assert json.loads(capsys.readouterr().out)["grade"] == "unknown"
+def test_2_for_unknown(cli: Command) -> None:
+    result = cli("check", history("h.jsonl", hard(9)), "--time", "1ns")
+    assert result.exit_code == 2
+    assert result.stdout.startswith("INCONCLUSIVE")
+    result = cli("check", "h.jsonl", "--time", "1ns", "--json")
+    assert result.exit_code == 2
+    assert json.loads(result.stdout)["grade"] == "unknown"
 
 
 @pytest.mark.slow
-def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.CaptureFixture[str]) -> None:
+def test_2_for_an_interrupted_run_whose_history_can_be_checked(cli: Command) -> None:
     arguments = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "2h", "--keys", "1000"]
     with start(arguments) as process:
         assert process.stderr is not None
@@ -178,8 +189,9 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.Ca
     assert out.startswith("INTERRUPTED  ")
     assert "Traceback" not in err
     command = out.splitlines()[-1].partition("check it with: splitbrain ")[2]
-    assert splitbrain(*command.split()) == 2
-    assert "no violation before the run was cut short" in capsys.readouterr().out
+    result = cli(*command.split())
+    assert result.exit_code == 2
+    assert "no violation before the run was cut short" in result.stdout
 
 
 @pytest.mark.parametrize(
@@ -213,13 +225,11 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.Ca
         (["list", "planets"], "'planets' is not one of"),
     ],
 )
-def test_254_for_bad_arguments_in_one_line(
-    arguments: Sequence[str], message: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert splitbrain(*arguments) == BAD_INPUT
-    out, err = capsys.readouterr()
-    assert out == ""
-    assert message in err.splitlines()[-1]
+def test_254_for_bad_arguments_in_one_line(arguments: Sequence[str], message: str, cli: Command) -> None:
+    result = cli(*arguments)
+    assert result.exit_code == BAD_INPUT
+    assert result.stdout == ""
+    assert message in result.stderr.splitlines()[-1]
     assert not Path("runs").exists()
 
 
@@ -232,37 +242,39 @@ def test_254_for_bad_arguments_in_one_line(
         (VALID.replace('"operation":1,"process":1,"output"', '"operation":7,"process":1,"output"'), "h.jsonl:5: "),
     ],
 )
-def test_254_for_a_malformed_history(text: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("check", history("h.jsonl", text)) == BAD_INPUT
-    out, err = capsys.readouterr()
-    assert (out, err.count("\n")) == ("", 1)
-    assert message in err
+def test_254_for_a_malformed_history(text: str, message: str, cli: Command) -> None:
+    result = cli("check", history("h.jsonl", text))
+    assert result.exit_code == BAD_INPUT
+    assert (result.stdout, result.stderr.count("\n")) == ("", 1)
+    assert message in result.stderr
 
 
-def test_a_torn_last_line_is_noted(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("check", history("h.jsonl", VALID + '{"type":"inv')) == 0
-    assert "note: " in capsys.readouterr().out
+def test_a_torn_last_line_is_noted(cli: Command) -> None:
+    result = cli("check", history("h.jsonl", VALID + '{"type":"inv'))
+    assert result.exit_code == 0
+    assert "note: " in result.stdout
 
 
-def test_254_for_a_place_that_cannot_be_written(capsys: pytest.CaptureFixture[str]) -> None:
+def test_254_for_a_place_that_cannot_be_written(cli: Command) -> None:
     Path("runs").mkdir()
     Path("runs/default").write_text("in the way")
-    assert splitbrain("run", "ping_pong", "--seed", 1) == BAD_INPUT
-    err = capsys.readouterr().err.splitlines()
+    result = cli("run", "ping_pong", "--seed", 1)
+    assert result.exit_code == BAD_INPUT
+    err = result.stderr.splitlines()
     assert err[-1].startswith("splitbrain: runs/default/")
     assert err[-1].endswith("cannot be written: Not a directory")
 
 
 @pytest.mark.slow
-def test_0_for_a_valid_run_that_a_full_disk_kept_a_part_of() -> None:
+def test_0_for_a_valid_run_that_a_full_disk_kept_a_part_of(cli: Command) -> None:
     with start(["run", "primary_backup", "--seed", "1"], before=little_room(5000)) as process:
         out, err = process.communicate()
     assert process.returncode == 0, err
     assert out.startswith("VALID  ")
     assert "history.jsonl: cannot write the journal: File too large; what was recorded so far is kept" in out
     (run,) = Path("runs/default").iterdir()
-    assert splitbrain("check", run) == 2  # It has only a part of its history, and no results.
-    assert splitbrain("check", run, "--model", "cas-register") == 0
+    assert cli("check", run).exit_code == 2  # It has only a part of its history, and no results.
+    assert cli("check", run, "--model", "cas-register").exit_code == 0
 
 
 @pytest.mark.slow
@@ -295,81 +307,88 @@ def test_a_report_that_finds_no_room_costs_no_verdict(text: str, code: int) -> N
     assert sorted(os.listdir()) == ["h.jsonl", "page.html"]
 
 
-def test_an_error_of_our_own_costs_its_seed_only(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_an_error_of_our_own_costs_its_seed_only(monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
     def wrong(job: Job, *more: Any) -> ResultRow:
         if job.test.seed == 2:
             raise KeyError("never")
         return run_job(job, *more)
 
     monkeypatch.setattr("splitbrain.bench.campaign.execution.in_process.run_job", wrong)
-    assert splitbrain("run", "ping_pong", "--seed", 1, "--seeds", 3) == OWN_ERROR
-    out = capsys.readouterr().out
+    result = cli("run", "ping_pong", "--seed", 1, "--seeds", 3)
+    assert result.exit_code == OWN_ERROR
+    out = result.stdout
     assert "KeyError: 'never' (test_command_line.py:" in out
     assert out.splitlines()[-1].startswith("2 passed, 1 error in ")
 
 
-def test_a_project_is_written_whole_or_not_at_all() -> None:
+def test_a_project_is_written_whole_or_not_at_all(cli: Command) -> None:
     with start(["new", "mine"], before=little_room(1000)) as process:
         _, err = process.communicate()
     assert (process.returncode, err) == (BAD_INPUT, "splitbrain: mine: cannot be written: File too large\n")
     assert not any(Path("mine").iterdir())
-    assert splitbrain("new", "mine") == 0
+    assert cli("new", "mine").exit_code == 0
 
 
-def test_another_folder_is_never_overwritten(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("run", "ping_pong", "--seed", 1) == 0
+def test_another_folder_is_never_overwritten(cli: Command) -> None:
+    assert cli("run", "ping_pong", "--seed", 1).exit_code == 0
     (place,) = Path("runs/default").iterdir()
     (place / "test.json").rename(place / "mine.json")
-    assert splitbrain("run", "ping_pong", "--seed", 1) == BAD_INPUT
-    assert "exists and is not a run directory" in capsys.readouterr().err
+    result = cli("run", "ping_pong", "--seed", 1)
+    assert result.exit_code == BAD_INPUT
+    assert "exists and is not a run directory" in result.stderr
     assert (place / "mine.json").exists()
 
 
-def test_1_for_a_crash_of_the_system_and_its_line_comes_first(capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping("faulty") == 1
-    out, err = capsys.readouterr()
-    assert re.match(r"CRASHED  c0: Faulty.on_invoke at [\d.]+ s: ZeroDivisionError: .*\(faulty_systems.py:\d+\)\n", out)
-    assert "Traceback" not in out + err
+def test_1_for_a_crash_of_the_system_and_its_line_comes_first(ping: Command) -> None:
+    result = ping("faulty")
+    assert result.exit_code == 1
+    assert re.match(
+        r"CRASHED  c0: Faulty.on_invoke at [\d.]+ s: ZeroDivisionError: .*\(faulty_systems.py:\d+\)\n", result.stdout
+    )
+    assert "Traceback" not in result.stdout + result.stderr
     assert "raise ZeroDivisionError" in Path("runs/latest/nodes/c0.log").read_text()
     assert "ZeroDivisionError" in Path("runs/latest/report.html").read_text()
 
 
 @pytest.mark.slow
-def test_what_cannot_be_written_as_it_was_said_is_escaped(capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping("unwritable", "--clients", 1) == 1
-    assert re.match(r"CRASHED  c0: .*: no file caf\\udce9 \(faulty_systems.py:", capsys.readouterr().out)
+def test_what_cannot_be_written_as_it_was_said_is_escaped(cli: Command, ping: Command) -> None:
+    result = ping("unwritable", "--clients", 1)
+    assert result.exit_code == 1
+    assert re.match(r"CRASHED  c0: .*: no file caf\\udce9 \(faulty_systems.py:", result.stdout)
     assert '"error":"caf\\\\udce9"' in Path("runs/latest/history.jsonl").read_text()
-    assert splitbrain("campaign", "faulty_systems:unwritable", "--faults", "none", "--seeds", 2) == 1
+    assert cli("campaign", "faulty_systems:unwritable", "--faults", "none", "--seeds", 2).exit_code == 1
     (row, _) = Path("runs/faulty_systems_unwritable/results.jsonl").read_text().splitlines()
     assert json.loads(row)["grade"] == "crashed"
 
 
-def test_an_invariant_that_raises_is_a_crash(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("run", "faulty_systems:confused", "--faults", "kill", "--seed", 1) == 1
-    line = capsys.readouterr().out.splitlines()[0]
+def test_an_invariant_that_raises_is_a_crash(cli: Command) -> None:
+    result = cli("run", "faulty_systems:confused", "--faults", "kill", "--seed", 1)
+    assert result.exit_code == 1
+    line = result.stdout.splitlines()[0]
     assert re.match(r"CRASHED  s1: Confused.observe at \S+ s: IndexError: never mind \(faulty_systems.py:\d+\)", line)
 
 
-def test_a_workload_that_raises_is_a_crash(capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping("erratic") == 1
-    line = capsys.readouterr().out.splitlines()[0]
+def test_a_workload_that_raises_is_a_crash(ping: Command) -> None:
+    result = ping("erratic")
+    assert result.exit_code == 1
+    line = result.stdout.splitlines()[0]
     assert line.startswith("CRASHED  workload faulty_systems:at_a_loss: KeyError: 4 (faulty_systems.py:")
 
 
 @pytest.mark.parametrize("options", [(), ("--stop-on-violation",)])
-def test_a_checker_that_raises_is_no_verdict(options: Sequence[str], capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping("misjudged", *options) == 2
+def test_a_checker_that_raises_is_no_verdict(options: Sequence[str], cli: Command, ping: Command) -> None:
+    result = ping("misjudged", *options)
+    assert result.exit_code == 2
     assert latest_record().grade == "unknown"
-    assert capsys.readouterr().out.startswith("INCONCLUSIVE  the checker linearizable raised ZeroDivisionError: ")
-    assert splitbrain("check", "runs/latest", "--model", "register") == BAD_INPUT
+    assert result.stdout.startswith("INCONCLUSIVE  the checker linearizable raised ZeroDivisionError: ")
+    assert cli("check", "runs/latest", "--model", "register").exit_code == BAD_INPUT
     assert Path("runs/latest/report.html").exists()
 
 
-def test_a_crash_ends_no_series_of_seeds(capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping("sometimes", "--seed", 1, "--seeds", 10) == 1
-    out = capsys.readouterr().out.splitlines()
+def test_a_crash_ends_no_series_of_seeds(ping: Command) -> None:
+    result = ping("sometimes", "--seed", 1, "--seeds", 10)
+    assert result.exit_code == 1
+    out = result.stdout.splitlines()
     told = [line.split() for line in out if " seed " in line and not line.startswith("  ")]
     assert [int(words[2]) for words in told] == [*range(1, 11)]
     crashed = [words[2] for words in told if words[0] == "CRASHED"]
@@ -378,9 +397,10 @@ def test_a_crash_ends_no_series_of_seeds(capsys: pytest.CaptureFixture[str]) -> 
     assert len(list(Path("runs/default").iterdir())) == len(crashed)
 
 
-def test_a_system_that_fails_to_start_now_and_then_ends_no_series(capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping("fails_to_start", "--seed", 2, "--seeds", 10) == BAD_INPUT
-    out = capsys.readouterr().out
+def test_a_system_that_fails_to_start_now_and_then_ends_no_series(ping: Command) -> None:
+    result = ping("fails_to_start", "--seed", 2, "--seeds", 10)
+    assert result.exit_code == BAD_INPUT
+    out = result.stdout
     assert "FAILED   seed " in out
     assert "KeyError: 'no luck'" in out
     assert " passed, " in out.splitlines()[-1]
@@ -394,17 +414,16 @@ def test_a_system_that_fails_to_start_now_and_then_ends_no_series(capsys: pytest
         ("numbers_errors", "the error is a int: pass a string"),
     ],
 )
-def test_1_for_a_system_that_breaks_the_contract(
-    attribute: str, message: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert ping(attribute) == 1
-    assert message in capsys.readouterr().out.splitlines()[0]
+def test_1_for_a_system_that_breaks_the_contract(attribute: str, message: str, ping: Command) -> None:
+    result = ping(attribute)
+    assert result.exit_code == 1
+    assert message in result.stdout.splitlines()[0]
 
 
 @pytest.mark.parametrize("attribute", [pytest.param("breathless", marks=pytest.mark.long), "dawdling"])
 @pytest.mark.slow
-def test_what_goes_wrong_after_the_start_is_a_crash_whenever_the_seed_asks_first(attribute: str) -> None:
-    assert {ping(attribute, "--seed", seed) for seed in range(10)} == {1}
+def test_what_goes_wrong_after_the_start_is_a_crash_whenever_the_seed_asks_first(attribute: str, ping: Command) -> None:
+    assert {ping(attribute, "--seed", seed).exit_code for seed in range(10)} == {1}
 
 
 @pytest.mark.parametrize(
@@ -416,77 +435,80 @@ def test_what_goes_wrong_after_the_start_is_a_crash_whenever_the_seed_asks_first
         ("faulty_server", "s1: FaultyServer.start at 0.000 s: ZeroDivisionError"),
     ],
 )
-def test_254_for_a_system_that_does_not_start(attribute: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping(attribute) == BAD_INPUT
-    out, err = capsys.readouterr()
-    assert out == ""
-    assert "the system under test does not start: " in err.splitlines()[-1]
+def test_254_for_a_system_that_does_not_start(attribute: str, message: str, ping: Command) -> None:
+    result = ping(attribute)
+    assert result.exit_code == BAD_INPUT
+    assert result.stdout == ""
+    assert "the system under test does not start: " in result.stderr.splitlines()[-1]
     assert list(Path("runs/default").iterdir() if Path("runs").exists() else ()) == []
-    assert message in err.splitlines()[-1]
+    assert message in result.stderr.splitlines()[-1]
 
 
-def test_nothing_that_a_system_says_can_steer_the_terminal(capsys: pytest.CaptureFixture[str]) -> None:
-    assert ping("hostile") == 1
-    out = capsys.readouterr().out
+def test_nothing_that_a_system_says_can_steer_the_terminal(ping: Command) -> None:
+    result = ping("hostile")
+    assert result.exit_code == 1
+    out = result.stdout
     assert "\\x1b[2J" in out
     assert all(line.isprintable() for line in out.splitlines())
 
 
-def test_a_node_may_have_any_name_and_log_any_text() -> None:
-    assert ping("hostile") == 1
+def test_a_node_may_have_any_name_and_log_any_text(ping: Command) -> None:
+    assert ping("hostile").exit_code == 1
     (log,) = Path("runs/latest/nodes").iterdir()
     assert log.name == "dc1%2Fs1.log"
     assert "\\ud800\\x1b[2J" in log.read_text()
 
 
-def test_a_history_cannot_steer_the_terminal_through_json(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_history_cannot_steer_the_terminal_through_json(cli: Command) -> None:
     path = history("h.jsonl", INVALID.replace('"x"', '"\x9b2J"'))
-    assert splitbrain("check", "--json", path) == 1
-    (line,) = capsys.readouterr().out.splitlines()
+    result = cli("check", "--json", path)
+    assert result.exit_code == 1
+    (line,) = result.stdout.splitlines()
     assert line.isprintable()
     assert json.loads(line)["evidence"][0]["key"] == "\x9b2J"
 
 
-def test_replay_warns_of_fields_that_it_does_not_know(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("run", "ping_pong", "--seed", 3) == 0
+def test_replay_warns_of_fields_that_it_does_not_know(cli: Command) -> None:
+    assert cli("run", "ping_pong", "--seed", 3).exit_code == 0
     recorded = Path("runs/latest/test.json")
     recorded.write_text(recorded.read_text().replace('"clients": 5', '"clients": 5, "sped\\u001b": 7'))
-    capsys.readouterr()
-    assert splitbrain("replay", "latest") == 0
-    assert "/test.json: this version does not support test.sped\\x1b" in capsys.readouterr().err
-    assert splitbrain("replay", "latest", "--exact") == BAD_INPUT
+    result = cli("replay", "latest")
+    assert result.exit_code == 0
+    assert "/test.json: this version does not support test.sped\\x1b" in result.stderr
+    assert cli("replay", "latest", "--exact").exit_code == BAD_INPUT
 
 
-def test_255_for_our_own_error_with_the_way_to_its_traceback(
-    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_255_for_our_own_error_with_the_way_to_its_traceback(monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
     def fail(*arguments: object) -> None:
         raise RuntimeError("two\nlines")
 
     monkeypatch.setattr("splitbrain.bench.definition.catalogue.system", fail)
-    assert splitbrain("run", "ping_pong") == OWN_ERROR
-    assert capsys.readouterr().err == (
+    result = cli("run", "ping_pong")
+    assert result.exit_code == OWN_ERROR
+    assert result.stderr == (
         "splitbrain: internal error: RuntimeError: two lines (set SPLITBRAIN_TRACEBACK=1 for the traceback)\n"
     )
     monkeypatch.setenv("SPLITBRAIN_TRACEBACK", "1")
-    assert splitbrain("run", "ping_pong") == OWN_ERROR
-    assert "Traceback" in capsys.readouterr().err
+    result = cli("run", "ping_pong")
+    assert result.exit_code == OWN_ERROR
+    assert "Traceback" in result.stderr
 
 
 def test_of_several_histories_every_line_is_printed_and_the_worst_code_counts(
-    capsys: pytest.CaptureFixture[str],
+    cli: Command,
 ) -> None:
     good, bad = history("good.jsonl", VALID), history("bad.jsonl", INVALID)
-    assert splitbrain("check", good, "missing.jsonl", bad, good) == 1
-    out, err = capsys.readouterr()
-    assert [line.split()[0] for line in out.splitlines() if ".jsonl" in line] == ["VALID", "INVALID", "VALID"]
-    assert "missing.jsonl: no such file" in err
-    assert splitbrain("check", good, "missing.jsonl") == BAD_INPUT
+    result = cli("check", good, "missing.jsonl", bad, good)
+    assert result.exit_code == 1
+    assert [line.split()[0] for line in result.stdout.splitlines() if ".jsonl" in line] == ["VALID", "INVALID", "VALID"]
+    assert "missing.jsonl: no such file" in result.stderr
+    assert cli("check", good, "missing.jsonl").exit_code == BAD_INPUT
 
 
-def test_check_answers_in_json(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("check", "--json", history("a.jsonl", VALID), history("b.jsonl", INVALID)) == 1
-    first, second = map(json.loads, capsys.readouterr().out.splitlines())
+def test_check_answers_in_json(cli: Command) -> None:
+    result = cli("check", "--json", history("a.jsonl", VALID), history("b.jsonl", INVALID))
+    assert result.exit_code == 1
+    first, second = map(json.loads, result.stdout.splitlines())
     assert (first["history"], first["grade"], first["evidence"]) == ("a.jsonl", "valid", [])
     assert (second["grade"], second["model"], len(second["evidence"])) == ("invalid", "register", 1)
 
@@ -537,27 +559,27 @@ def test_254_if_the_output_cannot_be_written() -> None:
         assert subprocess.run([*command[:-1], "planets"], stderr=full).returncode == BAD_INPUT
 
 
-def test_several_seeds_one_line_each(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("run", "ping_pong", "--seed", 5, "--seeds", 3, "--faults", "none") == 0
-    out = capsys.readouterr().out.splitlines()
+def test_several_seeds_one_line_each(cli: Command) -> None:
+    result = cli("run", "ping_pong", "--seed", 5, "--seeds", 3, "--faults", "none")
+    assert result.exit_code == 0
+    out = result.stdout.splitlines()
     assert [line.split()[:3] for line in out[:3]] == [["VALID", "seed", str(seed)] for seed in (5, 6, 7)]
     assert out[-2] == "3 valid"
     assert not Path("runs").exists()
     bug = ("--bug", "previous-ping", "--faults", "none")
-    assert splitbrain("run", "ping_pong", "--seed", 5, "--seeds", 2, *bug) == 1
+    assert cli("run", "ping_pong", "--seed", 5, "--seeds", 2, *bug).exit_code == 1
     assert len(list(Path("runs/default").iterdir())) == 2
 
 
-def test_a_seed_is_drawn_and_printed(capsys: pytest.CaptureFixture[str]) -> None:
-    splitbrain("run", "ping_pong")
-    out, err = capsys.readouterr()
-    seed = err.split("seed ")[1].split()[0]
-    assert "(chosen at random)" in err
-    assert f"--seed {seed}\n" in out
+def test_a_seed_is_drawn_and_printed(cli: Command) -> None:
+    result = cli("run", "ping_pong")
+    seed = result.stderr.split("seed ")[1].split()[0]
+    assert "(chosen at random)" in result.stderr
+    assert f"--seed {seed}\n" in result.stdout
 
 
-def test_the_run_directory_holds_everything() -> None:
-    assert splitbrain("run", "primary_backup", "--seed", 1) == 0
+def test_the_run_directory_holds_everything(cli: Command) -> None:
+    assert cli("run", "primary_backup", "--seed", 1).exit_code == 0
     place = Path("runs/latest")
     assert place.is_symlink()
     names = {path.name for path in place.iterdir()} - {"nodes"}
@@ -571,64 +593,69 @@ def test_the_run_directory_holds_everything() -> None:
 
 
 @pytest.mark.slow
-def test_replay_says_whether_the_same_happened(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("run", "primary_backup", "--seed", 3) == 0
+def test_replay_says_whether_the_same_happened(cli: Command) -> None:
+    assert cli("run", "primary_backup", "--seed", 3).exit_code == 0
     recorded = Path("runs/latest").resolve()
     before = {path.name: path.read_bytes() for path in recorded.iterdir() if path.is_file()}
     for name in ("latest", recorded.name, str(recorded)):
-        assert splitbrain("replay", name) == 0
-        assert "Same as recorded" in capsys.readouterr().out
+        result = cli("replay", name)
+        assert result.exit_code == 0
+        assert "Same as recorded" in result.stdout
     assert {path.name: path.read_bytes() for path in recorded.iterdir() if path.is_file()} == before
 
 
 @pytest.mark.slow
-def test_replay_takes_the_plan_that_was_recorded(capsys: pytest.CaptureFixture[str]) -> None:
+def test_replay_takes_the_plan_that_was_recorded(cli: Command) -> None:
     """Whatever the seed draws today: a run whose plan is another one is replayed with that."""
     Path("plan.json").write_text('[{"family": "kill", "on": "s2", "at": 300000000, "lasts": 200000000}]')
-    assert splitbrain("run", "raft", "--faults", "plan.json", "--seed", 3) == 0
+    assert cli("run", "raft", "--faults", "plan.json", "--seed", 3).exit_code == 0
     recorded = Path("runs/latest")
     test = json.loads((recorded / "test.json").read_text())
     test["test"] |= {"faults": "swarm", "schedule": []}  # as if this had been drawn
     (recorded / "test.json").write_text(json.dumps(test))
-    capsys.readouterr()
     for name in (recorded, next(Path("runs/default").iterdir())):
-        assert splitbrain("replay", name) == 0
-        out = capsys.readouterr().out
+        result = cli("replay", name)
+        assert result.exit_code == 0
+        out = result.stdout
         assert "Same as recorded" in out
         assert "splitbrain replay runs/default/" in out
     (recorded / "plan.json").write_text('{"format": 1, "faults": [{"family": "typhoon"}]}')
-    assert splitbrain("replay", recorded) == BAD_INPUT
-    assert "plan.json: invalid fault schedule" in capsys.readouterr().err
+    result = cli("replay", recorded)
+    assert result.exit_code == BAD_INPUT
+    assert "plan.json: invalid fault schedule" in result.stderr
     (recorded / "plan.json").unlink()
     (recorded / "faults.jsonl").write_text('{"fault": {"family": "typhoon"}}\n')
-    assert splitbrain("replay", recorded) == BAD_INPUT
-    assert "faults.jsonl: line 1 is not a valid fault" in capsys.readouterr().err
+    result = cli("replay", recorded)
+    assert result.exit_code == BAD_INPUT
+    assert "faults.jsonl: line 1 is not a valid fault" in result.stderr
     (recorded / "faults.jsonl").unlink()
-    assert splitbrain("replay", recorded) == 0
-    assert "NOT the same as recorded" in capsys.readouterr().out
+    result = cli("replay", recorded)
+    assert result.exit_code == 0
+    assert "NOT the same as recorded" in result.stdout
 
 
-def test_an_interrupted_run_is_nothing_to_compare_with(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("run", "faulty_systems:interrupted", "--faults", "none", "--seed", 3) == 2
+def test_an_interrupted_run_is_nothing_to_compare_with(cli: Command) -> None:
+    assert cli("run", "faulty_systems:interrupted", "--faults", "none", "--seed", 3).exit_code == 2
     recorded = Path("runs/latest").resolve()
     test = (recorded / "test.json").read_text()
     (recorded / "test.json").write_text(test.replace("faulty_systems:interrupted", "faulty_systems:echo"))
-    capsys.readouterr()
-    assert splitbrain("replay", "latest") == 0
-    assert "one of the two runs was interrupted" in capsys.readouterr().out
+    result = cli("replay", "latest")
+    assert result.exit_code == 0
+    assert "one of the two runs was interrupted" in result.stdout
 
 
-def test_254_for_a_recorded_test_without_clients(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("run", "ping_pong", "--seed", 3) == 0
+def test_254_for_a_recorded_test_without_clients(cli: Command) -> None:
+    assert cli("run", "ping_pong", "--seed", 3).exit_code == 0
     recorded = Path("runs/latest/test.json")
     recorded.write_text(recorded.read_text().replace('"clients": 5', '"clients": 0'))
-    assert splitbrain("replay", "latest") == BAD_INPUT
-    assert "clients is 0" in capsys.readouterr().err
+    result = cli("replay", "latest")
+    assert result.exit_code == BAD_INPUT
+    assert "clients is 0" in result.stderr
 
 
 @pytest.mark.slow
-def test_replay_by_other_code_warns_and_exact_refuses(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("run", "primary_backup", "--seed", 3) == 0
+def test_replay_by_other_code_warns_and_exact_refuses(cli: Command) -> None:
+    assert cli("run", "primary_backup", "--seed", 3).exit_code == 0
     place = Path("runs/latest").resolve()
     recorded = read_recorded(place)
     commits = {**recorded.provenance.commits, "splitbrain": "0" * 40}
@@ -639,40 +666,39 @@ def test_replay_by_other_code_warns_and_exact_refuses(capsys: pytest.CaptureFixt
     results = json.loads((place / "results.json").read_text())
     results["record"]["event_log"] = "f" * 32
     (place / "results.json").write_text(json.dumps(results))
-    capsys.readouterr()
 
-    assert splitbrain("replay", place) == 0
-    out, err = capsys.readouterr()
-    assert "splitbrain at commit 0000000000, now " in err
-    assert "Python 3.5, now 3." in err
-    assert "NOT the same as recorded" in out
+    result = cli("replay", place)
+    assert result.exit_code == 0
+    assert "splitbrain at commit 0000000000, now " in result.stderr
+    assert "Python 3.5, now 3." in result.stderr
+    assert "NOT the same as recorded" in result.stdout
 
-    assert splitbrain("replay", place, "--exact") == BAD_INPUT
-    out, err = capsys.readouterr()
-    assert out == ""
-    assert "replay without --exact" in err
+    result = cli("replay", place, "--exact")
+    assert result.exit_code == BAD_INPUT
+    assert result.stdout == ""
+    assert "replay without --exact" in result.stderr
 
 
-def test_exact_replays_where_the_code_is_the_same(
-    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    assert splitbrain("run", "ping_pong", "--seed", 3) == 0
+def test_exact_replays_where_the_code_is_the_same(monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
+    assert cli("run", "ping_pong", "--seed", 3).exit_code == 0
     monkeypatch.setattr("splitbrain.bench.cli.replay.differences", lambda before, now: ())
-    assert splitbrain("replay", "latest", "--exact") == 0
-    assert "Same as recorded" in capsys.readouterr().out
+    result = cli("replay", "latest", "--exact")
+    assert result.exit_code == 0
+    assert "Same as recorded" in result.stdout
 
 
-def test_a_run_directory_can_be_checked(capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("run", "primary_backup", "--seed", 3) == 0
-    capsys.readouterr()
-    assert splitbrain("check", "runs/latest") == 0
-    assert capsys.readouterr().out.startswith("VALID    runs/latest  ")
+def test_a_run_directory_can_be_checked(cli: Command) -> None:
+    assert cli("run", "primary_backup", "--seed", 3).exit_code == 0
+    result = cli("check", "runs/latest")
+    assert result.exit_code == 0
+    assert result.stdout.startswith("VALID    runs/latest  ")
 
 
 @pytest.mark.parametrize("kind", ["systems", "workloads", "faults", "checkers", "bugs"])
-def test_lists(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert splitbrain("list", kind) == 0
-    out = capsys.readouterr().out
+def test_lists(kind: str, cli: Command) -> None:
+    result = cli("list", kind)
+    assert result.exit_code == 0
+    out = result.stdout
     expected = {
         "systems": ("ping_pong", "primary_backup"),
         "workloads": ("register", "kv", "ping"),
@@ -685,40 +711,40 @@ def test_lists(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert max(map(len, out.splitlines())) <= 100
 
 
-def test_one_broken_plug_in_hides_no_other(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_one_broken_plug_in_hides_no_other(monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
     known = {"gone": "nowhere:system", "echo": "faulty_systems:echo"}
     monkeypatch.setattr("splitbrain.bench.definition.catalogue.system_names", lambda: known)
-    assert splitbrain("list", "systems") == 0
-    out, err = capsys.readouterr()
-    assert out.startswith("Systems from installed packages\n  echo  ")
-    assert "there is no module nowhere" in err
+    result = cli("list", "systems")
+    assert result.exit_code == 0
+    assert result.stdout.startswith("Systems from installed packages\n  echo  ")
+    assert "there is no module nowhere" in result.stderr
 
 
 @pytest.mark.slow
-def test_the_demo_shows_two_leaders_and_passes_the_correct_twin(
-    brief: None, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert splitbrain("demo") == 0
-    out = capsys.readouterr().out
+def test_the_demo_shows_two_leaders_and_passes_the_correct_twin(brief: None, cli: Command) -> None:
+    result = cli("demo")
+    assert result.exit_code == 0
+    out = result.stdout
     assert out.index("candidate → leader") < out.index("Request read x")
     assert out.index("\nINVALID  ") < out.index("without the bug") < out.index("\nVALID  ")
     (directory,) = re.findall(r"Inspect: +splitbrain show (.*)", out)
     assert Path(directory, "report.html").is_file()
-    assert splitbrain("explain") == 1
-    assert "candidate → leader" in capsys.readouterr().out
+    result = cli("explain")
+    assert result.exit_code == 1
+    assert "candidate → leader" in result.stdout
     command = next(line.removeprefix("Reproduce: ") for line in out.splitlines() if line.startswith("Reproduce: "))
-    assert splitbrain(*command.split()[1:]) == 1
-    assert "Same as recorded" in capsys.readouterr().out
+    result = cli(*command.split()[1:])
+    assert result.exit_code == 1
+    assert "Same as recorded" in result.stdout
 
 
-def test_the_demo_fails_loudly_if_the_bug_is_not_found(
-    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_demo_fails_loudly_if_the_bug_is_not_found(monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
     from splitbrain.bench.cli import demo
 
     monkeypatch.setattr(demo, "DEMO", msgspec.structs.replace(demo.DEMO, operations=1))
-    assert splitbrain("demo") == OWN_ERROR
-    assert "the demo failed: " in capsys.readouterr().err
+    result = cli("demo")
+    assert result.exit_code == OWN_ERROR
+    assert "the demo failed: " in result.stderr
 
 
 @pytest.mark.slow

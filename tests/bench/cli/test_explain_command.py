@@ -2,13 +2,13 @@
 
 import json
 import re
-import shlex
 import signal
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+from cli_runner import Command
 from msgspec.structs import replace
 
 from splitbrain import run
@@ -39,15 +39,14 @@ def field_names(data: object) -> Iterator[str]:
 
 
 @pytest.fixture
-def ask(capsys: pytest.CaptureFixture[str], in_tmp_path: None) -> Ask:
+def ask(cli: Command, in_tmp_path: None) -> Ask:
     """Runs a command with --json in an empty folder. Every field of its output must be in the manual."""
     Path("copies.json").write_text(COPIES)
 
     def asked(command: str) -> Any:
-        capsys.readouterr()
-        code = main.run([*shlex.split(command.removeprefix("splitbrain ")), "--json"])
-        document = json.loads(capsys.readouterr().out)
-        assert (document["schema"], document["exit_code"]) == (1, code)
+        result = cli(command.removeprefix("splitbrain "), "--json")
+        document = json.loads(result.stdout)
+        assert (document["schema"], document["exit_code"]) == (1, result.exit_code)
         assert {name for name in field_names(document) if f"`{name}`" not in MANUAL} == set()
         return document
 

@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 from click.shell_completion import ShellComplete
 
-from splitbrain.bench.cli import main
 from splitbrain.bench.cli.commands import COMMANDS, EXAMPLES, cli
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.exit_codes import BAD_INPUT
@@ -27,51 +26,42 @@ def restore_sys_path(brief, monkeypatch, in_tmp_path):
     monkeypatch.setattr(sys, "path", [*sys.path])
 
 
-@pytest.fixture
-def printed(capsys):
-    def run(code, line):
-        assert main.run(shlex.split(line)) == code
-        return "".join(capsys.readouterr())
-
-    return run
-
-
 def latest(runs="runs"):
     return read_recorded(find_run("latest", Path(runs))).test
 
 
-def test_help_has_groups_and_examples(printed):
-    text = printed(0, "help run")
+def test_help_has_groups_and_examples(cli):
+    text = cli("help run", expect=0).output
     assert text.index("Examples:") < text.index("Faults:") < text.index("--faults NAMES") < text.index("Output:")
     assert "x>=" not in text
 
 
-def test_help_describes_eleven_commands_and_names_the_others(printed):
-    text = printed(0, "help")
+def test_help_describes_eleven_commands_and_names_the_others(cli):
+    text = cli("help", expect=0).output
     described = [name for name in COMMANDS if f"\n  {name} " in text]
     assert len(described) == 11
     assert set(COMMANDS) - set(described) <= set(re.findall(r"[\w-]+", text.partition("Other commands:")[2]))
 
 
 @pytest.mark.parametrize("command", ["run", "campaign"])
-def test_help_has_the_common_options_and_leads_to_all(printed, command):
+def test_help_has_the_common_options_and_leads_to_all(cli, command):
     def flags(text):
         return set(re.findall(r"^  (?:-\w, )?(--[\w-]+)", text, re.MULTILINE))
 
-    brief, whole = printed(0, f"{command} --help"), printed(0, f"{command} --help-all")
+    brief, whole = cli(f"{command} --help", expect=0).output, cli(f"{command} --help-all", expect=0).output
     assert 10 < len(flags(brief)) <= 16
     assert f"{command} --help-all" in brief
     assert flags(brief) | {"--rate", "--pcap"} <= flags(whole)
 
 
-def test_the_list_of_faults_begins_with_the_seven_kinds(printed):
-    names = [line.split()[0] for line in printed(0, "list faults").splitlines()[1:8]]
+def test_the_list_of_faults_begins_with_the_seven_kinds(cli):
+    names = [line.split()[0] for line in cli("list faults", expect=0).output.splitlines()[1:8]]
     assert names == ["partition", "kill", "power", "pause", "clock", "disk", "network"]
 
 
-def test_a_run_that_proves_nothing_says_what_to_do(printed):
+def test_a_run_that_proves_nothing_says_what_to_do(cli):
     Path("late.json").write_text('[{"family": "kill", "on": "s1", "at": "9s", "lasts": "1s"}]')
-    text = printed(2, "run raft --faults late.json --operations 5 --seed 1")
+    text = cli("run raft --faults late.json --operations 5 --seed 1", expect=2).output
     assert "INCONCLUSIVE" in text
     assert "No fault was tested. Try" in text
 
@@ -99,33 +89,35 @@ def test_names_are_completed(line, found):
     assert [each.value for each in ShellComplete(cli, {}, "splitbrain", "").get_completions(words, begun)] == found
 
 
-def test_lists_by_system(printed):
-    assert {each["system"] for each in json.loads(printed(0, "list bugs raft --json"))["items"]} == {"raft"}
-    assert [each["name"] for each in json.loads(printed(0, "list workloads ping-pong --json"))["items"]] == ["ping"]
-    assert "not listed by system" in printed(BAD_INPUT, "list models raft")
+def test_lists_by_system(cli):
+    assert {each["system"] for each in json.loads(cli("list bugs raft --json", expect=0).output)["items"]} == {"raft"}
+    assert [each["name"] for each in json.loads(cli("list workloads ping-pong --json", expect=0).output)["items"]] == [
+        "ping"
+    ]
+    assert "not listed by system" in cli("list models raft", expect=BAD_INPUT).output
 
 
-def test_bundled_systems_and_databases_are_apart(printed):
-    text = printed(0, "list systems")
+def test_bundled_systems_and_databases_are_apart(cli):
+    text = cli("list systems", expect=0).output
     assert (
         text.index("Bundled systems") < text.index("  kafka ") < text.index("Real databases") < text.index("  redis ")
     )
 
 
-def test_defaults_hold_in_subfolders_and_the_command_line_wins(printed, tmp_path, monkeypatch):
+def test_defaults_hold_in_subfolders_and_the_command_line_wins(cli, tmp_path, monkeypatch):
     Path("pyproject.toml").write_text(
         '[tool.splitbrain]\nruns-dir = "kept"\nclients = 2\nkeys = 1\ntime = "3s"\nfor = "1h"\n'
         '[tool.splitbrain.run]\nkeys = 2\nfaults = ["kill", "pause"]\n'
     )
     Path("below").mkdir()
     monkeypatch.chdir("below")
-    printed(0, "run exactly_once --seed 1 --time 4s")
+    cli("run exactly_once --seed 1 --time 4s", expect=0)
     test = latest(tmp_path / "kept")
     assert (test.clients, test.keys, test.time, set(test.faults.split(","))) == (2, 2, 4 * 10**9, {"kill", "pause"})
-    assert "VALID" in printed(0, "check latest").split()
+    assert "VALID" in cli("check latest", expect=0).output.split()
 
 
-def test_the_defaults_that_are_taken_are_named(printed, monkeypatch):
+def test_the_defaults_that_are_taken_are_named(cli, monkeypatch):
     Path("pyproject.toml").write_text('[tool.splitbrain.check]\nlevel = "sequential"\ntime = "9s"\n')
     Path("below").mkdir()
     monkeypatch.chdir("below")
@@ -133,18 +125,18 @@ def test_the_defaults_that_are_taken_are_named(printed, monkeypatch):
     rows = [{"client": c, "op": f, "value": v, "start": 2 * n, "end": 2 * n + 1} for n, (c, f, v) in enumerate(stale)]
     Path("stale.json").write_text(json.dumps(rows))
     note = 'note: defaults from ../pyproject.toml: level = "sequential"'
-    assert note in printed(0, "check stale.json --time 5s -q").splitlines()
-    assert "pyproject" not in printed(1, "check stale.json --isolated")
+    assert note in cli("check stale.json --time 5s -q", expect=0).output.splitlines()
+    assert "pyproject" not in cli("check stale.json --isolated", expect=1).output
 
 
-def test_paths_in_defaults_start_at_the_folder_of_the_file(printed, monkeypatch):
+def test_paths_in_defaults_start_at_the_folder_of_the_file(cli, monkeypatch):
     Path("pyproject.toml").write_text('[tool.splitbrain]\nfaults = "plan.json"\nruns-dir = "build/runs"\n')
     Path("plan.json").write_text('[{"family": "pause", "at": "1s", "lasts": "500ms"}]')
     Path("below").mkdir()
     monkeypatch.chdir("below")
-    assert "--faults ../plan.json" in printed(0, "run exactly_once --seed 1")
+    assert "--faults ../plan.json" in cli("run exactly_once --seed 1", expect=0).output
     monkeypatch.setattr("splitbrain.bench.web.server.RunServer.serve_forever", lambda self: None)
-    assert "Serving ../build/runs at" in printed(0, "serve --port 0")
+    assert "Serving ../build/runs at" in cli("serve --port 0", expect=0).output
 
 
 @pytest.mark.parametrize(
@@ -155,16 +147,18 @@ def test_paths_in_defaults_start_at_the_folder_of_the_file(printed, monkeypatch)
         ("[tool.splitbrain]\nruns_dir = 'x'", "did you mean runs-dir?"),
     ],
 )
-def test_a_wrong_default_stops_a_check_too(printed, text, problem):
+def test_a_wrong_default_stops_a_check_too(cli, text, problem):
     Path("pyproject.toml").write_text(text)
-    assert problem in printed(BAD_INPUT, "check latest")
+    assert problem in cli("check latest", expect=BAD_INPUT).output
 
 
-def test_a_printed_command_repeats_the_test_whatever_the_defaults_are(printed):
+def test_a_printed_command_repeats_the_test_whatever_the_defaults_are(cli):
     Path("pyproject.toml").write_text("[tool.splitbrain]\nclients = 2\nquiet = true\n")
-    command = json.JSONDecoder().raw_decode(printed(0, "run ping_pong --seed 1 --clients 5 --json"))[0]["replay"]
+    command = json.JSONDecoder().raw_decode(cli("run ping_pong --seed 1 --clients 5 --json", expect=0).output)[0][
+        "replay"
+    ]
     first = latest()
-    assert len(printed(0, command.removeprefix("splitbrain ")).splitlines()) == 1
+    assert len(cli(command.removeprefix("splitbrain "), expect=0).output.splitlines()) == 1
     assert latest() == first
     assert first.clients == 5
 
@@ -180,9 +174,9 @@ def test_a_printed_command_repeats_the_test_whatever_the_defaults_are(printed):
         ("[tool.splitbrain\n", "invalid TOML"),
     ],
 )
-def test_a_wrong_default_gets_one_line(printed, text, problem):
+def test_a_wrong_default_gets_one_line(cli, text, problem):
     Path("pyproject.toml").write_text(text)
-    (line,) = printed(BAD_INPUT, "run ping_pong").splitlines()
+    (line,) = cli("run ping_pong", expect=BAD_INPUT).output.splitlines()
     assert "pyproject.toml: " in line
     assert problem in line
 
@@ -192,13 +186,13 @@ def test_a_wrong_default_gets_one_line(printed, text, problem):
     ("file", "variable", "name"),
     [("here_a.py", "system", "here_a:system"), ("my folder/below_a.py", "mine", "my folder/below_a.py:mine")],
 )
-def test_a_file_stands_for_its_system(printed, file, variable, name):
+def test_a_file_stands_for_its_system(cli, file, variable, name):
     Path(file).parent.mkdir(exist_ok=True)
     Path(file).write_text(PING.format(variable))
-    printed(1, f"run '{file}' --seed 1 --bug previous-ping --faults none --operations 5")
+    cli(f"run '{file}' --seed 1 --bug previous-ping --faults none --operations 5", expect=1)
     assert latest().system == name
-    assert "Same as recorded" in printed(1, "replay")
-    printed(1, "shrink --emit-test test_it.py")
+    assert "Same as recorded" in cli("replay", expect=1).output
+    cli("shrink --emit-test test_it.py", expect=1)
     names = runpy.run_path("test_it.py")
     with pytest.raises(AssertionError):
         next(value for key, value in names.items() if key.startswith("test_"))()
@@ -224,6 +218,6 @@ def test_other_processes_import_the_given_file_and_not_one_of_its_name_in_the_wo
         ("other.py", "", "missing.py", "missing.py: no such file"),
     ],
 )
-def test_a_file_without_one_system_is_refused(printed, file, text, given, problem):
+def test_a_file_without_one_system_is_refused(cli, file, text, given, problem):
     Path(file).write_text(text)
-    assert problem in printed(BAD_INPUT, f"run {given}")
+    assert problem in cli(f"run {given}", expect=BAD_INPUT).output

@@ -1,7 +1,6 @@
 """Names from other tools get the right hint, and names from earlier releases keep working."""
 
 import json
-import shlex
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -9,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import splitbrain
-from splitbrain.bench.cli import hints, main
+from splitbrain.bench.cli import hints
 from splitbrain.bench.cli.campaign_file import read
 from splitbrain.bench.cli.commands import COMMANDS, _load
 from splitbrain.bench.cli.list import KINDS
@@ -19,18 +18,9 @@ from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runner.replay_command import command
 from splitbrain.errors import UsageError
 
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
+
 SHORT = "ping_pong --faults none --operations 5 --seed 1 -j 1"
-
-
-@pytest.fixture
-def cli(capsys, in_tmp_path):
-
-    def call(line, code=0):
-        assert main.run(shlex.split(line)) == code
-        out, err = capsys.readouterr()
-        return err.splitlines()[-1] if code == BAD_INPUT else out
-
-    return call
 
 
 @pytest.mark.parametrize(
@@ -75,12 +65,12 @@ def cli(capsys, in_tmp_path):
     ],
 )
 def test_hint(cli, line, hint):
-    assert hint in cli(line, BAD_INPUT)
+    assert hint in cli(line, expect=BAD_INPUT).error
 
 
 @pytest.mark.parametrize("line", ["dance", "run raft --color", "run raft --faults meteor", "run raft --workload wr"])
 def test_nothing_is_suggested_without_an_equivalent(cli, line):
-    assert "you mean" not in cli(line, BAD_INPUT)
+    assert "you mean" not in cli(line, expect=BAD_INPUT).error
 
 
 def test_hints_name_only_what_exists():
@@ -91,26 +81,26 @@ def test_hints_name_only_what_exists():
 
 def test_run_points_a_campaign_file_to_campaign(cli):
     Path("stores.toml").write_text('[[tests]]\nsystem = "raft"')
-    assert "`splitbrain campaign stores.toml`" in cli("run stores.toml", BAD_INPUT)
+    assert "`splitbrain campaign stores.toml`" in cli("run stores.toml", expect=BAD_INPUT).error
     Path("cluster.toml").write_text('client = "abacus"')
-    assert "campaign" not in cli("run cluster.toml", BAD_INPUT)
+    assert "campaign" not in cli("run cluster.toml", expect=BAD_INPUT).error
 
 
 def test_a_campaign_file_points_other_options_to_the_command_line(cli):
     Path("stores.toml").write_text('system = "raft"\nkeep = 1')
-    assert "pass --keep " in cli("campaign stores.toml", BAD_INPUT)
+    assert "pass --keep " in cli("campaign stores.toml", expect=BAD_INPUT).error
 
 
 def test_list_without_arguments_gives_an_overview(cli):
-    assert {"paxos", "etcd", "partition", *KINDS} <= {*cli("list").replace(",", " ").split()}
-    assert tuple(item["name"] for item in json.loads(cli("list --json"))["items"]) == KINDS
+    assert {"paxos", "etcd", "partition", *KINDS} <= {*cli("list", expect=0).stdout.replace(",", " ").split()}
+    assert tuple(item["name"] for item in json.loads(cli("list --json", expect=0).stdout)["items"]) == KINDS
 
 
 @pytest.mark.parametrize(("limit", "runs"), [("1ms", 1), ("4s", 3)])
 def test_run_for_starts_seeds_until_the_time_has_passed(cli, monkeypatch, limit, runs):
     monkeypatch.setattr(Series, "seconds", property(lambda series: series.count + 1.0))
-    assert json.loads(cli(f"run {SHORT} --for {limit} --json"))["grades"] == {"valid": runs}
-    assert "--seeds" in cli(f"run {SHORT} --for {limit} --seeds 2", BAD_INPUT)
+    assert json.loads(cli(f"run {SHORT} --for {limit} --json", expect=0).stdout)["grades"] == {"valid": runs}
+    assert "--seeds" in cli(f"run {SHORT} --for {limit} --seeds 2", expect=BAD_INPUT).error
 
 
 def test_an_interrupted_timed_run_does_not_pass(cli, monkeypatch):
@@ -119,12 +109,12 @@ def test_an_interrupted_timed_run_does_not_pass(cli, monkeypatch):
         raise KeyboardInterrupt
 
     monkeypatch.setattr(Series, "on_result", interrupt)
-    cli(f"run {SHORT} --for 1h", 2)
+    cli(f"run {SHORT} --for 1h", expect=2)
 
 
 def test_the_projects_campaign_length_does_not_apply_to_run(cli):
     Path("pyproject.toml").write_text('[tool.splitbrain]\nfor = "1s"')
-    assert json.loads(cli(f"run {SHORT} --json"))["kind"] == "run"
+    assert json.loads(cli(f"run {SHORT} --json", expect=0).stdout)["kind"] == "run"
 
 
 def test_former_and_current_names_describe_the_same_test(tmp_path):
@@ -140,8 +130,10 @@ def test_former_and_current_names_describe_the_same_test(tmp_path):
 
 
 def test_former_flags_work_but_are_not_in_the_help(cli):
-    cli(f"run {SHORT} --world simulated --goal all --configurations 99")
-    assert not [flag for flag in ("--world", "--goal", "--configurations") if flag in cli("run --help-all")]
+    cli(f"run {SHORT} --world simulated --goal all --configurations 99", expect=0)
+    assert not [
+        flag for flag in ("--world", "--goal", "--configurations") if flag in cli("run --help-all", expect=0).stdout
+    ]
 
 
 @pytest.mark.parametrize("function", [splitbrain.run, splitbrain.verify])
@@ -153,19 +145,19 @@ def test_python_keywords(function):
 
 
 def test_replay_names_a_downloaded_run_by_a_path_that_lasts(cli):
-    cli(f"run {SHORT} --runs-dir ci")
+    cli(f"run {SHORT} --runs-dir ci", expect=0)
     shutil.copytree("ci", "runs")  # It follows the link `latest`, as CI artifacts do.
-    recorded = Path(json.loads(cli("replay --json"))["recorded"])
-    cli(f"run {SHORT} --seed 2")
+    recorded = Path(json.loads(cli("replay --json", expect=0).stdout)["recorded"])
+    cli(f"run {SHORT} --seed 2", expect=0)
     assert (recorded / "test.json").read_text() == Path("ci/latest/test.json").read_text()
 
 
 def test_a_program_or_campaign_in_the_wrong_place_gets_advice(cli):
     Path("kvd").touch(0o755)
-    assert "--kind store" in cli("run ./kvd", BAD_INPUT)
+    assert "--kind store" in cli("run ./kvd", expect=BAD_INPUT).error
     Path("nightly").mkdir()
     Path("nightly/campaign.json").touch()
-    assert "is a campaign" in cli("explain nightly", BAD_INPUT)
+    assert "is a campaign" in cli("explain nightly", expect=BAD_INPUT).error
 
 
 @pytest.mark.parametrize(("name", "hint"), [("stale", "-o bug=stale"), ("stael", "-o bug=none or -o bug=stale")])

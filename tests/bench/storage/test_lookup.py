@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from splitbrain import RunDirectoryError, campaign_results, verify
-from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.storage.lookup import outdated_warning, resolve_campaign, resolve_result, resolve_run
 from splitbrain.bench.storage.run_directory import link_latest, mark_campaign
@@ -22,10 +21,6 @@ FAILING = f"{PASSING} --bug previous-ping"
 @pytest.fixture(autouse=True)
 def folder(monkeypatch, in_tmp_path):
     monkeypatch.setattr("webbrowser.open", lambda _: True)
-
-
-def cli(line):
-    return command(line.split())
 
 
 def stored_campaign(directory, name, started=1):
@@ -79,11 +74,11 @@ def test_a_renamed_copy_is_compared_by_its_recorded_start():
 
 
 @pytest.mark.slow
-def test_a_backup_with_a_year_in_its_name_is_not_the_newest_campaign():
-    assert cli(f"campaign {PASSING} --seeds 1 --keep 0 --name nightly") == 0
+def test_a_backup_with_a_year_in_its_name_is_not_the_newest_campaign(cli):
+    assert cli(f"campaign {PASSING} --seeds 1 --keep 0 --name nightly").exit_code == 0
     backup = shutil.copytree(RUNS / "nightly", RUNS / "nightly-2025")
     assert result("nightly") == RUNS / "nightly"
-    assert cli(f"campaign {FAILING} --seeds 1 --keep 0 --name nightly") == 1
+    assert cli(f"campaign {FAILING} --seeds 1 --keep 0 --name nightly").exit_code == 1
     assert result() == result("nightly") == RUNS / "nightly-2"
     assert not campaign_results("nightly").passed.any()
     assert result("nightly-2025") == backup
@@ -120,11 +115,11 @@ def test_an_unmarked_campaign_is_compared_with_the_latest_link():
         assert result() == expected
 
 
-def test_an_unfinished_campaign_is_not_replaced_by_an_older_one():
+def test_an_unfinished_campaign_is_not_replaced_by_an_older_one(cli):
     link_latest(RUNS, stored_run(stored_campaign("nightly", "nightly") / "abc123"))
     killed = stored_campaign("nightly-2", "nightly")
     mark_campaign(killed)
-    assert cli("show") == BAD_INPUT
+    assert cli("show").exit_code == BAD_INPUT
     with pytest.raises(RunDirectoryError, match=r"nightly-2.*--resume"):
         resolve_run(None, RUNS)
     held = stored_run(killed / "held/7")
@@ -157,24 +152,25 @@ def test_the_data_frame_finds_released_campaigns_in_the_configured_folder(stored
 
 
 @pytest.mark.slow
-def test_an_earlier_failure_must_be_named_after_a_passing_campaign(capsys):
-    assert cli(f"campaign {FAILING} --seeds 3 --keep 1") == 1
+def test_an_earlier_failure_must_be_named_after_a_passing_campaign(cli):
+    assert cli(f"campaign {FAILING} --seeds 3 --keep 1").exit_code == 1
     failure = result("latest")
-    assert cli(f"campaign {PASSING} --seeds 6") == 0
+    assert cli(f"campaign {PASSING} --seeds 6").exit_code == 0
     assert result() == result("latest") == RUNS / "ping_pong-2"
-    assert cli("show") == cli("check ping_pong") == cli("check latest") == 0
-    capsys.readouterr()
+    assert cli("show").exit_code == cli("check ping_pong").exit_code == cli("check latest").exit_code == 0
     for line in ("explain", "shrink", "replay", "explain latest", "explain ping_pong", "versions --binary a"):
-        assert cli(line) == BAD_INPUT
-        assert f"pass {failure}" in capsys.readouterr().err
+        outcome = cli(line)
+        assert outcome.exit_code == BAD_INPUT
+        assert f"pass {failure}" in outcome.stderr
     for name in ("check", "explain", "replay"):
-        assert cli(f"{name} {failure} -q") in (0, 1)  # The history alone may be valid.
-        assert "see runs/ping_pong-2" in capsys.readouterr().err
+        outcome = cli(f"{name} {failure} -q")
+        assert outcome.exit_code in (0, 1)  # The history alone may be valid.
+        assert "see runs/ping_pong-2" in outcome.stderr
 
 
 @pytest.mark.slow
-def test_a_failure_in_pytest_is_newer_than_the_campaign_before_it():
-    assert cli(f"campaign {PASSING} --seeds 1") == 0
+def test_a_failure_in_pytest_is_newer_than_the_campaign_before_it(cli):
+    assert cli(f"campaign {PASSING} --seeds 1").exit_code == 0
     with pytest.raises(AssertionError):
         verify("ping_pong", bug="previous-ping", faults="none", operations=5, seed=0)
     assert result().parent == RUNS / "verify"
@@ -182,15 +178,15 @@ def test_a_failure_in_pytest_is_newer_than_the_campaign_before_it():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("steps", [[f"run {FAILING} --shrink"], [f"run {FAILING} --no-shrink", "shrink"]])
-def test_an_identical_replay_keeps_the_shrunk_run_as_the_default(steps):
-    assert {cli(line) for line in steps} == {1}
+def test_an_identical_replay_keeps_the_shrunk_run_as_the_default(steps, cli):
+    assert {cli(line).exit_code for line in steps} == {1}
     default = result()
     for argument in ("", *(test.parent for test in RUNS.glob("default/**/test.json"))):
-        assert cli(f"replay {argument}") == 1
+        assert cli(f"replay {argument}").exit_code == 1
         assert result() == default
 
     results = json.loads((default / "results.json").read_text())
     results["record"]["event_log"] = "different"
     (default / "results.json").write_text(json.dumps(results))
-    assert cli("replay") == 1
+    assert cli("replay").exit_code == 1
     assert result().parent == RUNS / "replay"

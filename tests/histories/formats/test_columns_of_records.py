@@ -3,12 +3,11 @@
 import json
 from collections.abc import Callable, Iterable
 from math import inf
-from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 import pytest
+from cli_runner import Command
 
-from splitbrain.bench.cli.main import run
 from splitbrain.bench.exit_codes import BAD_INPUT
 
 
@@ -173,10 +172,10 @@ RECORDERS: Final[dict[str, Callable[[list[Done]], str]]] = {
 
 
 @pytest.mark.parametrize("name", RECORDERS)
-def test_the_verdict_is_right(name: str, tmp_path: Path) -> None:
+def test_the_verdict_is_right(name: str, check_lines: Command) -> None:
     for last, code in ((2, 0), (1, 1)):
         done = [Done(0, "write", 1, 0, 5), Done(1, "read", 1, 10, 15), Done(0, "write", 2, 20, 25)]
-        assert code_of(tmp_path, RECORDERS[name]([*done, Done(1, "read", last, 30, 35)])) == code
+        assert check_lines(RECORDERS[name]([*done, Done(1, "read", last, 30, 35)])).exit_code == code
 
 
 @pytest.mark.parametrize(
@@ -190,18 +189,18 @@ def test_the_verdict_is_right(name: str, tmp_path: Path) -> None:
     ],
     ids=["sets of Python", "not whole", "past midnight", "past 12 AM", "past 12 PM"],
 )
-def test_tables(rows: str, codes: dict[str, int], tmp_path: Path) -> None:
+def test_tables(rows: str, codes: dict[str, int], check_lines: Command) -> None:
     for found, code in codes.items():
-        assert code_of(tmp_path, f"client,op,value,start,end\n{rows.format(found)}") == code
+        assert check_lines(f"client,op,value,start,end\n{rows.format(found)}").exit_code == code
 
 
-def test_runs_in_one_file_are_apart(tmp_path: Path) -> None:
+def test_runs_in_one_file_are_apart(check_lines: Command) -> None:
     """Each begins with nothing, and again at 0."""
     for found, code in ((None, 0), (1, 1)):
         rows: Iterable[Any] = [(1, "read", None, 0), (1, "write", 1, 10), (2, "read", found, 0), (2, "write", 2, 20)]
         names = "run", "op", "value", "start"
         records = (dict(zip(names, row, strict=True)) | {"end": row[-1] + 5} for row in rows)
-        assert code_of(tmp_path, "\n".join(map(json.dumps, records))) == code
+        assert check_lines("\n".join(map(json.dumps, records))).exit_code == code
 
 
 @pytest.mark.parametrize(
@@ -213,33 +212,34 @@ def test_runs_in_one_file_are_apart(tmp_path: Path) -> None:
         ("remark", "", "SocketTimeoutException"),
     ],
 )
-def test_columns_that_tell_what_failed(name: str, done: str, failed: str, tmp_path: Path) -> None:
+def test_columns_that_tell_what_failed(name: str, done: str, failed: str, check_lines: Command) -> None:
     if_not_applied = 2 if name == "remark" else 0  # A remark may describe an earlier attempt.
     for found, code in ((1, if_not_applied), (3, 1)):
         rows = f"write,1,{done},0,5\nwrite,2,{failed},10,15\nread,{found},{done},20,25"
-        assert code_of(tmp_path, f"op,value,{name},start,end\n{rows}") == code
+        assert check_lines(f"op,value,{name},start,end\n{rows}").exit_code == code
 
 
-def test_what_a_status_says_of_a_read(tmp_path: Path) -> None:
+def test_what_a_status_says_of_a_read(check_lines: Command) -> None:
     for found, code in (("a,OK", 0), (",NOT_FOUND", 1)):
         rows = f"get,,NOT_FOUND,0,5\nput,a,OK,10,15\nget,{found},20,25"
-        assert code_of(tmp_path, f"op,value,status,start,end\n{rows}") == code
+        assert check_lines(f"op,value,status,start,end\n{rows}").exit_code == code
 
 
-def test_what_a_read_found_may_be_called_old(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_what_a_read_found_may_be_called_old(check_lines: Command) -> None:
     for found, code in ((2, 0), (1, 1)):
         text = f"op,old_value,new_value,start,end\nwrite,,1,0,5\nwrite,1,2,10,15\nread,{found},,20,25"
-        assert code_of(tmp_path, text) == code
-        assert "output=old_value" in capsys.readouterr().out
+        result = check_lines(text)
+        assert result.exit_code == code
+        assert "output=old_value" in result.stdout
 
 
-def test_workers_with_equal_numbers_on_two_machines(tmp_path: Path) -> None:
+def test_workers_with_equal_numbers_on_two_machines(check_lines: Command) -> None:
     for holder, code in (("a", 0), ("b", 1)):
         rows = [("a", "lock"), (holder, "unlock"), ("b", "lock")]
         records = (
             {"pod": pod, "worker": 0, "op": f, "start": 9 * at, "end": 9 * at + 5} for at, (pod, f) in enumerate(rows)
         )
-        assert code_of(tmp_path, "\n".join(map(json.dumps, records))) == code
+        assert check_lines("\n".join(map(json.dumps, records))).exit_code == code
 
 
 @pytest.mark.parametrize(
@@ -248,17 +248,10 @@ def test_workers_with_equal_numbers_on_two_machines(tmp_path: Path) -> None:
         ([{"start": 1714564800.5, "end": None}, {"start": 1714564800500000000}], "times are in different units"),
     ],
 )
-def test_what_is_refused(
-    more: list[dict[str, Any]], why: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_what_is_refused(more: list[dict[str, Any]], why: str, check_lines: Command) -> None:
     records = (
         {"client": 0, "op": "write", "value": at, "start": at, "end": None} | each for at, each in enumerate(more)
     )
-    assert code_of(tmp_path, "\n".join(map(json.dumps, records))) == BAD_INPUT
-    assert why in capsys.readouterr().err
-
-
-def code_of(folder: Path, text: str, *options: str) -> int:
-    file = folder / "history"
-    file.write_text(text + "\n")
-    return run(["check", str(file), *options])
+    result = check_lines("\n".join(map(json.dumps, records)))
+    assert result.exit_code == BAD_INPUT
+    assert why in result.stderr

@@ -2,12 +2,11 @@
 
 import json
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any, Final
 
 import pytest
+from cli_runner import Command
 
-from splitbrain.bench.cli.main import run
 from splitbrain.bench.exit_codes import BAD_INPUT
 
 Done = tuple[int, int, str, int | None, int | None, bool]
@@ -65,26 +64,26 @@ def kotlin(done: Done) -> object:
 
 
 @pytest.mark.parametrize("recorder", [java, csharp, python, elixir, go, kotlin])
-def test_records_of_programs(recorder: Recorder, tmp_path: Path) -> None:
+def test_records_of_programs(recorder: Recorder, check_lines: Command) -> None:
     for done, code in ((FRESH, 0), (STALE, 1), (LOST, 0)):
-        assert judged(tmp_path, "\n".join(json.dumps(recorder(each)) for each in done)) == code
+        assert check_lines("\n".join(json.dumps(recorder(each)) for each in done)).exit_code == code
 
 
-def test_events_of_rust(tmp_path: Path) -> None:
+def test_events_of_rust(check_lines: Command) -> None:
     for done, code in ((FRESH, 0), (STALE, 1)):
         rows = []
         for at, who, f, given, found, _ in done:
             asked = {"Write": {"key": "x", "value": given}} if f == "write" else {"Read": {"key": "x"}}
             rows.append({"client": who, "event": {"Invoke": asked}, "at": 9 * at})
             rows.append({"client": who, "event": {"Return": {"Ok": found}}, "at": 9 * at + 5})
-        assert judged(tmp_path, "\n".join(map(json.dumps, rows))) == code
+        assert check_lines("\n".join(map(json.dumps, rows))).exit_code == code
 
 
 NAMES: Final = ("client", "op", "input", "output", "start", "end")
 
 
 @pytest.mark.parametrize(("done", "code"), [(FRESH, 0), (STALE, 1)])
-def test_tables(done: list[Done], code: int, tmp_path: Path) -> None:
+def test_tables(done: list[Done], code: int, check_lines: Command) -> None:
     rows = [(who, f, given, found, 9 * at, 9 * at + 5) for at, who, f, given, found, _ in done]
     by_name = {name: [row[place] for row in rows] for place, name in enumerate(NAMES)}
     cells = [[str(cell) if cell is not None else "" for cell in row] for row in rows]
@@ -95,34 +94,29 @@ def test_tables(done: list[Done], code: int, tmp_path: Path) -> None:
         "Markdown": "\n".join(f"| {' | '.join(row)} |" for row in (NAMES, ["---"] * len(NAMES), *cells)),
     }
     for name, text in written.items():
-        assert judged(tmp_path, text) == code, name
+        assert check_lines(text).exit_code == code, name
 
 
 @pytest.mark.parametrize("name", ["item", "element", "payload", "value", "arg"])
-def test_one_field_for_what_is_put_in_and_taken_out(name: str, tmp_path: Path) -> None:
+def test_one_field_for_what_is_put_in_and_taken_out(name: str, check_lines: Command) -> None:
     for taken in (1, 2):
         rows = [("enqueue", 1), ("enqueue", 2), ("dequeue", taken)]
         text = "\n".join(
             json.dumps({"client": 0, "op": f, name: value, "start": 9 * at, "end": 9 * at + 5})
             for at, (f, value) in enumerate(rows)
         )
-        assert judged(tmp_path, text) == taken - 1
+        assert check_lines(text).exit_code == taken - 1
 
 
-def test_durations_in_the_unit_of_the_clock(tmp_path: Path) -> None:
+def test_durations_in_the_unit_of_the_clock(check_lines: Command) -> None:
     """In nanoseconds each would have lasted longer than all of them, and nothing come after anything."""
     for done, code in ((FRESH, 0), (STALE, 1)):
         rows = [f"{who},{f},{given or found},{9 * at},5" for at, who, f, given, found, _ in done]
-        assert judged(tmp_path, "\n".join(("client,method,value,start,duration_ms", *rows))) == code
+        assert check_lines("\n".join(("client,method,value,start,duration_ms", *rows))).exit_code == code
 
 
-def test_a_last_line_that_is_whole_and_wrong_is_no_torn_one(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_last_line_that_is_whole_and_wrong_is_no_torn_one(check_lines: Command) -> None:
     line = '{"process":0,"type":"%s","f":"write","value":1,"time":%s}'
-    assert judged(tmp_path, "\n".join((line % ("invoke", 1), line % ("ok", "2,")))) == BAD_INPUT
-    assert "trailing comma" in capsys.readouterr().err
-
-
-def judged(folder: Path, text: str) -> int:
-    file = folder / "history"
-    file.write_text(text + "\n")
-    return run(["check", str(file)])
+    result = check_lines("\n".join((line % ("invoke", 1), line % ("ok", "2,"))))
+    assert result.exit_code == BAD_INPUT
+    assert "trailing comma" in result.stderr

@@ -4,8 +4,8 @@ import json
 from pathlib import Path
 
 import pytest
+from cli_runner import Command
 
-from splitbrain.bench.cli.main import run
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.errors import HistoryError
 from splitbrain.histories.store import load
@@ -40,33 +40,35 @@ BEFORE = [
 
 
 @pytest.mark.parametrize("before", BEFORE)
-def test_objects_after_what_a_logger_writes(before: str, tmp_path: Path) -> None:
+def test_objects_after_what_a_logger_writes(before: str, check_text: Command) -> None:
     for found, code in ((2, 0), (1, 1)):
-        assert code_of(tmp_path, objects(found, before)) == code
-        assert code_of(tmp_path, f"3 nodes are up\n{objects(found, before)}done in 5 s\n") == code
+        assert check_text(objects(found, before)).exit_code == code
+        assert check_text(f"3 nodes are up\n{objects(found, before)}done in 5 s\n").exit_code == code
         python = "".join(f"{before}{each}\n" for each in records(found))
-        assert code_of(tmp_path, python) == code
+        assert check_text(python).exit_code == code
 
 
-def test_pairs_of_name_and_value(tmp_path: Path) -> None:
+def test_pairs_of_name_and_value(check_text: Command) -> None:
     for found, code in ((2, 0), (1, 1)):
-        assert code_of(tmp_path, pairs(found)) == code
-        assert code_of(tmp_path, pairs(found, before='time="2024-05-01T12:00:00Z" level=info msg="op done" ')) == code
-        assert code_of(tmp_path, pairs(found, between=", ", before="Done(", after=")")) == code
+        assert check_text(pairs(found)).exit_code == code
+        assert (
+            check_text(pairs(found, before='time="2024-05-01T12:00:00Z" level=info msg="op done" ')).exit_code == code
+        )
+        assert check_text(pairs(found, between=", ", before="Done(", after=")")).exit_code == code
 
 
 @pytest.mark.parametrize(
     "failed", ["ERROR timeout {}", "WARN it timed out: {}", "INFO {} FAILED", '{{"msg": "write failed", "op": {}}}']
 )
-def test_words_beside_a_record_may_say_that_it_failed(failed: str, tmp_path: Path) -> None:
+def test_words_beside_a_record_may_say_that_it_failed(failed: str, tmp_path: Path, check_text: Command) -> None:
     for found, code in ((1, 2), (2, 0), (3, 1)):  # The words may also describe an earlier attempt.
         first, second, third = objects(found).splitlines()
-        assert code_of(tmp_path, "\n".join((f"INFO {first}", failed.format(second), f"INFO {third}"))) == code
+        assert check_text("\n".join((f"INFO {first}", failed.format(second), f"INFO {third}"))).exit_code == code
         assert "=info" in str(load(tmp_path / "history").reading)
         lines = pairs(found).splitlines()
-        assert code_of(tmp_path, "\n".join((lines[0], f"{lines[1]} timed out", lines[2]))) == code
+        assert check_text("\n".join((lines[0], f"{lines[1]} timed out", lines[2]))).exit_code == code
     everywhere = "".join(f"errors: error {line}\n" for line in objects(1).splitlines())
-    assert code_of(tmp_path, everywhere) == 1  # it is what the logger is called
+    assert check_text(everywhere).exit_code == 1  # it is what the logger is called
 
 
 def test_a_damaged_record_is_not_passed_over(tmp_path: Path) -> None:
@@ -81,18 +83,18 @@ HEADERS = ['{"run": "abc", "started": "2024-05-01", "nodes": ["a", "b"]}\n', '{"
 
 
 @pytest.mark.parametrize("header", HEADERS)
-def test_a_header_and_a_summary_are_no_operations(header: str, tmp_path: Path) -> None:
+def test_a_header_and_a_summary_are_no_operations(header: str, check_text: Command) -> None:
     for found, code in ((2, 0), (1, 1)):
-        assert code_of(tmp_path, header + objects(found)) == code
-        assert code_of(tmp_path, objects(found) + '{"summary": true, "ops": 3}\n') == code
+        assert check_text(header + objects(found)).exit_code == code
+        assert check_text(objects(found) + '{"summary": true, "ops": 3}\n').exit_code == code
 
 
-def test_a_state_among_events_is_no_operation(tmp_path: Path) -> None:
+def test_a_state_among_events_is_no_operation(tmp_path: Path, check_text: Command) -> None:
     lines = ['{"action":"dump","proc":0,"data":{"state":[]}}']
     for client, f, value in (*ROWS[:2], (2, "read", 0)):
         lines.append(json.dumps({"action": "invoke", "proc": client, "data": {"Op": f, "Val": value}}))
         lines.append(json.dumps({"action": "return", "proc": client, "data": {"Ok": True, "Val": value or 1}}))
-    assert code_of(tmp_path, "\n".join(lines)) == 1
+    assert check_text("\n".join(lines)).exit_code == 1
     history = load(tmp_path / "history")
     assert "lines that are not operations were ignored: 1, the first is 1" in history.warnings
 
@@ -105,21 +107,15 @@ TABLES = {
 
 
 @pytest.mark.parametrize("name", TABLES)
-def test_tables_that_databases_print(name: str, tmp_path: Path) -> None:
+def test_tables_that_databases_print(name: str, check_text: Command) -> None:
     edge, between = {"psql": ("", " | "), "mysql": ("| ", " | "), "columns": ("", "   ")}[name]
     for found, code in ((2, 0), (1, 1)):
         rows = (f"{edge}{between.join(map(str, each.values()))}{edge[::-1]}\n" for each in records(found))
-        assert code_of(tmp_path, TABLES[name].format("".join(rows))) == code
+        assert check_text(TABLES[name].format("".join(rows))).exit_code == code
 
 
-def test_a_list_for_each_client(tmp_path: Path) -> None:
+def test_a_list_for_each_client(check_text: Command) -> None:
     for found, code in ((2, 0), (1, 1)):
         done = [{name: value for name, value in each.items() if name != "client"} for each in records(found)]
-        assert code_of(tmp_path, json.dumps({"p0": done[:2], "p1": done[2:]})) == code
-    assert code_of(tmp_path, json.dumps({"run1": done[:2], "run2": done[2:]})) == BAD_INPUT
-
-
-def code_of(folder: Path, text: str) -> int:
-    file = folder / "history"
-    file.write_text(text)
-    return run(["check", str(file)])
+        assert check_text(json.dumps({"p0": done[:2], "p1": done[2:]})).exit_code == code
+    assert check_text(json.dumps({"run1": done[:2], "run2": done[2:]})).exit_code == BAD_INPUT

@@ -5,8 +5,6 @@ import json
 
 import pytest
 
-from splitbrain.bench.cli.main import run
-
 
 def statement(sql, params=None, rows=None, count=1, session=1, error=None):
     return {"session": session, "sql": sql, "params": params, "rows": rows, "rowcount": count, "error": error}
@@ -28,11 +26,10 @@ SETUP = [*table("int"), statement("insert into t values (1, 10)")]
 
 
 @pytest.fixture
-def check(tmp_path, capsys):
+def check(check_text):
     def output(log, *options):
-        (path := tmp_path / "log").write_text(log if isinstance(log, str) else "\n".join(map(json.dumps, timed(log))))
-        run(["check", str(path), *options])
-        return "".join(capsys.readouterr())
+        text = log if isinstance(log, str) else "\n".join(map(json.dumps, timed(log)))
+        return check_text(text, *options).output
 
     return output
 

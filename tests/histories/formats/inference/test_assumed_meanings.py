@@ -6,23 +6,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from cli_runner import Command
 
 import splitbrain
-from splitbrain.bench.cli.main import run
 from splitbrain.bench.exit_codes import BAD_INPUT
-
-Check = Callable[..., tuple[int, str]]
-
-
-@pytest.fixture
-def check(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Check:
-    """The exit code and the output for a text with these options."""
-
-    def checked(text: str, *options: str) -> tuple[int, str]:
-        (path := tmp_path / "history").write_text(text)
-        return run(["check", str(path), *options]), capsys.readouterr().out
-
-    return checked
 
 
 def in_turn(*operations: tuple[Any, ...]) -> str:
@@ -53,48 +40,50 @@ def page(*descriptions: str) -> str:
         (["put('k', 'b', 'soon') -> ('OK')"], BAD_INPUT),
     ],
 )
-def test_the_page_of_the_lab_with_versions(last: list[str], code: int, check: Check) -> None:
-    assert check(page("put('k', 'a', '0') -> ('OK')", *last))[0] == code
+def test_the_page_of_the_lab_with_versions(last: list[str], code: int, check_text: Command) -> None:
+    assert check_text(page("put('k', 'a', '0') -> ('OK')", *last)).exit_code == code
 
 
 @pytest.mark.parametrize(("last", "code"), [("abcdef", 0), ("abcde", 1)])
-def test_appends_that_answer_the_old_text(last: str, code: int, check: Check) -> None:
+def test_appends_that_answer_the_old_text(last: str, code: int, check_text: Command) -> None:
     appends = [("append", letter, "abcdef"[:place]) for place, letter in enumerate("abcdef")]
-    assert check(in_turn(*appends, ("append", "g", last)))[0] == code
+    assert check_text(in_turn(*appends, ("append", "g", last))).exit_code == code
 
 
-def test_null_may_refuse_the_only_set_nx(check: Check) -> None:
+def test_null_may_refuse_the_only_set_nx(check_text: Command) -> None:
     text = in_turn(("set", "a", True), ("set", "b", None, ("nx", True)), ("get", None, "a"))
-    assert check(text)[0] == 2
-    assert check(text, "--answers", "create:null=false")[0] == 0
+    assert check_text(text).exit_code == 2
+    assert check_text(text, "--answers", "create:null=false").exit_code == 0
 
 
 @pytest.mark.parametrize("write", ["put", "write", "append"])
 @pytest.mark.parametrize(
     ("first", "found", "code"), [("a", None, 0), ("a", "a", 1), ("", None, 0)], ids=["gone", "back", "empty"]
 )
-def test_a_delete_does_not_restore_the_first_value(write: str, first: str, found: Any, code: int, check: Check) -> None:
+def test_a_delete_does_not_restore_the_first_value(
+    write: str, first: str, found: Any, code: int, check_text: Command
+) -> None:
     read = "read" if write == "write" else "get"
     text = in_turn((read, None, first), ("delete", None, None), (read, None, found), (write, "b", None))
-    assert check(text, "--initial", json.dumps(first))[0] == code
+    assert check_text(text, "--initial", json.dumps(first)).exit_code == code
 
 
-def test_a_deleted_key_may_read_as_zero(check: Check) -> None:
+def test_a_deleted_key_may_read_as_zero(check_text: Command) -> None:
     text = in_turn(("put", 5, None), ("delete", None, None), ("get", None, 0))
-    assert "the value of a deleted key" in check(text, "--initial", "0")[1]
-    assert check(text, "--initial", "0", "--model", "kv")[0] == 1
-    assert check(text, "--initial", "0", "--model", "kv:0")[0] == 0
+    assert "the value of a deleted key" in check_text(text, "--initial", "0").stdout
+    assert check_text(text, "--initial", "0", "--model", "kv").exit_code == 1
+    assert check_text(text, "--initial", "0", "--model", "kv:0").exit_code == 0
 
 
-def test_no_first_value_excuses_a_lost_delete(check: Check) -> None:
-    code, said = check(in_turn(("put", "a", None), ("delete", None, None), ("get", None, "a")))
-    assert (code, "it is valid with" in said) == (1, False)
+def test_no_first_value_excuses_a_lost_delete(check_text: Command) -> None:
+    result = check_text(in_turn(("put", "a", None), ("delete", None, None), ("get", None, "a")))
+    assert (result.exit_code, "it is valid with" in result.stdout) == (1, False)
 
 
-def test_a_failed_cas_is_not_the_write_that_came_late(check: Check) -> None:
+def test_a_failed_cas_is_not_the_write_that_came_late(check_text: Command) -> None:
     events = ["0 :invoke :read nil", "0 :ok :read 7", "1 :invoke :cas [4 7]", "1 :fail :cas [4 7]"]
     text = "\n".join([*events, "2 :invoke :write 7", "2 :ok :write 7"]).replace(" :", "\t:")
-    assert "not invoked until event 5" in check(text)[1]
+    assert "not invoked until event 5" in check_text(text).stdout
 
 
 def transactions(*fields: dict[str, Any]) -> str:
@@ -119,20 +108,24 @@ def skew(form: Callable[[str, str], dict[str, Any]], *more: dict[str, Any]) -> s
         skew(lambda a, b: {"reads": {a: None}, "writes": {b: 1}, "committed": True}, {"committed": False}),
     ],
 )
-def test_one_record_for_each_transaction(text: str, check: Check) -> None:
-    code, said = check(text)
-    assert (code, "write skew" in said) == (1, True)
-    assert check(text, "--level", "snapshot-isolation")[0] == 0
+def test_one_record_for_each_transaction(text: str, check_text: Command) -> None:
+    result = check_text(text)
+    assert (result.exit_code, "write skew" in result.stdout) == (1, True)
+    assert check_text(text, "--level", "snapshot-isolation").exit_code == 0
 
 
-def test_rows_that_nobody_wrote_may_be_first_values(check: Check) -> None:
-    said = check(transactions({"reads": {"x": 10, "y": 20}}, {"writes": {"x": 11}}))[1]
+def test_rows_that_nobody_wrote_may_be_first_values(check_text: Command) -> None:
+    said = check_text(transactions({"reads": {"x": 10, "y": 20}}, {"writes": {"x": 11}})).stdout
     assert """with --initial '{"x":10,"y":20}' it is valid""" in said
 
 
 @pytest.mark.parametrize("options", [[], ["--level", "serializable"]])
-def test_without_times_nothing_is_strict(options: list[str], check: Check, tmp_path: Path) -> None:
+def test_without_times_nothing_is_strict(options: list[str], check_text: Command, tmp_path: Path) -> None:
     text = "w(1,1,0,0)\nr(1,1,1,1)\n"
-    code, said = check(text, "-q", *options)
-    assert (code, "strong session serializable" in said, "strict" in said.partition("history")[2]) == (0, True, False)
+    result = check_text(text, "-q", *options)
+    assert (
+        result.exit_code,
+        "strong session serializable" in result.stdout,
+        "strict" in result.stdout.partition("history")[2],
+    ) == (0, True, False)
     assert splitbrain.check(tmp_path / "history").details["levels"]["strict-serializable"]["verdict"] == "unknown"

@@ -1,12 +1,11 @@
 """Events and records in words, fields and layouts that recorders choose by themselves."""
 
 import json
-from pathlib import Path
 from typing import Any, Final
 
 import pytest
+from cli_runner import Command
 
-from splitbrain.bench.cli.main import run
 from splitbrain.bench.exit_codes import BAD_INPUT
 
 Done = tuple[int, str, Any, Any]
@@ -30,50 +29,44 @@ def whole(rows: list[dict[str, Any]]) -> str:
     return "\n".join(json.dumps({"client": 0, "start": 9 * n, "end": 9 * n + 5, **row}) for n, row in enumerate(rows))
 
 
-def code_of(folder: Path, text: str, *options: str) -> int:
-    file = folder / "history"
-    file.write_text(text + "\n")
-    return run(["check", str(file), *options])
-
-
 @pytest.mark.parametrize("names", [{}, {"time": "t"}, {"value": "args"}, {"value": "args", "time": "t", "f": "method"}])
-def test_lists_of_arguments_in_events(names: dict[str, str], tmp_path: Path) -> None:
-    assert code_of(tmp_path, events(FRESH, **names)) == 0
-    assert code_of(tmp_path, events(STALE, **names)) == 1
+def test_lists_of_arguments_in_events(names: dict[str, str], check_lines: Command) -> None:
+    assert check_lines(events(FRESH, **names)).exit_code == 0
+    assert check_lines(events(STALE, **names)).exit_code == 1
 
 
 @pytest.mark.parametrize("name", ["type", "status", "t"])
 @pytest.mark.parametrize(
     "words", [("pending", "ok"), ("PENDING", "SUCCESS"), ("running", "done"), ("submitted", "acked"), ("B", "E")]
 )
-def test_words_for_the_beginning(words: tuple[str, str], name: str, tmp_path: Path) -> None:
+def test_words_for_the_beginning(words: tuple[str, str], name: str, check_lines: Command) -> None:
     names = {"time": "t"} if name == "t" else {"type": name}
-    assert code_of(tmp_path, events(FRESH, *words, **names)) == 0
-    assert code_of(tmp_path, events(STALE, *words, **names)) == 1
+    assert check_lines(events(FRESH, *words, **names)).exit_code == 0
+    assert check_lines(events(STALE, *words, **names)).exit_code == 1
 
 
-def test_pending_is_no_beginning_where_another_word_is(tmp_path: Path) -> None:
+def test_pending_is_no_beginning_where_another_word_is(check_lines: Command) -> None:
     lines = events([(0, "write", 1, None), (0, "write", 2, None), (1, "read", None, 1)]).split("\n")
     lines[3] = lines[3].replace('"ok"', '"pending"')
-    assert code_of(tmp_path, "\n".join(lines)) == 0
+    assert check_lines("\n".join(lines)).exit_code == 0
 
 
 @pytest.mark.parametrize("names", [("from", "to", "amount"), ("src", "dst", "amount")])
 @pytest.mark.parametrize("after", [15, 10])
-def test_transfers_with_fields(names: tuple[str, str, str], after: int, tmp_path: Path) -> None:
+def test_transfers_with_fields(names: tuple[str, str, str], after: int, check_lines: Command) -> None:
     transfer = dict(zip(names, ("a", "b", 5), strict=True))
     rows: list[dict[str, Any]] = [
         {"op": "read", "out": {"a": 10, "b": 10}},
         {"op": "transfer", **transfer},
         {"op": "read", "out": {"a": 5, "b": after}},
     ]
-    assert code_of(tmp_path, whole(rows)) == (after != 15)
+    assert check_lines(whole(rows)).exit_code == (after != 15)
 
 
-def test_accounts_whose_numbers_json_has_made_texts(tmp_path: Path) -> None:
+def test_accounts_whose_numbers_json_has_made_texts(check_lines: Command) -> None:
     done: list[Done] = [(0, "read", None, {"0": 10, "1": 10}), (0, "transfer", {"from": 0, "to": 1, "amount": 5}, None)]
-    assert code_of(tmp_path, events([*done, (1, "read", None, {"0": 5, "1": 15})])) == 0
-    assert code_of(tmp_path, events([*done, (1, "read", None, {"0": 10, "1": 10})])) == 1
+    assert check_lines(events([*done, (1, "read", None, {"0": 5, "1": 15})])).exit_code == 0
+    assert check_lines(events([*done, (1, "read", None, {"0": 10, "1": 10})])).exit_code == 1
 
 
 TABLE: Final = "client,op,key,value,start,end\n0,write,x,1,1,2\n0,write,x,2,3,4\n# half-time\n1,read,x,{},5,6\n"
@@ -82,33 +75,35 @@ TABLE: Final = "client,op,key,value,start,end\n0,write,x,1,1,2\n0,write,x,2,3,4\
 @pytest.mark.parametrize(
     "above", ["# recorded by a bench\n", "# a, b, c, d, e\n#\n", "// run 5\n", "; run, 5, 3, 4\n", "% run, 5, 3\n"]
 )
-def test_tables_with_comments(above: str, tmp_path: Path) -> None:
-    assert code_of(tmp_path, above + TABLE.format(2)) == 0
-    assert code_of(tmp_path, above + TABLE.format(1)) == 1
+def test_tables_with_comments(above: str, check_lines: Command) -> None:
+    assert check_lines(above + TABLE.format(2)).exit_code == 0
+    assert check_lines(above + TABLE.format(1)).exit_code == 1
 
 
-def test_a_header_that_is_a_comment(tmp_path: Path) -> None:
-    assert code_of(tmp_path, "# run 5\n# " + TABLE.format(1)) == 1
+def test_a_header_that_is_a_comment(check_lines: Command) -> None:
+    assert check_lines("# run 5\n# " + TABLE.format(1)).exit_code == 1
 
 
 @pytest.mark.parametrize("comment", ["# recorded by a bench", "// a\n// b"])
-def test_comments_above_json(comment: str, tmp_path: Path) -> None:
-    assert code_of(tmp_path, f"{comment}\n{events(STALE)}") == 1
+def test_comments_above_json(comment: str, check_lines: Command) -> None:
+    assert check_lines(f"{comment}\n{events(STALE)}").exit_code == 1
 
 
-def test_what_the_system_chose_to_write_is_not_judged(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_what_the_system_chose_to_write_is_not_judged(check_lines: Command) -> None:
     done: list[Done] = [(0, "add", None, [1, 10]), (1, "add", None, [2, 20]), (1, "read", None, [[1, 10], [2, 20]])]
-    assert code_of(tmp_path, events(done)) == 2
-    assert "add has no input" in capsys.readouterr().out
+    result = check_lines(events(done))
+    assert result.exit_code == 2
+    assert "add has no input" in result.stdout
 
 
-def test_numbered_operations_are_asked_for(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert code_of(tmp_path, events([(0, "1", 5, None), (0, "0", None, 5)])) == 2
-    assert "map them to known ones, as in --f 0=get --f 1=put" in capsys.readouterr().out
+def test_numbered_operations_are_asked_for(check_lines: Command) -> None:
+    result = check_lines(events([(0, "1", 5, None), (0, "0", None, 5)]))
+    assert result.exit_code == 2
+    assert "map them to known ones, as in --f 0=get --f 1=put" in result.stdout
 
 
 @pytest.mark.parametrize("field", ["result", "response", "ack", "status", "error"])
-def test_a_text_that_says_that_a_write_was_refused(field: str, tmp_path: Path) -> None:
+def test_a_text_that_says_that_a_write_was_refused(field: str, check_lines: Command) -> None:
     for found in (1, 2):
         rows: list[dict[str, Any]] = [{"op": "write", "value": 1}, {"op": "write", "value": 2}, {"op": "read"}]
         for row, said in zip(rows, ("ok", "rejected", "ok"), strict=True):
@@ -117,139 +112,139 @@ def test_a_text_that_says_that_a_write_was_refused(field: str, tmp_path: Path) -
         text = "\n".join(
             json.dumps({"client": 0, "start": 9 * at, "end": 9 * at + 5, **row}) for at, row in enumerate(rows)
         )
-        assert code_of(tmp_path, text) == (found == 2)
+        assert check_lines(text).exit_code == (found == 2)
 
 
 @pytest.mark.parametrize("total", [2, 1])
-def test_an_empty_tuple_is_no_sum(total: int, tmp_path: Path) -> None:
+def test_an_empty_tuple_is_no_sum(total: int, check_lines: Command) -> None:
     rows: list[dict[str, Any]] = [{"op": "increment", "ret": []}] * 2 + [{"op": "read", "ret": total}]
-    assert code_of(tmp_path, whole(rows)) == (total != 2)
+    assert check_lines(whole(rows)).exit_code == (total != 2)
 
 
 @pytest.mark.parametrize("granted", [False, True])
-def test_truths_beside_words_are_the_answers_of_a_lock(granted: bool, tmp_path: Path) -> None:
+def test_truths_beside_words_are_the_answers_of_a_lock(granted: bool, check_lines: Command) -> None:
     done = [(0, "lock", True), (1, "lock", granted), (0, "unlock", "void"), (1, "lock", True), (1, "unlock", "void")]
-    assert code_of(tmp_path, whole([{"client": who, "op": f, "v": said} for who, f, said in done])) == granted
+    assert check_lines(whole([{"client": who, "op": f, "v": said} for who, f, said in done])).exit_code == granted
 
 
 @pytest.mark.parametrize("found", ["a;b;", "a;"])
-def test_an_optional_in_a_printed_record_is_no_list(found: str, tmp_path: Path) -> None:
+def test_an_optional_in_a_printed_record_is_no_list(found: str, check_lines: Command) -> None:
     done = [("append", "a;", "null"), ("append", "b;", "null"), ("get", "null", f"Optional[{found}]")]
     form = "Done[client=0, op={}, key=x, argument={}, output={}, start={}, end={}]"
     text = "\n".join(form.format(*each, 9 * n, 9 * n + 5) for n, each in enumerate(done))
-    assert code_of(tmp_path, text) == (found != "a;b;")
+    assert check_lines(text).exit_code == (found != "a;b;")
 
 
-def test_a_message_with_written_values_may_be_the_answer(tmp_path: Path) -> None:
+def test_a_message_with_written_values_may_be_the_answer(check_lines: Command) -> None:
     rows: list[dict[str, Any]] = [{"op": "enqueue", "in": n} for n in (1, 2)]
     rows += [{"op": "dequeue", "out": "Res"}] + [{"op": "dequeue", "msg": n} for n in (1, 2)]
-    assert code_of(tmp_path, whole(rows)) == 2
+    assert check_lines(whole(rows)).exit_code == 2
 
 
-def test_the_address_of_a_server_is_not_taken_for_the_key(tmp_path: Path) -> None:
+def test_the_address_of_a_server_is_not_taken_for_the_key(check_lines: Command) -> None:
     done = [(0, "lock", 1), (0, "unlock", 2), (1, "lock", 2), (1, "unlock", 1)]
-    assert code_of(tmp_path, whole([{"client": who, "op": f, "addr": f"n{n}:2379"} for who, f, n in done])) == 2
+    assert check_lines(whole([{"client": who, "op": f, "addr": f"n{n}:2379"} for who, f, n in done])).exit_code == 2
 
 
 @pytest.mark.parametrize("granted", [False, True])
-def test_words_beside_the_answers_of_a_lock_are_outcomes(granted: bool, tmp_path: Path) -> None:
+def test_words_beside_the_answers_of_a_lock_are_outcomes(granted: bool, check_lines: Command) -> None:
     done = [(0, "lock", True), (1, "lock", granted), (0, "unlock", None)]
     rows = [{"client": who, "op": f, "data": said, "result": "DONE"} for who, f, said in done]
-    assert code_of(tmp_path, whole(rows)) == granted
+    assert check_lines(whole(rows)).exit_code == granted
 
 
-def test_an_outcome_field_of_another_operation_makes_nothing_unknown(tmp_path: Path) -> None:
+def test_an_outcome_field_of_another_operation_makes_nothing_unknown(check_lines: Command) -> None:
     rows: list[dict[str, Any]] = [{"client": who, "op": "lock", "granted": True, "success": True} for who in (0, 1)]
     rows += [{"op": "unlock", "success": True, "returned": "ack"}, {"client": 2, "op": "lock", "success": None}]
-    assert code_of(tmp_path, whole(rows)) == 1
+    assert check_lines(whole(rows)).exit_code == 1
 
 
 @pytest.mark.parametrize("last", [2, 1])
-def test_numbers_in_a_quoted_list_of_a_log_are_numbers(last: int, tmp_path: Path) -> None:
+def test_numbers_in_a_quoted_list_of_a_log_are_numbers(last: int, check_lines: Command) -> None:
     done = ["op=write value=1", r'op=cas value="[\"1\",\"2\"]" out=true', f"op=read value={last}"]
     text = "\n".join(f"client=0 {each} start={9 * n} end={9 * n + 5}" for n, each in enumerate(done))
-    assert code_of(tmp_path, text) == (last != 2)
+    assert check_lines(text).exit_code == (last != 2)
 
 
 @pytest.mark.parametrize("last", [2, 1])
-def test_a_return_and_a_duration_beside_a_counter(last: int, tmp_path: Path) -> None:
+def test_a_return_and_a_duration_beside_a_counter(last: int, check_lines: Command) -> None:
     done = [("write", 1), ("write", 2), ("read", last)]
     rows = [{"f": f, "v": v, "returned": 90 * n, "latency": 5, "epoch": 1 + n // 3} for n, (f, v) in enumerate(done, 1)]
-    assert code_of(tmp_path, "\n".join(map(json.dumps, rows))) in ((0, 2) if last == 2 else (1, 2))
+    assert check_lines("\n".join(map(json.dumps, rows))).exit_code in ((0, 2) if last == 2 else (1, 2))
 
 
 @pytest.mark.parametrize("last", [2, 1])
-def test_an_insert_beside_reads_of_single_values_is_a_write(last: int, tmp_path: Path) -> None:
+def test_an_insert_beside_reads_of_single_values_is_a_write(last: int, check_lines: Command) -> None:
     rows = [{"op": f, "value": value} for f, value in (("insert", 1), ("insert", 2), ("read", last))]
-    assert code_of(tmp_path, whole(rows)) == (2 if last == 2 else 1)  # the second insert may have had to fail
+    assert check_lines(whole(rows)).exit_code == (2 if last == 2 else 1)  # the second insert may have had to fail
 
 
-def test_pairs_that_all_have_one_prefix(tmp_path: Path) -> None:
+def test_pairs_that_all_have_one_prefix(check_lines: Command) -> None:
     done = [("write", 1), ("write", 2), ("read", 1)]
     lines = (f"x.client=0 x.op={f} x.value={v} x.start={9 * n} x.end={9 * n + 5}" for n, (f, v) in enumerate(done))
-    assert code_of(tmp_path, "\n".join(lines)) == 1
+    assert check_lines("\n".join(lines)).exit_code == 1
 
 
 @pytest.mark.parametrize("after", [15, 10])
-def test_balances_in_a_column_for_each_account(after: int, tmp_path: Path) -> None:
+def test_balances_in_a_column_for_each_account(after: int, check_lines: Command) -> None:
     header = "client,op,from,to,amount,balances.a,balances.b,start,end"
     text = f"{header}\n0,read,,,,10,10,1,2\n0,transfer,a,b,5,,,3,4\n1,read,,,,5,{after},5,6"
-    assert code_of(tmp_path, text) == (after != 15)
+    assert check_lines(text).exit_code == (after != 15)
 
 
 @pytest.mark.parametrize(("second", "code"), [('"a\nb"', 1), ('"a', BAD_INPUT)])
-def test_an_open_quotation_mark_does_not_swallow_rows(
-    second: str, code: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_an_open_quotation_mark_does_not_swallow_rows(second: str, code: int, check_lines: Command) -> None:
     rows = ["client,op,value,start,end,note", "0,write,1,1,2,", f"0,write,2,3,4,{second}", '1,read,1,5,6,"c"']
-    assert code_of(tmp_path, "\n".join(rows)) == code
-    assert code == 1 or "history:3: malformed table" in capsys.readouterr().err
+    result = check_lines("\n".join(rows))
+    assert result.exit_code == code
+    assert code == 1 or "history:3: malformed table" in result.stderr
 
 
 @pytest.mark.parametrize("last", [2, 1])
-def test_numbers_in_a_map_of_a_cell_are_numbers(last: int, tmp_path: Path) -> None:
+def test_numbers_in_a_map_of_a_cell_are_numbers(last: int, check_lines: Command) -> None:
     cas = '0,cas,"{""expected"":""1"",""new"":""2""}",true,3,4'
     text = f"client,op,argument,out,start,end\n0,write,1,,1,2\n{cas}\n1,read,,{last},5,6"
-    assert code_of(tmp_path, text) == (last != 2)
+    assert check_lines(text).exit_code == (last != 2)
 
 
 @pytest.mark.parametrize("released", ["OK", None])
 @pytest.mark.parametrize("granted", [0, 1])
-def test_zero_and_one_are_the_answers_of_a_lock(granted: int, released: str | None, tmp_path: Path) -> None:
+def test_zero_and_one_are_the_answers_of_a_lock(granted: int, released: str | None, check_lines: Command) -> None:
     done = [(0, "lock", 1), (1, "lock", granted), (0, "unlock", released), (1, "lock", 1), (1, "unlock", released)]
-    assert code_of(tmp_path, whole([{"client": who, "op": f, "v": said} for who, f, said in done])) == granted
+    assert check_lines(whole([{"client": who, "op": f, "v": said} for who, f, said in done])).exit_code == granted
 
 
-def test_an_error_code_is_no_success_because_its_write_was_read(tmp_path: Path) -> None:
+def test_an_error_code_is_no_success_because_its_write_was_read(check_lines: Command) -> None:
     rows = [{"op": "write", "value": 5, "sqlstate": "40P01"}, {"op": "read", "value": 5, "sqlstate": "00000"}]
-    assert code_of(tmp_path, whole(rows)) == 2
+    assert check_lines(whole(rows)).exit_code == 2
 
 
-def test_rows_with_written_values_may_be_the_answers(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_rows_with_written_values_may_be_the_answers(check_lines: Command) -> None:
     done = [("write", 5, "done"), ("read", None, [[5]]), ("write", 6, "done"), ("read", None, [[6]])]
-    assert code_of(tmp_path, whole([{"op": f, "val": v, "received": said, "ok": True} for f, v, said in done])) == 2
-    assert "--fields output=received" in capsys.readouterr().out
+    result = check_lines(whole([{"op": f, "val": v, "received": said, "ok": True} for f, v, said in done]))
+    assert result.exit_code == 2
+    assert "--fields output=received" in result.stdout
 
 
 @pytest.mark.parametrize("after", [15, 10])
-def test_empty_arguments_are_no_balances(after: int, tmp_path: Path) -> None:
+def test_empty_arguments_are_no_balances(after: int, check_lines: Command) -> None:
     first, last = ({"op": "read", "args": [], "seen": {"a": a, "b": b}} for a, b in ((10, 10), (5, after)))
     transfer = {"op": "transfer", "args": [{"payer": "a", "payee": "b", "amount": 5}]}
-    assert code_of(tmp_path, whole([first, transfer, last])) == (after != 15)
+    assert check_lines(whole([first, transfer, last])).exit_code == (after != 15)
 
 
-def test_null_is_the_empty_set_also_beside_inserts(tmp_path: Path) -> None:
+def test_null_is_the_empty_set_also_beside_inserts(check_lines: Command) -> None:
     rows: list[dict[str, Any]] = [{"op": "read"}, {"op": "insert", "value": 1}, {"op": "read", "value": [1]}]
-    assert code_of(tmp_path, whole(rows)) == 0
+    assert check_lines(whole(rows)).exit_code == 0
 
 
 @pytest.mark.parametrize("second", [False, True])
-def test_the_field_of_the_inputs_may_hold_the_answer_of_a_cas(second: bool, tmp_path: Path) -> None:
+def test_the_field_of_the_inputs_may_hold_the_answer_of_a_cas(second: bool, check_lines: Command) -> None:
     done: list[Done] = [(0, "write", 1, 1), (0, "cas", [1, 2], True), (1, "cas", [1, 3], second)]
-    assert code_of(tmp_path, events(done, value="payload")) == second
+    assert check_lines(events(done, value="payload")).exit_code == second
 
 
-def test_a_cas_that_answers_the_new_value_is_no_exchange(tmp_path: Path) -> None:
+def test_a_cas_that_answers_the_new_value_is_no_exchange(check_lines: Command) -> None:
     """No model has such a cas, so the verdict is unknown."""
     done = [("write", 4, None), ("cas", [4, 3], 3), ("cas", [3, 3], 3), ("read", None, 3)]
-    assert code_of(tmp_path, whole([{"op": f, "in": given, "out": said} for f, given, said in done])) == 2
+    assert check_lines(whole([{"op": f, "in": given, "out": said} for f, given, said in done])).exit_code == 2
