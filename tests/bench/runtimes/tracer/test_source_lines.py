@@ -17,6 +17,7 @@ from traced import needs_tracer, require
 
 from splitbrain import RunResult, run
 from splitbrain.bench.diagnosis import rerun
+from splitbrain.bench.runtimes.arch.host import AARCH64, host_architecture
 from splitbrain.reports.events.schema import Event, Trace
 from splitbrain.reports.html.viewer.redaction import redacted
 from splitbrain.reports.model.checked_run import CheckedRun
@@ -24,11 +25,13 @@ from splitbrain.reports.model.checked_run import CheckedRun
 pytestmark = [needs_tracer, pytest.mark.slow]
 
 MODULE = "splitbrain.bench.diagnosis.source_lines"
-OPTIMIZED = {name: command.replace("-O2", "-O2 -fno-schedule-insns") for name, (command, _) in BUILDS.items()}
-"""The flag is GCC's default on x86-64. Without it, the line table on ARM64 has statements ahead of their conditions."""
+OPTIMIZED = {name: command for name, (command, _) in BUILDS.items()}
 C = OPTIMIZED["C"]
+C_UNSCHEDULED = f"{C} -fno-schedule-insns"
 GO = OPTIMIZED["Go"]
 PYTHON = f"""printf '#!/bin/sh\\nexec {sys.executable} -I %s/replica.py $1' "$PWD" > replica && chmod +x replica"""
+HOISTED_IN_C = ("hit",) if host_architecture() == AARCH64 else ()
+"""On ARM64, GCC's instruction scheduler moves the start of this line ahead of its `if`, so a miss marks it too."""
 
 
 @pytest.fixture(autouse=True)
@@ -61,7 +64,7 @@ def problem(trace: Trace) -> str:
     return next(field.value for field in trace.conclusions.fields if field.label == "No source lines")
 
 
-def assert_lines_match_history(result: RunResult, trace: Trace) -> None:
+def assert_lines_match_history(result: RunResult, trace: Trace, hoisted: tuple[str, ...]) -> None:
     operations = {operation.index: operation for operation in result.history.operations}
     seen = set()
     for event in trace.events:
@@ -73,13 +76,16 @@ def assert_lines_match_history(result: RunResult, trace: Trace) -> None:
             seen.add(marker)
             assert event.executed_by == event.server
             assert marker in markers(trace, event)
-            assert "burst" in event.text or markers(trace, event) - {"copy"} == {marker}
+            allowed = {marker, "copy", *hoisted} if marker == "miss" else {marker, "copy"}
+            assert "burst" in event.text or markers(trace, event) <= allowed
     assert seen == {"write", "hit", "miss"}
 
 
-@pytest.mark.parametrize("command", [*OPTIMIZED.values(), PYTHON], ids=[*BUILDS, "Python"])
+@pytest.mark.parametrize(
+    "command", [*OPTIMIZED.values(), C_UNSCHEDULED, PYTHON], ids=[*BUILDS, "C unscheduled", "Python"]
+)
 def test_each_operation_shows_the_branch_that_produced_its_result(command: str) -> None:
-    assert_lines_match_history(*failure(command))
+    assert_lines_match_history(*failure(command), hoisted=HOISTED_IN_C if command == C else ())
 
 
 @pytest.mark.parametrize("command", [C, GO, PYTHON], ids=["C", "Go", "Python"])
@@ -130,7 +136,7 @@ def test_the_terminal_shows_the_line_of_a_crash() -> None:
 def test_requests_that_are_read_together_are_labeled_as_a_burst() -> None:
     Path("pause.json").write_text(json.dumps([{"family": "pause", "on": "n1", "at": "2ms", "lasts": "15ms"}]))
     result, trace = failure(C, faults="pause.json", clients=6)
-    assert_lines_match_history(result, trace)
+    assert_lines_match_history(result, trace, hoisted=HOISTED_IN_C)
     burst = [event for event in trace.events if event.node == "n1" and "burst of 3" in event.text]
     assert len(burst) >= 3
     assert burst[0].code == burst[1].code == burst[2].code
@@ -151,7 +157,7 @@ def test_a_sleeping_rpc_handler_keeps_its_request_and_redaction_removes_both() -
 
 
 def test_source_is_found_for_a_build_in_another_directory() -> None:
-    assert_lines_match_history(*failure(f"{C} -fdebug-prefix-map=$PWD=/build/in/container"))
+    assert_lines_match_history(*failure(f"{C} -fdebug-prefix-map=$PWD=/build/in/container"), hoisted=HOISTED_IN_C)
 
 
 def test_import_paths_are_resolved_through_go_mod() -> None:
@@ -244,7 +250,7 @@ def test_ctrl_c_leaves_the_report(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_the_viewer_shows_the_lines_and_a_working_stop_command(browser: Any, tmp_path: Path) -> None:
     require("cc")
-    build(C, tmp_path)
+    build(C_UNSCHEDULED, tmp_path)
     directory = failed_run(RUN.split(), tmp_path / "runs")
     with report_viewer(browser, tmp_path) as viewer:
         viewer.page.goto((directory / "report.html").as_uri())
