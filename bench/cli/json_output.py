@@ -1,4 +1,4 @@
-"""The option `--json`, and the documents that it prints. docs/reference/results.md describes them.
+"""The option `--json`, and the documents that it prints. docs/reference/json.md describes them.
 
 Programs rely on these documents: a field may be added, but none may be removed or change its meaning.
 

@@ -25,7 +25,7 @@ Doubt = Literal[
     "lost-assertions",
     "unclear-response",
 ]
-"""A condition that qualifies a run's verdict. docs/reference/results.md describes each."""
+"""A condition that qualifies a run's verdict. docs/reference/json.md describes each."""
 
 EXACT_REPLAY = "replays it exactly"
 EXACT_BUT_FOR_SETS = "reproduces it, unless a node depends on set iteration order"

@@ -67,7 +67,7 @@ class StateChange(msgspec.Struct, frozen=True):
 
 
 class Event(msgspec.Struct, frozen=True, kw_only=True):
-    """One observed event at a node; docs/reference/results.md describes the fields."""
+    """One observed event at a node; docs/reference/json.md describes the fields."""
 
     time: int
     node: str

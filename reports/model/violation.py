@@ -43,7 +43,7 @@ _STORED_RESPONSES: Final = {
 
 
 class Violation(msgspec.Struct, frozen=True, kw_only=True):
-    """A reported failure. docs/reference/results.md describes the fields."""
+    """A reported failure. docs/reference/json.md describes the fields."""
 
     kind: str  # An anomaly; `checker` without a counterexample; or `crash`, `invariant`, `check` or `liveness`.
     found_by: str

@@ -20,7 +20,7 @@ from splitbrain.bench.storage.run_directory import read_recorded
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support import interrupts
 
-MANUAL = (Path(__file__).resolve().parents[3] / "docs" / "reference" / "results.md").read_text()
+MANUAL = (Path(__file__).resolve().parents[3] / "docs" / "reference" / "json.md").read_text()
 TWICE = "exactly_once --bug no-table --faults copies.json --seed 0 --operations 20"
 COPIES = '[{"family": "messages.duplicate", "at": 0, "lasts": "2s", "rate": 0.5, "delay": "20ms"}]'
 Ask = Callable[[str], Any]
