@@ -51,6 +51,9 @@ IN_FULL = {
 INTERFACES = ("Node", "ClientNode", "Context", "Storage", "Message", "Monitor")
 """The classes that users implement or receive. Their members are listed instead of their arguments."""
 
+INTERNAL_FIELDS = {"Test": ("open_ended", "pins_operations"), "FaultModel": ("holds", "traced", "sockets")}
+"""The fields that Splitbrain sets itself. They are still accepted, but the manual omits them."""
+
 SUBJECTS = {
     "bench": "runs and workloads",
     "systems": "systems and adapters",
@@ -223,9 +226,10 @@ def _accepts(fault: str, names: Sequence[str], settings: dict[str, Any]) -> bool
 def _arguments(value: Callable[..., object]) -> str:
     """A table of the arguments, with the type, the default and the meaning of each."""
     types, meanings = _written_types(value), _meanings(value)
+    omitted = {*KEYWORD_OF_FIELD, *INTERNAL_FIELDS.get(value.__name__, ())}  # Former names and internal fields.
     rows = []
     for name, parameter in inspect.signature(value).parameters.items():
-        if name in KEYWORD_OF_FIELD or name.startswith("_"):  # A former or private name.
+        if name in omitted or name.startswith("_"):
             continue
         meaning, default = meanings.get(name, ""), _default(parameter, types[name])
         if described := DEFAULT_IN_HELP.search(meaning):
@@ -277,7 +281,7 @@ def _written_types(value: Any) -> dict[str, str]:
 
 
 def _meanings(value: Callable[..., object]) -> dict[str, str]:
-    """The entries below `Args:` in the docstring. A field of `Test` that is an option only names the option."""
+    """The entries below `Args:` in the docstring. A field of `Test` that is an option has the option's help."""
     section = (inspect.getdoc(value) or "").partition("\nArgs:\n")[2]
     meanings = dict(re.findall(r"^    (\w+): (.*(?:\n        .*)*)", section, re.MULTILINE))
     if value is splitbrain.Test:
@@ -287,11 +291,10 @@ def _meanings(value: Callable[..., object]) -> dict[str, str]:
 
 
 def _as_option(name: str) -> str:
-    """The flag of a field of `Test`, and the default that its help describes."""
+    """The flag of a field of `Test`, and its help."""
     option = OPTIONS[name]
     flag = next((flag for flag in option.flags if flag.startswith("--")), f"--{name.replace('_', '-')}")
-    default = DEFAULT_IN_HELP.search(option.help)
-    return f"Same as `{flag}`.{default[0] if default else ''}"
+    return f"`{flag}`: {option.help}"
 
 
 def _default(parameter: inspect.Parameter, written_type: str) -> str:

@@ -159,10 +159,11 @@ def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
     assert '| `liveness` (keyword) | `Duration` or `None` | `"30s"` |' in sections["external"]
     assert {"System", "Deployment", "FaultModel", "Node"} <= sections.keys()
     assert "| `set_timer(name, delay, *args)` |" in sections["Context"]
+    omitted = {*KEYWORD_OF_FIELD, "open_ended", "pins_operations", "holds", "traced", "sockets"}
     for name in sections.keys() - {"Adapter", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"}:
         rows = {row[0]: row[1:] for row in re.findall(r"\| `([\w*]+)`.*? \| (.*?) \| (.*?) \| (.*) \|", sections[name])}
         parameters = inspect.signature(getattr(splitbrain, name)).parameters
-        current = [each for each in parameters if each not in KEYWORD_OF_FIELD and not each.startswith("_")]
+        current = [each for each in parameters if each not in omitted and not each.startswith("_")]
         assert [argument.lstrip("*") for argument in rows] == current, name
         for argument, (kind, default, meaning) in rows.items():
             assert meaning, f"describe {argument} below Args: in the docstring of {name}"
