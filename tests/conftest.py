@@ -2,6 +2,7 @@
 
 import ctypes
 import gc
+import lzma
 import os
 import signal
 import sys
@@ -12,6 +13,7 @@ from typing import Any
 
 import pytest
 from hypothesis import settings
+from third_party_data import DATA, skip_reason
 
 # A background job starts with SIGINT ignored, which the tests' subprocesses would inherit.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -140,10 +142,17 @@ def installed(request: pytest.FixtureRequest) -> Callable[[str], dict[str, str]]
 @pytest.fixture(scope="session")
 def real_data() -> Path:
     """The folder of third-party histories: `$SPLITBRAIN_DATA`, or `shared/data` next to the repository."""
-    default = Path(__file__).resolve().parents[1].parent / "shared" / "data"
-    folder = Path(os.environ.get("SPLITBRAIN_DATA", default))
-    if not folder.is_dir():
-        pytest.skip(f"no real histories: {folder} does not exist (set SPLITBRAIN_DATA)")
+    if not DATA.is_dir():
+        pytest.skip(skip_reason(DATA))
+    return DATA
+
+
+@pytest.fixture(scope="session")
+def recordings(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A folder with the unpacked histories of real clusters."""
+    folder = tmp_path_factory.mktemp("recordings")
+    for archive in Path(__file__).parent.glob("histories/recordings/*.xz"):
+        (folder / archive.stem).write_bytes(lzma.decompress(archive.read_bytes()))
     return folder
 
 

@@ -258,8 +258,8 @@ def test_foreign_files(
 
 
 @pytest.mark.slow
-def test_recorded_files_are_plain(real_data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    for path in (real_data / "real").glob("*.jsonl"):
+def test_recorded_files_are_plain(recordings: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for path in recordings.glob("*.jsonl"):
         data = path.read_bytes()
         format = "events" if path.name.endswith(".events.jsonl") else "paired"
         if plain.NATIVE:

@@ -1,4 +1,4 @@
-"""Histories that others published: all of them load, hold what their indexes say, and are judged as listed there."""
+"""Published histories and recordings of real clusters load, and get their known verdicts."""
 
 import json
 from collections.abc import Iterator
@@ -83,19 +83,20 @@ REAL = {
     "zookeeper-plain-reads.jsonl": False,
     "zookeeper-sync-reads.jsonl": False,
 }
-"""Verdicts of the recordings of real clusters, from the folder's README."""
+"""Whether each file in `recordings/` is linearizable."""
 
 
 @pytest.mark.parametrize("file", REAL)
-def test_recordings_of_real_clusters(file: str, real_data: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert run(["check", str(real_data / "real" / file)]) == (0 if REAL[file] else 1)
+def test_recordings_of_real_clusters(file: str, recordings: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(["check", str(recordings / file)]) == (0 if REAL[file] else 1)
     if file.startswith("nats2151"):
         assert "failed write took effect" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("folder", ["porcupine", "knossos", "adversarial", "real"])
-def test_what_is_written_as_edn_loads_equal(folder: str, real_data: Path) -> None:
-    for path in sorted((real_data / folder).rglob("*.*")):
+def test_what_is_written_as_edn_loads_equal(folder: str, recordings: Path, request: pytest.FixtureRequest) -> None:
+    root = recordings if folder == "real" else request.getfixturevalue("real_data") / folder
+    for path in sorted(root.rglob("*.*")):
         if path.suffix in (".log", ".txt", ".edn", ".jsonl") and path.stat().st_size < 400_000:
             history = load(path)
             loaded = read(path.name, jepsen.write(history), "jepsen", {})
@@ -103,9 +104,9 @@ def test_what_is_written_as_edn_loads_equal(folder: str, real_data: Path) -> Non
             assert loaded.nemesis == history.nemesis, path
 
 
-def test_formats_are_told_apart_by_content(real_data: Path) -> None:
+def test_formats_are_told_apart_by_content(real_data: Path, recordings: Path) -> None:
     formats: dict[str, set[str]] = {}
-    for path in real_data.rglob("*.*"):
+    for path in (*real_data.rglob("*.*"), *recordings.iterdir()):
         if path.suffix in (".log", ".txt", ".edn", ".jsonl"):
             formats.setdefault("".join(path.suffixes), set()).add(detect(str(path), path.read_bytes()))
     assert formats == {

@@ -2,13 +2,12 @@
 
 import hashlib
 import json
-import shutil
-import subprocess
 from pathlib import Path
 
 import msgspec
 import pytest
-from traced import needs_tracer, require
+import raft_in_c
+from traced import needs_tracer
 
 import splitbrain
 from splitbrain.bench.cli.main import run
@@ -91,13 +90,8 @@ def test_the_third_planner_gives_the_same_events_for_a_slow_system():
 
 @needs_tracer
 @pytest.mark.slow
-def test_the_fifth_planner_gives_the_same_events_for_a_server_that_writes_at_its_start(real_data, tmp_path):
+def test_the_fifth_planner_gives_the_same_events_for_a_server_that_writes_at_its_start(tmp_path):
     """Release 0.7 recorded the hash."""
-    servers = real_data.parent / "servers"
-    if not servers.exists():
-        pytest.skip(f"{servers} does not exist")
-    require("cc")
-    subprocess.run(["cc", "-O1", "-w", "-o", tmp_path / "quorum", servers / "quorum.c"], check=True)
-    adapter = shutil.copy(servers / "quorum.py", tmp_path / "released_quorum.py")
-    result = splitbrain.run(str(adapter), seed=1, time="2s", faults="partition,kill", planner=5)
+    adapter = raft_in_c.build(tmp_path / "released_quorum.py", "-O1")
+    result = splitbrain.run(adapter, seed=1, time="2s", faults="partition,kill", planner=5)
     assert result.record.event_log == "3fd6778d2793f15d2d0d27824303a140"

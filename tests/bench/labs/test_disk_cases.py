@@ -1,6 +1,5 @@
 """A solution that does not sync, or cannot start from half of a handler's writes, loses points."""
 
-import shutil
 import sys
 from pathlib import Path
 
@@ -11,7 +10,7 @@ from splitbrain.bench.labs.catalogue import bundled
 from splitbrain.bench.labs.exam import Exam
 from splitbrain.bench.labs.grading import score_case
 
-SOLVED = Path(__file__).resolve().parents[4] / "shared" / "labs" / "solutions"
+RAFT_SOLUTION = Path(__file__).with_name("raft_solution.py")
 SNAPSHOT = 'ctx.storage.put("checkpoint", (self.logged, self.store.snapshot()))'
 DELETE = 'for key in ctx.storage.keys("log/"):\n            ctx.storage.delete(key)'
 THEN = "\n        "
@@ -43,11 +42,12 @@ def test_a_changed_reference_fails_the_case(tmp_path: Path, lab: str, name: str,
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not SOLVED.is_dir(), reason="needs the solutions in shared/labs")
 @pytest.mark.parametrize("name", ["killed_while_compacting", "killed_while_catching_up"])
 def test_a_raft_that_takes_leftover_entries_for_new_ones_fails(tmp_path: Path, name: str) -> None:
     exam = Exam(bundled("raft"), trusted=True)
     number = [case.name for case in exam.cases].index(name) + 1
-    for version, passes in (("raft_v2.py", False), ("raft_v3.py", True)):
-        shutil.copy(SOLVED / version, tmp_path / "solution.py")
+    correct = RAFT_SOLUTION.read_text()
+    loads_leftovers = correct.replace("if int(k[4:]) == self.last() + 1:", "if True:")
+    for source, passes in ((loads_leftovers, False), (correct, True)):
+        (tmp_path / "solution.py").write_text(source)
         assert bool(score_case(exam, number, tmp_path).points) == passes

@@ -1,10 +1,9 @@
 """Walks of a small replicated server: what they do, find and leave alone."""
 
-import shutil
-import subprocess
 from pathlib import Path
 
 import pytest
+import raft_in_c
 from msgspec.structs import replace
 from traced import needs_tracer
 
@@ -56,12 +55,8 @@ def test_only_a_reaction_to_a_peer_is_a_trigger(ending, sends, triggers):
 
 @needs_tracer
 @pytest.mark.slow
-def test_three_triggers_produce_figure_8_in_a_c_server(tmp_path, real_data):
-    servers = real_data.parent / "servers"
-    if not (servers / "quorum.c").exists():
-        pytest.skip(f"{servers} has no quorum.c")
-    subprocess.run(["cc", "-w", "-o", tmp_path / "quorum", servers / "quorum.c"], check=True)
-    adapter = shutil.copy(servers / "quorum.py", f"{tmp_path}/raft_in_c.py")  # Another test imports a quorum.py.
+def test_three_triggers_produce_figure_8_in_a_c_server(tmp_path):
+    adapter = raft_in_c.build(tmp_path / "figure_8_quorum.py")
     commit = Scene(ends_at="response")
     scenes = [replace(commit, writes=1, stranded=16), Scene(ends_at="broadcast", packets=2), commit]
     plan = Plan([], Outline("30s"), walk=scenes)

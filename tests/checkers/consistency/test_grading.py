@@ -137,8 +137,8 @@ def test_the_grade_says_what_each_checker_says() -> None:
         ("nats2151-jetstream-kv-leader-get.events", "neither linearizable nor sequentially consistent"),
     ],
 )
-def test_recorded_histories(real_data: Path, name: str, expected: str) -> None:
-    history = load(real_data / "real" / f"{name}.jsonl")
+def test_recorded_histories(recordings: Path, name: str, expected: str) -> None:
+    history = load(recordings / f"{name}.jsonl")
     model = infer(history)
     verdict = linearizable(model).check(history, Budget())
     assert headline(grade(history, model, Budget(), suspect_keys(verdict))).startswith(f"{expected};")

@@ -202,8 +202,7 @@ def test_a_refused_append_that_is_found_is_named() -> None:
         each for each in reversed(operations[:place]) if each.f == "append" and each.precedes(operations[place])
     )
     found = operations[place].output
-    if not isinstance(found, str) or str(last.input) not in found:
-        pytest.skip("it was replaced")
+    assert str(last.input) in found, "the get must observe the append"
     refused = [replace(each, outcome="fail") if each is last else each for each in operations]
     evidence = evidence_in(by_name("kv"), refused)
     assert evidence.anomaly == "refused, yet visible"

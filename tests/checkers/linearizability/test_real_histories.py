@@ -1,4 +1,4 @@
-"""Verdicts on histories that others recorded, with evidence for each that is not linearizable."""
+"""Verdicts on published and recorded histories, with a counterexample for each that is not linearizable."""
 
 import re
 from collections.abc import Iterator
@@ -43,8 +43,8 @@ def judged(model: Model, history: History) -> Verdict:
 
 
 @pytest.mark.parametrize("name", REAL)
-def test_clusters_under_faults(name: str, real_data: Path) -> None:
-    history = load(real_data / "real" / name)
+def test_clusters_under_faults(name: str, recordings: Path) -> None:
+    history = load(recordings / name)
     verdict = judged(infer(history), history)
     assert verdict.validity is REAL[name]
     assert all(len(evidence.operations) <= 10 for evidence in verdict.evidence)
@@ -52,9 +52,9 @@ def test_clusters_under_faults(name: str, real_data: Path) -> None:
         assert {evidence.anomaly for evidence in verdict.evidence} == {"refused, yet visible"}
 
 
-def test_refused_writes_of_which_nobody_knows_whether_they_took_effect(real_data: Path) -> None:
+def test_refused_writes_of_which_nobody_knows_whether_they_took_effect(recordings: Path) -> None:
     """Hundreds of operations that never return, in a history that is linearizable if they may have happened."""
-    history = load(real_data / "real" / "nats2151-jetstream-kv-leader-get.events.jsonl")
+    history = load(recordings / "nats2151-jetstream-kv-leader-get.events.jsonl")
     unsure = History(
         tuple(
             msgspec.structs.replace(each, outcome="info", output=None, return_=None)

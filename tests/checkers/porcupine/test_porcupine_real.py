@@ -1,12 +1,11 @@
 """porcupine-py on Porcupine's own test histories, where they are at hand."""
 
-import os
 import re
 from collections.abc import Iterator, Sequence
-from pathlib import Path
 from typing import Any
 
 import pytest
+from third_party_data import DATA, skip_reason
 
 from splitbrain.checkers.porcupine import (
     Event,
@@ -18,18 +17,18 @@ from splitbrain.checkers.porcupine import (
     check_events_verbose,
 )
 
-DATA = Path(os.environ.get("SPLITBRAIN_DATA") or Path(__file__).resolve().parents[4] / "shared" / "data") / "porcupine"
+FOLDER = DATA / "porcupine"
 
 
 def expected_verdicts() -> list[tuple[str, str]]:
-    index = DATA / "INDEX.tsv"
+    index = FOLDER / "INDEX.tsv"
     if not index.exists():
         return []
     rows = [line.split("\t") for line in index.read_text().splitlines()[1:]]
     return [(row[0], row[1]) for row in rows]
 
 
-pytestmark = pytest.mark.skipif(not expected_verdicts(), reason=f"no data in {DATA}")
+pytestmark = pytest.mark.skipif(not expected_verdicts(), reason=skip_reason(FOLDER))
 
 
 def cas_register_step(state: Any, input: Any, output: Any) -> tuple[bool, Any]:
@@ -116,7 +115,7 @@ def store_lines(text: str) -> Iterator[tuple[int, str, Any]]:
 
 
 def load(file: str) -> tuple[Model, list[Event]]:
-    text = (DATA / file).read_text()
+    text = (FOLDER / file).read_text()
     if file.startswith("kv/"):
         return STORE, paired(store_lines(text))
     return CAS_REGISTER, paired(jepsen_lines(text))

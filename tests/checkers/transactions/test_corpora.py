@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 from oracles.every_order import Txn, history_of
+from third_party_data import TRANSACTIONS, skip_reason
 
 from splitbrain.checkers.transactions import judge, level_named, transactions_of
 from splitbrain.histories.history import History
 from splitbrain.histories.store import load
 
-FOLDER = Path(__file__).resolve().parents[4] / "shared" / "transactions"
 NAMES = {
     "read-committed+": "strong-session-read-committed",
     "read-atomic+": "strong-session-read-atomic",
@@ -23,7 +23,7 @@ NAMES = {
 }
 """Our names for the levels of AWDIT and dbcop, which always keep the order of sessions."""
 
-pytestmark = pytest.mark.skipif(not FOLDER.is_dir(), reason="the public histories are not here")
+pytestmark = pytest.mark.skipif(not TRANSACTIONS.is_dir(), reason=skip_reason(TRANSACTIONS))
 
 
 def verdicts(history: History) -> dict[str, str]:
@@ -31,16 +31,16 @@ def verdicts(history: History) -> dict[str, str]:
 
 
 def cases(name: str) -> list[Any]:
-    return [*map(json.loads, (FOLDER / "corpora" / name).read_text().splitlines())]
+    return [*map(json.loads, (TRANSACTIONS / "corpora" / name).read_text().splitlines())]
 
 
 @pytest.mark.slow
 def test_files() -> None:
     compared = 0
-    for row in (FOLDER / "corpora.tsv").read_text().splitlines():
+    for row in (TRANSACTIONS / "corpora.tsv").read_text().splitlines():
         _, _, file, *_, published, _, kept = row.split("\t")
         for word, names in re.findall(r"(holds|violated): ([^;(]+)", published) if kept == "yes" else ():
-            found = verdicts(load(FOLDER / file))
+            found = verdicts(load(TRANSACTIONS / file))
             for name in names.strip().split(", "):
                 assert found[level_named(NAMES.get(name, name))] == ("valid" if word == "holds" else "invalid"), file
                 compared += 1
@@ -49,7 +49,7 @@ def test_files() -> None:
 
 @pytest.mark.parametrize("name", ["rw-register.edn", "rw-register.json"])
 def test_a_history_that_is_published_as_valid_reads_a_value_nobody_wrote(name: str) -> None:
-    assert "value nobody wrote" in judge(transactions_of(load(FOLDER / "corpora" / "elle-cli" / name))).anomalies
+    assert "value nobody wrote" in judge(transactions_of(load(TRANSACTIONS / "corpora" / "elle-cli" / name))).anomalies
 
 
 def test_cases_of_dbcop() -> None:

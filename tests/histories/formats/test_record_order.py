@@ -284,8 +284,8 @@ REAL = {
 
 
 @pytest.mark.parametrize("name", REAL)
-def test_real_histories(real_data: Path, tmp_path: Path, name: str) -> None:
-    history = load(real_data / "real" / name)
+def test_real_histories(recordings: Path, tmp_path: Path, name: str) -> None:
+    history = load(recordings / name)
     outcomes = Counter(op.outcome for op in history)
     assert (len(history), dict(outcomes), len(history.by_key()), len(history.nemesis)) == REAL[name]
     assert all(_in_register_words(op) for op in history)
@@ -293,14 +293,14 @@ def test_real_histories(real_data: Path, tmp_path: Path, name: str) -> None:
     assert load(tmp_path / name) == history
 
 
-def test_both_forms_of_one_run_agree(real_data: Path) -> None:
+def test_both_forms_of_one_run_agree(recordings: Path) -> None:
     def claims(history: History) -> Counter[tuple[object, ...]]:
         return Counter(
             (op.f, op.key, op.input, op.output, op.outcome, op.invoked) for op in history if op.outcome != "fail"
         )
 
-    as_events = load(real_data / "real" / "redis-sentinel-default.events.jsonl")
-    as_pairs = load(real_data / "real" / "redis-sentinel-default.jsonl")
+    as_events = load(recordings / "redis-sentinel-default.events.jsonl")
+    as_pairs = load(recordings / "redis-sentinel-default.jsonl")
     assert claims(as_events) == claims(as_pairs)
 
 
