@@ -144,6 +144,8 @@ def test_a_rule_has_an_alternative_unless_the_file_is_explicit(rule: Rule) -> No
 def test_every_example_has_one_rule() -> None:
     examples = [f"{each.parent.name}/{each.stem}" for each in EXAMPLES.glob("*/*")]
     assert sorted(examples) == sorted(rule.name for rule in all_rules())
+    listed = [entry.partition("\n")[0] for entry in EFFECTS.read_text().strip().split("\n\n")]
+    assert listed == sorted(examples), "regenerate effects.txt instead of editing it"
 
 
 if __name__ == "__main__":
