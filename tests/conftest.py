@@ -70,6 +70,11 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     return report
 
 
+def pytest_terminal_summary(terminalreporter: Any) -> None:
+    if terminalreporter.stats.get("skipped") and not terminalreporter.hasopt("s"):
+        terminalreporter.write_line("To see why tests were skipped, pass -rs.")
+
+
 def pytest_configure(config: pytest.Config) -> None:
     # Adopt the orphaned children of killed xdist workers.
     if sys.platform == "linux" and config.getoption("numprocesses", None):

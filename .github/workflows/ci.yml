@@ -75,7 +75,7 @@ jobs:
       - run: bash .ci/install redis-server
       - run: bash .ci/arm64-guest/smoke
       - run: bash .ci/confined docker
-      - run: pytest -m "not long" tests/bench/runtimes/tracer/test_tracer.py tests/conformance/test_laws.py
+      - run: pytest -ra -m "not long" tests/bench/runtimes/tracer/test_tracer.py tests/conformance/test_laws.py
   services:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
@@ -112,4 +112,4 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - run: pip install . pytest pytest-timeout pytest-xdist
-      - run: pytest --noconftest -m "slow or not slow" tests/bench/cli/test_other_platforms.py tests/support/test_durations.py
+      - run: pytest -ra --noconftest -m "slow or not slow" tests/bench/cli/test_other_platforms.py tests/support/test_durations.py
