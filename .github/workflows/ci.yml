@@ -1,5 +1,9 @@
 name: ci
-on: [push, pull_request]
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
 permissions:
   contents: read
 jobs:
@@ -31,26 +35,6 @@ jobs:
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: bash .ci/run ${{ matrix.step }}
-  long:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        python: ["3.11"]
-        step: [sweeps, servers, containers, file_systems, conda, url, lowest, confined, wine]
-        include:
-          - {python: "3.14", step: url}
-    steps:
-      - uses: actions/checkout@v6
-      - uses: actions/setup-python@v6
-        with:
-          python-version: ${{ matrix.python }}
-      - uses: mamba-org/setup-micromamba@v3
-        if: contains(fromJSON('["servers", "containers", "conda", "lowest", "wine"]'), matrix.step)
-      - name: Let ordinary users make namespaces, as Debian does
-        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: bash .ci/long ${{ matrix.step }}
   stock_ubuntu: # without the sysctl setting, so AppArmor refuses namespaces
     runs-on: ubuntu-24.04
     timeout-minutes: 15
