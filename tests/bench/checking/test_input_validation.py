@@ -60,13 +60,8 @@ def test_everything_on_the_history_of_a_workload(name):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", [*FINDINGS, *sorted(CASES.glob("*"))], ids=lambda path: path.name)
-def test_everything_on_a_recorded_history(path, cli):
-    try:
-        history = load(path)
-    except HistoryError:  # It needs options, so the command must refuse it too.
-        assert cli("check", path).exit_code == BAD_INPUT
-    else:
-        judge_by_everything(history[:60])
+def test_everything_on_a_recorded_history(path):
+    judge_by_everything(load(path)[:60])
 
 
 @pytest.mark.parametrize("outcome", ["fail", "info"])
