@@ -17,9 +17,11 @@ from typing import Final, Literal
 from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.injection.expected_exits import BUG_SIGNALS, follows_time_skip
 from splitbrain.nemesis.plan import Aim, Move
 from splitbrain.nemesis.search_tuning import MIN_CONTROL_OPERATIONS, OTHER_SEEDS
 from splitbrain.reports.model.failure import Failure, failure_of, failures_of, has_same_failure, inner_failures
+from splitbrain.reports.model.record import Crash
 from splitbrain.systems.large_values import OPTION
 
 from ..definition.test import Test
@@ -134,14 +136,31 @@ def _only_skips(result: RunResult) -> Test:
 def _may_be_deadline(result: RunResult, alone: RunResult, run: Run) -> bool:
     """Return whether an expired deadline may explain the failure.
 
-    A deadline does not depend on the exact call at which a server was stopped. So it is ruled out if the run had
-    crash-point faults, and passes with plain restarts instead.
+    The expiry of data does not depend on the exact call at which a server was stopped. So it is ruled out if the run
+    had crash-point faults, and passes with plain restarts instead.
     """
+    if _may_be_timeout_exit(result):
+        return True
     if not any(effect.place for effect in faults_before_failure(result)):  # No fault began at a crash point.
         return True
     restart: tuple[Move, ...] = ("oversleep",)  # skips the time while a server is down
     moves = (*restart * _skip_count(result), *aim_of(result.test).moves)
     return bool(run(_only_moves(result.test, moves)).found_by)
+
+
+def _may_be_timeout_exit(result: RunResult) -> bool:
+    """Return whether the failure is a deliberate exit right after a time skip.
+
+    For example, a restarted server allows itself a minute to rejoin its cluster, and the skip falls into that minute.
+    Control runs cannot rule this out, because their skips come at other moments.
+    """
+    failure = failure_of(result)
+    if failure is None or not isinstance(failure.source, Crash):
+        return False
+    if failure.origin.error in (signal.name for signal in BUG_SIGNALS):
+        return False
+    server = failure.source.node or failure.source.server
+    return follows_time_skip(server, faults_before_failure(result), failure.time)
 
 
 def _only_moves(test: Test, moves: tuple[Move, ...]) -> Test:

@@ -22,11 +22,20 @@ DEADLINE_DETECTION_NS: Final = SECOND
 """The time within which a server notices that a time skip has expired a deadline."""
 DISK_STALL: Final = "disk stall"
 """The explanation of an exit while a sync hangs. The run can then pass only with `Tolerance.watchdog`."""
+BUG_SIGNALS: Final = (SIGSEGV, SIGILL, SIGFPE)
+"""The signals with which no server exits deliberately."""
 
 
 def may_be_deliberate(exit_code: int) -> bool:
     """Return whether a server may have chosen this exit. A negative code is a signal, such as that of `abort`."""
-    return -exit_code not in (SIGSEGV, SIGILL, SIGFPE)
+    return -exit_code not in BUG_SIGNALS
+
+
+def follows_time_skip(server: str, effects: Sequence[Effect], now: int) -> bool:
+    """Return whether time was skipped just before `now`, and the server has not been killed since."""
+    recent = [effect for effect in effects if now < (effect.started or 0) + DEADLINE_DETECTION_NS]
+    last_kill_time = _last_kill_time(server, recent)
+    return any(effect.family == "idle" and (effect.started or 0) >= last_kill_time for effect in recent)
 
 
 def exceeds_fault_model(unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
@@ -54,13 +63,17 @@ def fault_explaining_exit(server: str, effects: Sequence[Effect], untolerated_id
     """
     non_skips = [effect for effect in effects if effect.family != "idle"]
     if not non_skips:
-        return "idle" if any(now < (effect.started or 0) + DEADLINE_DETECTION_NS for effect in effects) else ""
-    kills = (effect for effect in non_skips if effect.family in KILLS and server in effect.targets)
-    last_kill_time = max((effect.started or 0 for effect in kills), default=0)
+        return "idle" if follows_time_skip(server, effects, now) else ""
+    last_kill_time = _last_kill_time(server, effects)
     return next(
         (effect.family for effect in non_skips if effect.unit in untolerated_ids and _outlasts(effect, last_kill_time)),
         "",
     )
+
+
+def _last_kill_time(server: str, effects: Sequence[Effect]) -> int:
+    kills = (effect for effect in effects if effect.family in KILLS and server in effect.targets)
+    return max((effect.started or 0 for effect in kills), default=0)
 
 
 def _outlasts(effect: Effect, kill_time: int) -> bool:

@@ -27,6 +27,7 @@ HEADER = struct.Struct("<IB3x")  # the number of words that follow, and the type
 
 VOTERS = 3
 ENTRIES_PER_SNAPSHOT = 1024
+STARTUP_TIMEOUT_SECONDS = 365 * 86_400  # longer than all the time that a run can skip
 BACKOFF_SECONDS = (0.02, 0.05, 0.2)  # the maximum backoff before each retry of a busy transaction
 
 Step = tuple[str, int, Value]
@@ -138,7 +139,7 @@ class Dqlite(Adapter):
     failover = "10s"
 
     def commands(self, site: Site) -> list[list[str]]:
-        options = ["--dir", ".", "--db", site.endpoint, "--cluster-timeout", "86400"]
+        options = ["--dir", ".", "--db", site.endpoint, "--cluster-timeout", str(STARTUP_TIMEOUT_SECONDS)]
         join = [] if site.first else ["--join", site.servers()[0].endpoint]
         return [[site.binary("dqlite-benchmark"), *options, *join]]
 

@@ -107,6 +107,17 @@ def test_a_deadline_after_an_aimed_kill_is_no_failure(flaw, grade):
     assert row.sites.tried
 
 
+@pytest.mark.parametrize(
+    ("flaw", "grade", "avoided"), [("repair-times-out", "unknown", ("idle",)), ("repair-segfaults", "crashed", ())]
+)
+def test_a_deliberate_exit_at_a_time_skip_is_inconclusive_even_if_it_needs_a_crash_point(flaw, grade, avoided):
+    test = store(flaw, time="6s")
+    test = with_crash_point_plan(test, first_aim(test), CoverageTable())
+    test = with_aim(test, moves=("burst", "idle"), only=("write1 new > rename new to snapshot",))
+    row = run_job(Job(test=test, localizes=True))
+    assert (row.grade, row.sites.avoided) == (grade, avoided)
+
+
 def test_the_command_names_the_place_and_shrinks_to_that_kill(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2", "--seed", "1"]

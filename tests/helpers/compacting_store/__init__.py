@@ -16,6 +16,8 @@ FLAWS = (
     "expires",
     "expires-at-start",
     "licence",
+    "repair-times-out",
+    "repair-segfaults",
     "never-restarts",
     "refuses-strings",
 )

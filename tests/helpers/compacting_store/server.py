@@ -4,6 +4,7 @@ A request is a line `read KEY` or `write KEY VALUE`. Without a flaw, no kill or 
 """
 
 import os
+import signal
 import socket
 import sys
 import time
@@ -54,6 +55,7 @@ def recover():
 
 if flaw == "never-restarts" and os.path.exists("born"):
     sys.exit("the directory is locked")
+needs_repair = os.path.exists("new")  # Only a crash within a compaction leaves this file.
 recover()
 if not os.path.exists("born"):
     save("born", str(time.time()))
@@ -72,6 +74,11 @@ with socket.create_server((address, 7000)) as listener:
                 expires += 100 * DAY
             if flaw == "licence" and time.time() > started + DAY:
                 sys.exit("the licence has ended")
+            if needs_repair and time.time() > started + DAY:
+                if flaw == "repair-times-out":
+                    sys.exit("the repair did not finish in time")
+                if flaw == "repair-segfaults":
+                    os.kill(os.getpid(), signal.SIGSEGV)
             if request[:1] == ["write"]:
                 save("log", f"{request[1]} {request[2]} .\n", sync=flaw != "never-syncs")
                 values[request[1]] = request[2]

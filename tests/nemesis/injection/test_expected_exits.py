@@ -3,7 +3,7 @@
 import pytest
 
 from splitbrain.nemesis.fault import Effect
-from splitbrain.nemesis.injection.expected_exits import fault_explaining_exit
+from splitbrain.nemesis.injection.expected_exits import fault_explaining_exit, follows_time_skip
 from splitbrain.support.units import SECOND
 
 
@@ -26,3 +26,14 @@ def test_the_excuse_of_a_crash_just_after_these_faults(families, unpromised, exc
         for unit, family in enumerate(families)
     ]
     assert fault_explaining_exit("n1", effects, unpromised, (len(families) - 1) * SECOND + 2) == excuse
+
+
+@pytest.mark.parametrize(
+    ("killed", "killed_at", "exit_at", "expected"),
+    [("n1", 4.9, 5, True), ("n1", 4.9, 6, False), ("n1", 5.1, 5.5, False), ("n2", 5.1, 5.5, True)],
+    ids=["at the skip", "a second later", "after a later kill", "after another server's kill"],
+)
+def test_an_exit_follows_a_time_skip_only_briefly_and_in_the_same_process(killed, killed_at, exit_at, expected):
+    skip = Effect(unit=0, family="idle", started=5 * SECOND, stopped=5 * SECOND, targets=("n1", "n2"))
+    kill = Effect(unit=1, family="kill", started=int(killed_at * SECOND), stopped=None, targets=(killed,))
+    assert follows_time_skip("n1", [skip, kill], int(exit_at * SECOND)) == expected
