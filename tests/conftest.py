@@ -91,7 +91,7 @@ def pytest_unconfigure() -> None:
 
 
 @pytest.fixture(scope="session", autouse=True)
-def own_state(tmp_path_factory: pytest.TempPathFactory) -> None:
+def isolated_state_home(tmp_path_factory: pytest.TempPathFactory) -> None:
     """Keep `splitbrain clean` in tests away from the clusters that the developer has tested."""
     os.environ["XDG_STATE_HOME"] = str(tmp_path_factory.mktemp("state"))
 

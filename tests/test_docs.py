@@ -57,7 +57,7 @@ def anchors(document: Path) -> set[str]:
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
-def test_links_lead_somewhere(document: Path) -> None:
+def test_links_resolve(document: Path) -> None:
     prose = re.sub(r"```.*?```", "", document.read_text(), flags=re.DOTALL)
     for path, anchor in re.findall(r"\]\(([^)#:]*)(?:#([^)]+))?\)", prose):
         target = document.parent / path if path else document
@@ -82,7 +82,7 @@ def test_the_faults_are_all_described_and_the_schedule_loads(tmp_path: Path) -> 
         assert len(load_schedule(tmp_path / "schedule.json")) == faults
 
 
-def test_the_file_of_a_campaign_is_as_it_is_described(tmp_path: Path) -> None:
+def test_the_documented_campaign_file_loads(tmp_path: Path) -> None:
     (example,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/reference/campaigns.md").read_text(), flags=re.DOTALL)
     (tmp_path / "campaign.toml").write_text(example)
     assert len(read(tmp_path / "campaign.toml").tests) == 9
@@ -96,7 +96,7 @@ def test_the_model_in_the_docs_allows_only_one_withdrawal() -> None:
     assert check(names["history"][:2], names["account"]).validity == "valid"
 
 
-def test_the_model_that_looks_at_the_answer() -> None:
+def test_the_documented_ticket_model_checks_responses() -> None:
     examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/how-to/workloads.md").read_text(), re.DOTALL)
     names: dict[str, Any] = {}
     exec(next(example for example in examples if "beside=" in example), names)

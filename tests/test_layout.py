@@ -137,7 +137,7 @@ def entries(package: str) -> Iterator[tuple[str, str, str]]:
 
 
 @pytest.mark.parametrize("package", ORDERS)
-def test_imports_go_down(package: str) -> None:
+def test_imports_follow_the_layer_order(package: str) -> None:
     order = ("__version__", *ORDERS[package])
     upward = {f"{place} imports {to}" for place, at, to in entries(package) if order.index(to) > order.index(at)}
     assert not upward
@@ -194,7 +194,7 @@ def test_no_runtime_import_cycles() -> None:
     assert not [cycle for cycle in networkx.strongly_connected_components(graph) if len(cycle) > 1]
 
 
-def test_nobody_writes_into_a_frozen_object() -> None:
+def test_frozen_objects_are_never_mutated() -> None:
     """An object may complete itself while it is made. `vars()` is written to only where it belongs to foreign code."""
     of_foreign_code = (
         "bench/labs/",
@@ -270,7 +270,7 @@ def test_no_module_is_longer_than_600_lines() -> None:
         assert len(path.read_text().splitlines()) <= 600, path
 
 
-def test_scripts_of_ci_name_what_exists() -> None:
+def test_ci_scripts_have_valid_references() -> None:
     for script in filter(Path.is_file, (ROOT / ".ci").rglob("*")):
         text = script.read_text()
         for name in re.findall(r"(?:tests|benchmarks)/(?:[\w/*]|\.\d)+(?:\.py|\.md)?", text):

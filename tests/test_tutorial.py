@@ -46,7 +46,7 @@ def test_the_commands_print_what_the_pages_show(name: str, tmp_path: Path) -> No
         assert page.read_text() == text, f"if the new output is right, run python docs/transcripts.py {name}"
 
 
-def test_the_transcripts_of_the_tutorial_show_what_its_text_tells() -> None:
+def test_tutorial_transcripts_match_the_text() -> None:
     """Writing them anew must not hide that the bug is no longer found, or no longer fixed."""
     pages = "".join((DOCS / "tutorial" / f"{page}.md").read_text() for page in ("find", "fix", "campaign"))
     shown = "".join(re.findall(r"```console\n(.*?)```", pages, re.DOTALL))

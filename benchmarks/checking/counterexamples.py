@@ -18,7 +18,7 @@ from splitbrain.checkers.linearizability import linearizable
 from splitbrain.histories.history import History
 
 sys.path.append(str(Path(__file__).parents[2] / "tests" / "helpers"))
-from samples.busy_clients import KINDS, broken, made
+from samples.busy_clients import KINDS, linearizable_operations, with_wrong_response
 
 
 def main() -> None:
@@ -30,9 +30,9 @@ def main() -> None:
     for kind in KINDS:
         if arguments.models and kind.name not in arguments.models:
             continue
-        valid = made(kind, arguments.operations)
+        valid = linearizable_operations(kind, arguments.operations)
         seconds = []
-        for operations in (valid, broken(kind, valid)):
+        for operations in (valid, with_wrong_response(kind, valid)):
             verdicts = stages(linearizable(kind.model), History(tuple(operations)), Budget())
             start = time.process_time()
             verdict = next(verdicts)

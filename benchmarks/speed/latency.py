@@ -76,11 +76,11 @@ def measure_disk(directory: str, seconds: int) -> None:
 
 
 def measure_remote_hosts(seconds: int) -> None:
-    if reason := sshd.missing():
+    if reason := sshd.missing_requirement():
         raise click.ClickException(f"cannot create the SSH hosts: {reason}")
     click.echo(f"{len(SERVERS)} remote hosts")
     with tempfile.TemporaryDirectory() as folder, sshd.hosts(Path(folder), len(SERVERS)) as hosts:
-        remote = sshd.reached(hosts)
+        remote = sshd.remote_for(hosts)
         measure_agents(Test("raft", remote=remote, network="nftables"))
         measure_run("ping_pong", seconds, clients=1, mode="remote", remote=remote)
         measure_run("raft", seconds, clients=5, mode="remote", remote=remote)

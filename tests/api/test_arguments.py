@@ -21,43 +21,63 @@ sb: Any = splitbrain
 """The package without its types, as in a notebook."""
 
 
-def done(index: int, process: int, f: str, value: object, call: object, end: object, **more: object) -> Operation:
+def completed_operation(
+    index: int, process: int, f: str, value: object, call: object, end: object, **more: object
+) -> Operation:
     """An operation as somebody builds one who has only the times of its ends."""
     said = {"input": value} if f in ("write", "put") else {"output": value}
     fields: Any = {"outcome": "ok", "invoked": call, "completed": end, **said, **more}
     return Operation(index=index, process=process, f=f, key="x", call=call, return_=end, **fields)  # type: ignore[arg-type]
 
 
-ONE = done(0, 0, "write", 1, 0, 10)
-STALE = History((ONE, done(1, 0, "read", None, 20, 30)))
+ONE = completed_operation(0, 0, "write", 1, 0, 10)
+STALE = History((ONE, completed_operation(1, 0, "read", None, 20, 30)))
 
 
 @pytest.mark.parametrize(
     ("operations", "expected"),
     [
-        ((done(1, 1, "read", None, 20, 30), ONE), "invalid"),  # in any order
-        ((done(0, 0, "write", 1, 10**15, 10**15 + 1), done(1, 1, "read", None, 10**15 + 2, 10**15 + 3)), "invalid"),
-        ((ONE, done(1, 1, "read", None, 10, 20)), "valid"),  # at the same time as far as anybody knows
-        ((ONE, done(1, 0, "read", None, 10, 20)), "invalid"),  # one client does one thing after the other
-        ((done(0, 0, "write", 1, 0, 10, outcome="info"), done(1, 1, "read", None, 20, 30)), "valid"),
+        ((completed_operation(1, 1, "read", None, 20, 30), ONE), "invalid"),  # in any order
         (
             (
-                done(0, 0, "write", 1, 0, 10, outcome="info"),
-                done(1, 1, "read", None, 20, 30),
-                done(2, 1, "read", 1, 40, 50),
+                completed_operation(0, 0, "write", 1, 10**15, 10**15 + 1),
+                completed_operation(1, 1, "read", None, 10**15 + 2, 10**15 + 3),
+            ),
+            "invalid",
+        ),
+        ((ONE, completed_operation(1, 1, "read", None, 10, 20)), "valid"),  # at the same time as far as anybody knows
+        (
+            (ONE, completed_operation(1, 0, "read", None, 10, 20)),
+            "invalid",
+        ),  # one client does one thing after the other
+        (
+            (
+                completed_operation(0, 0, "write", 1, 0, 10, outcome="info"),
+                completed_operation(1, 1, "read", None, 20, 30),
+            ),
+            "valid",
+        ),
+        (
+            (
+                completed_operation(0, 0, "write", 1, 0, 10, outcome="info"),
+                completed_operation(1, 1, "read", None, 20, 30),
+                completed_operation(2, 1, "read", 1, 40, 50),
             ),
             "valid",  # it took effect after it was given up
         ),
-        ((done(0, 0, "write", 1, 0.0, 10.0), done(1, 0, "read", None, 20.0, 30.0)), "invalid"),  # as pandas has them
+        (
+            (completed_operation(0, 0, "write", 1, 0.0, 10.0), completed_operation(1, 0, "read", None, 20.0, 30.0)),
+            "invalid",
+        ),  # as pandas has them
     ],
 )
-def test_the_order_of_operations_is_that_of_any_numbers(operations: tuple[Operation, ...], expected: str) -> None:
+def test_call_and_return_positions_may_be_any_numbers(operations: tuple[Operation, ...], expected: str) -> None:
     assert splitbrain.check(History(operations), "register").validity == expected
 
 
-def test_histories_of_several_files_are_one_by_their_times() -> None:
+def test_histories_of_several_files_merge_by_time() -> None:
     """Each client has recorded what it did itself."""
-    writer, reader = History((ONE,)), History((done(0, 1, "read", None, 20, 30),))
+    writer, reader = History((ONE,)), History((completed_operation(0, 1, "read", None, 20, 30),))
     both = History((*reader, *writer))
     assert [(each.index, each.f) for each in both] == [(0, "write"), (1, "read")]
     assert splitbrain.check(both, "register").validity is Validity.INVALID
@@ -69,16 +89,25 @@ def test_histories_of_several_files_are_one_by_their_times() -> None:
 @pytest.mark.parametrize(
     ("wrong", "message"),
     [
-        ([done(0, 0, "write", 1, 0, 1, completed=None)] * 2, "the same index and the same call: number the operations"),
-        ([done(0, 0, "write", 1, 5, 1)], "operation 0 returns at 1, before its call at 5"),
-        ([done(0, 0, "write", 1, 0, None)], "operation 0 is ok but has no return_: set it, or use the outcome info"),
-        ([done(0, 0, "write", 1, 0.5, 1)], "operation 0: call is 0.5: use an integer"),
-        ([done(0, 0, "write", 1, 0, 1, outcome="OK")], "operation 0: outcome is 'OK': use ok, fail or info"),
+        (
+            [completed_operation(0, 0, "write", 1, 0, 1, completed=None)] * 2,
+            "the same index and the same call: number the operations",
+        ),
+        ([completed_operation(0, 0, "write", 1, 5, 1)], "operation 0 returns at 1, before its call at 5"),
+        (
+            [completed_operation(0, 0, "write", 1, 0, None)],
+            "operation 0 is ok but has no return_: set it, or use the outcome info",
+        ),
+        ([completed_operation(0, 0, "write", 1, 0.5, 1)], "operation 0: call is 0.5: use an integer"),
+        (
+            [completed_operation(0, 0, "write", 1, 0, 1, outcome="OK")],
+            "operation 0: outcome is 'OK': use ok, fail or info",
+        ),
         ([{"f": "read"}], r"dict is not an operation: use History.from_records\(records\)"),
         ([*STALE.events()], r"Invocation is an event, not an operation: use History.from_events\(events\)"),
     ],
 )
-def test_what_cannot_have_happened_is_refused(wrong: list[Operation], message: str) -> None:
+def test_impossible_operations_are_rejected(wrong: list[Operation], message: str) -> None:
     with pytest.raises(HistoryError, match=message):
         History(tuple(wrong))
 
@@ -124,7 +153,7 @@ WRONG: dict[str, tuple[Callable[[], object], str]] = {
 
 
 @pytest.mark.parametrize("call", WRONG)
-def test_a_wrong_argument_is_told_what_to_write(call: str) -> None:
+def test_invalid_argument_error_suggests_a_fix(call: str) -> None:
     function, message = WRONG[call]
     with pytest.raises(UsageError, match=message) as raised:
         function()
@@ -144,17 +173,17 @@ def test_a_wrong_argument_is_told_what_to_write(call: str) -> None:
         ),
     ],
 )
-def test_a_model_that_breaks_its_contract_is_told_how(step: Callable[..., Any], message: str) -> None:
+def test_model_contract_violations_are_explained(step: Callable[..., Any], message: str) -> None:
     with pytest.raises(ContractError, match=message):
         splitbrain.check(STALE, Model("own", frozenset({"read", "write"}), None, step))
 
 
-def test_what_a_model_raises_comes_through() -> None:
+def test_model_exceptions_propagate() -> None:
     with pytest.raises(ZeroDivisionError):
         splitbrain.check(STALE, Model("own", frozenset({"read", "write"}), None, lambda state, operation: 1 / 0))  # type: ignore[arg-type, return-value]
 
 
-def test_what_is_plain_works(tmp_path: Path) -> None:
+def test_plain_python_arguments_are_accepted(tmp_path: Path) -> None:
     assert Budget(timedelta(minutes=1)) == Budget(60) == Budget(seconds=60, configurations=2e7)  # type: ignore[arg-type]
     assert sb.check(STALE, sb.Model("own", ["read", "write"], None, _register)).validity is Validity.INVALID
     assert sb.linearizable("register").check(STALE, Budget()).validity is Validity.INVALID
@@ -174,14 +203,14 @@ def test_what_is_plain_works(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("read", "write"), [("read", "write"), ("get", "put")])
-def test_what_happened_at_one_time_has_no_order_in_a_part_of_a_history_either(read: str, write: str) -> None:
+def test_simultaneous_operations_stay_concurrent_after_filtering(read: str, write: str) -> None:
     """Two clients return and call again at 5: the write may have come before the read that returned then."""
     history = History(
         (
-            done(0, 0, read, 7, 0, 5),
-            done(1, 1, read, None, 0, 5),
-            done(2, 0, read, 7, 5, 9),
-            done(3, 1, write, 7, 5, 9),
+            completed_operation(0, 0, read, 7, 0, 5),
+            completed_operation(1, 1, read, None, 0, 5),
+            completed_operation(2, 0, read, 7, 5, 9),
+            completed_operation(3, 1, write, 7, 5, 9),
         )
     )
     assert splitbrain.check(history, "register").validity is Validity.VALID
@@ -213,14 +242,14 @@ TESTS: dict[str, tuple[dict[str, object], str]] = {
 
 
 @pytest.mark.parametrize("name", TESTS)
-def test_a_wrong_field_of_a_test_is_told_what_to_write(name: str) -> None:
+def test_invalid_test_field_error_suggests_a_fix(name: str) -> None:
     fields, message = TESTS[name]
     with pytest.raises(UsageError, match=message):
         splitbrain.run(sb.Test(**{"system": "raft", "seed": 1, **fields}))
 
 
 @pytest.mark.slow
-def test_objects_lists_and_mappings_stand_for_their_names(tmp_path: Path) -> None:
+def test_objects_lists_and_mappings_are_accepted_instead_of_names(tmp_path: Path) -> None:
     from splitbrain.bench.workloads.kv import WORKLOAD
     from splitbrain.systems.raft import system
 

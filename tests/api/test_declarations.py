@@ -79,7 +79,7 @@ truth = workload(checkers=[Saying(True)])
         (objects, "crashed", ":objects asked for write: a value is an object"),
     ],
 )
-def test_what_is_meant_counts(own: Workload, grade: str, reason: str) -> None:
+def test_custom_workload_gets_the_expected_verdict(own: Workload, grade: str, reason: str) -> None:
     test: Any = Test
     record = run(test(system="raft", workload=own, seed=1, operations=20, faults="none")).record
     assert record.grade == grade
@@ -93,13 +93,13 @@ def test_what_is_meant_counts(own: Workload, grade: str, reason: str) -> None:
         (unjudged, r"workload .*:unjudged has no checkers: add at least one to `checkers`"),
     ],
 )
-def test_a_workload_that_is_none_is_told_why(own: Workload, message: str) -> None:
+def test_invalid_workload_is_rejected_with_a_reason(own: Workload, message: str) -> None:
     test: Any = Test
     with pytest.raises(SplitbrainError, match=message):
         run(test(system="raft", workload=own, seed=1))
 
 
-def test_a_name_is_no_checker() -> None:
+def test_invalid_checker_and_verdict_types_are_rejected() -> None:
     with pytest.raises(UsageError, match=r"not a str: for example, use splitbrain.linearizable\('register'\)"):
         workload(checkers=["register"])
     with pytest.raises(UsageError, match="a verdict must be valid, invalid or unknown, not True"):
@@ -116,12 +116,12 @@ PING = catalogue.system("ping_pong")
         ({"monitors": ["never"]}, "a monitor must have `name`, `initial`, `events` and `observe`, not a str"),
     ],
 )
-def test_a_system_that_is_none_is_told_why(change: dict[str, Any], message: str) -> None:
+def test_invalid_system_is_rejected_with_a_reason(change: dict[str, Any], message: str) -> None:
     with pytest.raises(UsageError, match=message):
         replace(PING, **change)
 
 
-def test_a_system_says_times_in_nanoseconds_and_has_groups() -> None:
+def test_system_durations_and_groups_are_validated() -> None:
     assert replace(PING, workloads="ping").workloads == ("ping",)  # type: ignore[arg-type]
     with pytest.raises(UsageError, match='liveness is 5: expected a duration with a unit, such as "5s", or None'):
         replace(PING.fault_model, liveness=5)

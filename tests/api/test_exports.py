@@ -129,7 +129,7 @@ LATER = {
 """What a star import leaves out, since it did not give it at first."""
 
 
-def test_the_public_names_are_these() -> None:
+def test_public_names_match_the_expected_list() -> None:
     assert sorted({*splitbrain.__all__, *LATER}) == NAMES
     assert not LATER & {*splitbrain.__all__}
 

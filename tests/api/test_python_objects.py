@@ -40,7 +40,7 @@ INVALID = History(
 )
 
 
-def test_everything_is_seen_in_a_line() -> None:
+def test_reprs_are_one_line_summaries() -> None:
     assert repr(INVALID) == "<History: 4 operations (4 ok)>"
     assert repr(History()) == "<History: 0 operations>"
     assert repr(splitbrain.check(INVALID)).startswith("<Verdict: invalid, 1 of 2 keys not linearizable; first: ")
@@ -55,7 +55,7 @@ def test_everything_is_seen_in_a_line() -> None:
     assert repr(splitbrain.register()) == "<Model: register, with read, write>"
 
 
-def test_a_test_shows_what_makes_it_again() -> None:
+def test_repr_of_a_test_recreates_it() -> None:
     plain = Test(system="raft", seed=1)
     assert repr(plain) == "Test(system='raft', workload='register', seed=1)"
     other = Test(system="raft", seed=1, servers=3, faults="kill", time=10**9)
@@ -79,7 +79,7 @@ class Call:
     error: Exception | None = None
 
 
-def test_records_that_a_test_collects(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_history_from_python_records(monkeypatch: pytest.MonkeyPatch) -> None:
     calls = [
         Call("a", Kind.PUT, (1, 2), None, 1, 2),
         Call("b", Kind.GET, None, [1, 2], 3, 4),
@@ -95,7 +95,7 @@ def test_records_that_a_test_collects(monkeypatch: pytest.MonkeyPatch) -> None:
         History.from_records([(0, "write", 1)])
 
 
-def test_only_what_is_valid_is_true() -> None:
+def test_only_valid_results_are_truthy() -> None:
     assert not splitbrain.check(INVALID)
     assert not splitbrain.run("ping_pong", bug="previous-ping", seed=1, operations=20, faults="none")
     assert splitbrain.run(Test(system="ping_pong", seed=1, operations=20, faults="none"))
@@ -110,7 +110,7 @@ def test_a_verdict_explains_itself() -> None:
         splitbrain.linearizable(splitbrain.register()).check(INVALID, Budget()).explain()
 
 
-def test_notebooks_show_words_and_a_picture() -> None:
+def test_notebooks_show_text_and_a_plot() -> None:
     shown = splitbrain.check(INVALID)._repr_html_()
     assert "INVALID" in shown
     assert "process 0 read x = 1" in shown
@@ -121,7 +121,7 @@ def test_notebooks_show_words_and_a_picture() -> None:
     assert "splitbrain run ping_pong" in result._repr_html_()
 
 
-def test_operations_can_be_chosen() -> None:
+def test_history_filter_selects_operations() -> None:
     assert [operation.index for operation in INVALID.filter(f="write")] == [0, 1]
     assert [operation.index for operation in INVALID.filter(lambda each: each.invoked > 15, key="x")] == [2]
     assert splitbrain.check(INVALID.filter(key="x")).validity is Validity.INVALID
@@ -129,7 +129,7 @@ def test_operations_can_be_chosen() -> None:
         INVALID.filter(client=3)
 
 
-def test_check_takes_what_is_meant(tmp_path: Path) -> None:
+def test_check_accepts_paths_and_histories(tmp_path: Path) -> None:
     splitbrain.save(INVALID, tmp_path / "h.jsonl")
     for history in (tmp_path / "h.jsonl", str(tmp_path / "h.jsonl"), INVALID):
         assert splitbrain.check(history, "register", 5).validity is Validity.INVALID
@@ -144,12 +144,12 @@ def test_check_takes_what_is_meant(tmp_path: Path) -> None:
         ((INVALID, None, "soon"), "the budget is 'soon': expected a duration with a unit"),
     ],
 )
-def test_check_says_what_to_write(arguments: tuple[object, ...], message: str) -> None:
+def test_check_errors_suggest_a_fix(arguments: tuple[object, ...], message: str) -> None:
     with pytest.raises(UsageError, match=message):
         splitbrain.check(*arguments)  # type: ignore[arg-type]
 
 
-def test_run_says_what_to_write() -> None:
+def test_run_errors_suggest_a_fix() -> None:
     with pytest.raises(UsageError, match=r"run\(\) takes one system or a splitbrain.Test, as in run\('raft'"):
         splitbrain.run(3)
     with pytest.raises(UsageError, match=r"run\(\) was given a Test and seed"):
@@ -170,7 +170,7 @@ def test_a_system_is_run_by_its_name(tmp_path: Path, monkeypatch: pytest.MonkeyP
 
 
 @pytest.mark.slow
-def test_a_failure_tells_its_story_without_a_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failure_has_a_trace_without_a_run_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     tests = seeds("primary_backup", bug="no-backup-ack", operations=30)
     result = first(tests, lambda result: "linearizable" in result.found_by)
@@ -205,7 +205,7 @@ def test_models_can_be_sent_to_other_processes(name: str) -> None:
     assert pickle.loads(pickle.dumps(splitbrain.linearizable(model))).name == "linearizable"
 
 
-def test_a_model_that_was_sent_judges_the_same() -> None:
+def test_a_pickled_model_gives_the_same_verdict() -> None:
     limit = 1
     own = splitbrain.Model("own", frozenset({"read", "write"}), limit, lambda state, _: ((limit, state),))
     sent = pickle.loads(pickle.dumps(own))

@@ -10,7 +10,7 @@ from pathlib import Path
 from types import ModuleType
 
 import pytest
-from seed_search import proves_nothing
+from seed_search import is_inconclusive
 
 from splitbrain import ClientNode, Deployment, FaultModel, run
 from splitbrain.bench.cli import main
@@ -30,7 +30,7 @@ UNSHOWN = {"registerd.py", "registers.py"}
 SEEDS = range(40)
 
 
-def called(where: Path, *command: str) -> str:
+def command_output(where: Path, *command: str) -> str:
     """What a command says whose folder is `where`. There is nothing on the path but what is installed."""
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     environment |= {"COLUMNS": "120", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
@@ -41,7 +41,7 @@ def called(where: Path, *command: str) -> str:
 
 
 @pytest.fixture(scope="module")
-def pasted(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def documented_project(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A folder with the files of the page and of the server's project, and nothing else."""
     folder = tmp_path_factory.mktemp("pasted")
     for name, code in FILES.items():
@@ -53,13 +53,13 @@ def pasted(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("command", [command for command in COMMANDS if not command.endswith("registers")])
-def test_the_commands_of_the_page_run_in_a_folder_with_its_files(pasted: Path, command: str) -> None:
+def test_the_commands_of_the_page_run_in_a_folder_with_its_files(documented_project: Path, command: str) -> None:
     if "my_etcd" in command and shutil.which("etcd") is None:
         pytest.skip("there is no etcd")
     words = [word.strip('"') for word in re.findall(r'"[^"]*"|\S+', command)]
     seeds = ["--seeds", "2"] if "--seeds" in words else []
     time = [] if "my_etcd" in command else ["--time", "5s"]  # etcd needs seconds to elect a leader
-    said = called(pasted, "splitbrain", "run", *words, "--seed", "1", *time, *seeds)
+    said = command_output(documented_project, "splitbrain", "run", *words, "--seed", "1", *time, *seeds)
     assert said.startswith("VALID")
 
 
@@ -67,7 +67,7 @@ def test_the_commands_of_the_page_run_in_a_folder_with_its_files(pasted: Path, c
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_the_weak_setting_of_the_page_fails(
-    pasted: Path,
+    documented_project: Path,
     installed: Callable[[str], object],
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
@@ -75,21 +75,23 @@ def test_the_weak_setting_of_the_page_fails(
     installed("etcd")
     (plan,) = re.findall(r"`cut.json`:\n\n```json\n(.*?)```", PAGE, re.DOTALL)
     (command,) = re.findall(r"^splitbrain (run .*)# fails$", SHELL, re.MULTILINE)
-    (pasted / "cut.json").write_text(plan)
-    monkeypatch.chdir(pasted)
+    (documented_project / "cut.json").write_text(plan)
+    monkeypatch.chdir(documented_project)
     assert main.run([*command.split(), "--seed", "1", "--quiet"]) == 1
     assert "INVALID  stale read" in capsys.readouterr().out
 
 
-def test_the_page_and_the_projects_are_one() -> None:
+def test_documented_files_match_the_server_template() -> None:
     files = (TEMPLATES / "server").glob("*.py")
     written = {path.name: path.read_text() for path in files if not path.name.startswith("test_")}
     assert {name: written[name] for name in written.keys() - UNSHOWN}.items() <= FILES.items()
 
 
 @pytest.mark.slow
-def test_with_an_entry_point_a_system_has_a_name(pasted: Path, tmp_path: Path) -> None:
-    source = shutil.copytree(pasted, tmp_path / "source", ignore=shutil.ignore_patterns("runs", "__pycache__"))
+def test_with_an_entry_point_a_system_has_a_name(documented_project: Path, tmp_path: Path) -> None:
+    source = shutil.copytree(
+        documented_project, tmp_path / "source", ignore=shutil.ignore_patterns("runs", "__pycache__")
+    )
     (project,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/reference/adapters.md").read_text(), re.DOTALL)
     (source / "pyproject.toml").write_text(project)
     pytest.importorskip("setuptools")
@@ -103,7 +105,7 @@ def test_with_an_entry_point_a_system_has_a_name(pasted: Path, tmp_path: Path) -
         cwd=source,
     )
     assert done.returncode == 0, done.stderr
-    assert "registers  " in called(site, "splitbrain", "list", "systems")
+    assert "registers  " in command_output(site, "splitbrain", "list", "systems")
 
 
 @pytest.mark.slow
@@ -115,10 +117,10 @@ def test_new_projects_pass_their_own_tests(tmp_path: Path, capsys: pytest.Captur
         commands = capsys.readouterr().out.partition("Next:\n")[2].splitlines()
         assert commands[0].startswith(f"  cd '{place}' && {'cc' if kind == 'c' else 'splitbrain run'} ")
         assert len(commands) == 3
-    assert " passed" in called(tmp_path, "pytest", "-q", "-p", "no:cacheprovider", "--ignore", "a service")
+    assert " passed" in command_output(tmp_path, "pytest", "-q", "-p", "no:cacheprovider", "--ignore", "a service")
 
 
-def test_whoever_has_no_pytest_is_told_to_install_it(
+def test_missing_pytest_gets_an_install_hint(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("splitbrain.bench.cli.new.find_spec", lambda name: None)
@@ -147,14 +149,14 @@ def test_the_nodes_are_correct_whatever_the_seed(monkeypatch: pytest.MonkeyPatch
     """Among these seeds are messages that arrive twice, answers for a client that was replaced, and kills."""
     monkeypatch.syspath_prepend(TEMPLATES / "nodes")
     results = {seed: run("nodes:system", seed=seed) for seed in SEEDS}
-    assert {seed: each for seed, each in results.items() if not (each or proves_nothing(each))} == {}
+    assert {seed: each for seed, each in results.items() if not (each or is_inconclusive(each))} == {}
     assert sum(map(bool, results.values())) > len(SEEDS) * 3 / 4
 
 
 @pytest.mark.slow
 def test_the_nodes_run_as_real_processes(tmp_path: Path) -> None:
     shutil.copy(TEMPLATES / "nodes/nodes.py", tmp_path)
-    output = called(tmp_path, "splitbrain", "run", "nodes.py", "--mode", "real", "--seed", "1", "--time", "5s")
+    output = command_output(tmp_path, "splitbrain", "run", "nodes.py", "--mode", "real", "--seed", "1", "--time", "5s")
     assert re.search("^VALID", output, re.MULTILINE)
 
 

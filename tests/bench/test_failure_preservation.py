@@ -46,7 +46,7 @@ def random_server(seed):
     )
 
 
-def judge(runs, code, printed):
+def assert_failures_reported(runs, code, printed):
     failed = [each for each in runs if each.outcome != "valid"]
     plain = [each for each in failed if not each.had & RISKY]
     if not failed:
@@ -75,7 +75,7 @@ def test_no_failure_of_a_random_server_is_lost(name, share, monkeypatch, capsys)
         code = command([*COMMANDS[name], "--runs-dir", str(seed)])
         printed = capsys.readouterr().out
         assert "internal error" not in printed
-        judge(made.runs, code, f"server {seed}: {printed}")
+        assert_failures_reported(made.runs, code, f"server {seed}: {printed}")
 
 
 @pytest.mark.slow
@@ -85,10 +85,10 @@ def test_no_failure_is_lost_in_a_test_suite(share, monkeypatch):
         made = MadeUpRuns(monkeypatch, lambda had, server=server: "lost write" if had else server({*SITES, "kill"}))
         with pytest.raises(AssertionError) as failure:
             verify(STORE, world="simulated")
-        judge(made.runs, 1, str(failure.value))
+        assert_failures_reported(made.runs, 1, str(failure.value))
 
 
-def with_accidents(monkeypatch, accident, server):
+def with_error_at_each_step(monkeypatch, accident, server):
     """Sets up the runs again and again, each time with the accident one step later after the first failure."""
     for position in count():
         steps, hit = count(), []
@@ -109,9 +109,11 @@ def with_accidents(monkeypatch, accident, server):
 @pytest.mark.parametrize(
     "name", ["run", *(pytest.param(each, marks=pytest.mark.long) for each in ("search", "campaign"))]
 )
-def test_an_accident_in_any_later_phase_leaves_the_verdict(name, accident, monkeypatch, capsys):
+def test_an_error_in_any_later_phase_preserves_the_verdict(name, accident, monkeypatch, capsys):
     needed, phases = "kill" if name == "run" else SITES[1], set()
-    for position, hit in with_accidents(monkeypatch, accident, lambda had: "lost write" if needed in had else "valid"):
+    for position, hit in with_error_at_each_step(
+        monkeypatch, accident, lambda had: "lost write" if needed in had else "valid"
+    ):
         code = command([*COMMANDS[name], "--runs-dir", str(position)])
         assert (code, "lost write" in capsys.readouterr().out) == (1, True), (position, hit)
         assert any('"invalid"' in file.read_text() for file in Path(str(position)).rglob("results.json*"))
@@ -121,8 +123,8 @@ def test_an_accident_in_any_later_phase_leaves_the_verdict(name, accident, monke
 
 @pytest.mark.parametrize("accident", ACCIDENTS, ids=lambda each: type(each).__name__)
 @pytest.mark.slow
-def test_an_accident_leaves_a_test_of_a_suite_failed(accident, monkeypatch):
-    for _ in with_accidents(monkeypatch, accident, lambda had: "lost write" if had else "valid"):
+def test_a_later_error_leaves_a_test_of_a_suite_failed(accident, monkeypatch):
+    for _ in with_error_at_each_step(monkeypatch, accident, lambda had: "lost write" if had else "valid"):
         with pytest.raises(AssertionError, match="lost write"):
             verify(STORE, world="simulated")
 
@@ -130,15 +132,15 @@ def test_an_accident_leaves_a_test_of_a_suite_failed(accident, monkeypatch):
 @pytest.mark.slow
 @pytest.mark.parametrize("accident", ACCIDENTS, ids=lambda each: type(each).__name__)
 @pytest.mark.parametrize("later", [["shrink"], ["explain", "--shrink"]], ids=str)
-def test_an_accident_in_a_later_command_leaves_the_verdict(later, accident, monkeypatch):
+def test_an_error_in_a_later_command_preserves_the_verdict(later, accident, monkeypatch):
     MadeUpRuns(monkeypatch, lambda had: "lost write")
     assert command(["run", *TEST]) == 1
     recorded = str(Path("runs/latest").resolve())
-    for position, hit in with_accidents(monkeypatch, accident, lambda had: "lost write" if had else "valid"):
+    for position, hit in with_error_at_each_step(monkeypatch, accident, lambda had: "lost write" if had else "valid"):
         assert command([*later, recorded]) == 1, (position, hit)
 
 
-def test_the_failure_is_printed_and_stored_before_its_first_repeat(monkeypatch, capsys):
+def test_the_failure_is_printed_and_stored_before_its_first_rerun(monkeypatch, capsys):
     seen = []
 
     def step(phase):
@@ -161,13 +163,13 @@ def test_the_failure_is_printed_and_stored_before_its_first_repeat(monkeypatch, 
     ],
     ids=["a deadline", "a deadline at the start", "a slow timer", "no sync"],
 )
-def test_skipped_time_excuses_only_what_it_causes_alone(arguments, needs, code, words, monkeypatch, capsys):
+def test_a_failure_is_ignored_only_if_skipped_time_alone_causes_it(arguments, needs, code, words, monkeypatch, capsys):
     MadeUpRuns(monkeypatch, lambda had: "lost write" if needs <= had else "valid")
     assert command(arguments) == code
     assert words in capsys.readouterr().out
 
 
-def test_the_command_of_an_excuse_shows_the_failure_and_is_printed_even_when_quiet(monkeypatch, capsys):
+def test_an_ignored_failure_prints_a_reproducing_command_even_when_quiet(monkeypatch, capsys):
     made = MadeUpRuns(monkeypatch, lambda had: "crash" if "idle" in had else "valid")
     assert command([*SEARCH, "-q"]) == 0
     shown = capsys.readouterr().out.partition(". Run again: splitbrain ")[2].splitlines()[0]
@@ -175,7 +177,7 @@ def test_the_command_of_an_excuse_shows_the_failure_and_is_printed_even_when_qui
     assert made.runs[-1].had == {"idle"}
 
 
-def test_a_campaign_that_is_interrupted_in_a_repeat_has_stored_its_failure(monkeypatch, capsys):
+def test_a_campaign_that_is_interrupted_in_a_rerun_has_stored_its_failure(monkeypatch, capsys):
     def interrupted(executor, seconds):
         wait(executor, seconds)
         raise KeyboardInterrupt  # as if the job had not ended
@@ -188,7 +190,7 @@ def test_a_campaign_that_is_interrupted_in_a_repeat_has_stored_its_failure(monke
     assert command(["explain"]) == 1
 
 
-def test_a_known_cause_hides_no_failure_of_its_repeats(monkeypatch, capsys):
+def test_a_known_failure_hides_no_failure_of_its_reruns(monkeypatch, capsys):
     made = MadeUpRuns(monkeypatch, lambda had: "lost write" if had else "crash")
     Path("night.toml").write_text(f'system = "{STORE}"\nworld = "simulated"\nseeds = 2\nknown = ["lost write"]\n')
     assert command(["campaign", "night.toml", "--shrink"]) == 1
@@ -197,7 +199,7 @@ def test_a_known_cause_hides_no_failure_of_its_repeats(monkeypatch, capsys):
 
 
 @pytest.mark.parametrize("flawed", [*SITES, None])
-def test_a_kept_test_whose_site_is_gone_tries_the_present_ones(flawed, monkeypatch, capsys):
+def test_a_regression_test_whose_crash_point_is_gone_tries_the_current_ones(flawed, monkeypatch, capsys):
     MadeUpRuns(monkeypatch, lambda had: "lost write" if flawed in had else "valid")
     kill = Fault(family="kill", at=Trigger(moment="point", type="remove journal"), lasts="1s")
     kept = Test(STORE, world="simulated", schedule=[kill], requests=[Request("read", "x", thread=0, at="1s")])
@@ -223,7 +225,7 @@ def test_a_run_that_is_interrupted_after_its_violation_has_failed(name, finder):
 @needs_tracer
 @pytest.mark.slow
 @pytest.mark.parametrize(("family", "delay", "is_tolerated"), [("power", "1ms", True), ("disk.torn", 0, False)])
-def test_beyond_the_tolerance_a_tolerated_fault_excuses_no_crash(family, delay, is_tolerated):
+def test_beyond_tolerance_a_tolerated_fault_does_not_explain_a_crash(family, delay, is_tolerated):
     faults, options = [Fault(family=family, at="200ms", lasts="100ms", delay=delay)], {"flaw": "never-restarts"}
     result = run(STORE, world="simulated", faults=faults, options=options, time="1s", beyond_tolerance=True)
     assert (result.grade == "crashed") == is_tolerated

@@ -15,7 +15,7 @@ from math import inf
 from pathlib import Path
 
 import pytest
-from little_room import little_room
+from file_size_limit import file_size_limit
 
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.test import Test
@@ -64,7 +64,7 @@ def operation(number: int, f: str, given: int | None, answer: int | None) -> Ope
     )  # fmt: skip
 
 
-def press(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def press_ctrl_c_in(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Press Ctrl-C when this function of `splitbrain.bench` is called for the first time."""
     place = f"splitbrain.bench.{place}"
     function = pkgutil.resolve_name(place)
@@ -107,7 +107,7 @@ def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: 
 
 @pytest.mark.parametrize("world", ["simulated", pytest.param("local", marks=pytest.mark.slow)])
 @pytest.mark.slow
-def test_ctrl_c_that_is_told_twice_was_pressed_once(world: str) -> None:
+def test_a_duplicate_sigint_counts_as_one_ctrl_c(world: str) -> None:
     """The terminal tells everybody, and whoever has started the run passes it on."""
 
     def before() -> None:
@@ -126,8 +126,8 @@ def test_ctrl_c_that_is_told_twice_was_pressed_once(world: str) -> None:
 
 
 @pytest.mark.slow
-def test_a_file_that_cannot_be_written_costs_that_file_only() -> None:
-    with start(FAILING, little_room(30_000)) as process:
+def test_an_unwritable_file_does_not_affect_other_files() -> None:
+    with start(FAILING, file_size_limit(30_000)) as process:
         out, err = process.communicate()
     assert process.returncode == 1, err
     assert out.startswith("INVALID  ")
@@ -140,8 +140,8 @@ def test_a_file_that_cannot_be_written_costs_that_file_only() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seeds", [[], ["--seeds", "2"]])
-def test_a_journal_that_cannot_be_written_any_more_costs_no_verdict(seeds: list[str]) -> None:
-    with start([*FAILING, *seeds], little_room(3000)) as process:
+def test_an_unwritable_journal_preserves_the_verdict(seeds: list[str]) -> None:
+    with start([*FAILING, *seeds], file_size_limit(3000)) as process:
         out, err = process.communicate()
     assert process.returncode == 1, err
     assert out.startswith("INVALID  ")
@@ -149,7 +149,7 @@ def test_a_journal_that_cannot_be_written_any_more_costs_no_verdict(seeds: list[
     assert main.run(["check", "runs/latest", "--model", "cas-register"]) in (0, 2)
 
 
-def test_a_journal_is_made_whole_once_there_is_space(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_journal_is_completed_once_there_is_space(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     write, times = FileJournal.write, count()
 
     def full(self: FileJournal, event: Event) -> None:
@@ -187,10 +187,10 @@ def test_ctrl_c_after_the_verdict_does_not_change_it(
         ("cli.run_output.link_latest", 1, "INVALID  "),
     ],
 )
-def test_ctrl_c_while_something_is_written_down_waits_for_it(
+def test_ctrl_c_is_deferred_during_writes(
     place: str, code: int, headline: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    press(place, monkeypatch)
+    press_ctrl_c_in(place, monkeypatch)
     assert main.run(FAILING) == code
     assert capsys.readouterr().out.startswith(headline)
     assert Path("runs/latest/report.html").exists()
@@ -202,18 +202,18 @@ def test_ctrl_c_does_not_change_the_verdict_of_a_check(place: str, monkeypatch: 
     writes = [operation(number, "write", value, None) for number, value in enumerate(answers)]
     save(History([*writes, operation(2, "read", None, answers[0])]), "stale.jsonl")
     monkeypatch.setattr(INTERRUPTS, "_is_pending", True)  # of the command before
-    press(f"cli.checking.{place}", monkeypatch)
+    press_ctrl_c_in(f"cli.checking.{place}", monkeypatch)
     assert main.run(["check", "stale.jsonl", "--report", "page.html"]) == 1
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("place", ["runtime.LocalRuntime._start", "machines.ThisMachine.close"])
-def test_ctrl_c_while_processes_start_or_end_is_no_error(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    press(f"runtimes.local.{place}", monkeypatch)
+def test_ctrl_c_while_processes_start_or_end_is_not_an_error(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    press_ctrl_c_in(f"runtimes.local.{place}", monkeypatch)
     assert main.run(["run", "ping_pong", "--world", "local", "--seed", "1", "--operations", "5"]) == 2
 
 
-def test_who_interrupts_a_run_twice_is_told_where_its_history_is(
+def test_a_second_interrupt_prints_the_history_path(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def interrupted(*_: object) -> str:
@@ -226,7 +226,7 @@ def test_who_interrupts_a_run_twice_is_told_where_its_history_is(
 
 
 @pytest.mark.slow
-def test_too_few_file_descriptors_are_called_that() -> None:
+def test_file_descriptor_exhaustion_is_reported() -> None:
     def before() -> None:
         resource.setrlimit(resource.RLIMIT_NOFILE, (16, 16))
 
@@ -257,7 +257,7 @@ def test_ctrl_c_while_the_pool_is_updated_loses_no_test(
     place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("splitbrain.bench.campaign.seed_series.SeriesRunner._workers_pay_off", lambda _: True)
-    press(f"campaign.execution.pool.{place}", monkeypatch)
+    press_ctrl_c_in(f"campaign.execution.pool.{place}", monkeypatch)
     assert main.run([*FAILING, "--seeds", "100"]) == 1
     assert re.findall(r"^[A-Z]+ +seed (\d+)", capsys.readouterr().out, re.MULTILINE) == ["1279", "1280"]
 
@@ -267,7 +267,7 @@ def test_ctrl_c_while_the_pool_is_updated_loses_no_test(
 def test_an_interrupted_campaign_counts_the_rows_that_it_has_stored(
     place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    press(f"campaign.{place}", monkeypatch)
+    press_ctrl_c_in(f"campaign.{place}", monkeypatch)
     assert main.run(["campaign", "ping_pong", "--seeds", "100", "--processes", "1", "--json"]) == 2
     document = json.loads(capsys.readouterr().out)
     assert document["interrupted"]

@@ -35,7 +35,7 @@ pytestmark = pytest.mark.usefixtures("brief", "in_tmp_path")
 TEST = [STORE, "--world", "simulated", "--seed", "1"]
 
 
-def made_up(monkeypatch, needs=("kill",), step=lambda phase: None):
+def fake_runs(monkeypatch, needs=("kill",), step=lambda phase: None):
     made = MadeUpRuns(monkeypatch, lambda had: "lost write" if had >= {*needs} else "valid", step)
     for module in (time_budget, RUN):
         monkeypatch.setattr(module, "process_tree_cpu_seconds", lambda: float(len(made.runs)))
@@ -43,8 +43,8 @@ def made_up(monkeypatch, needs=("kill",), step=lambda phase: None):
 
 
 @pytest.mark.parametrize("seconds", [1, 3, 5])
-def test_the_limit_of_explain_includes_the_first_and_the_last_repeat(seconds, monkeypatch, capsys):
-    runs = made_up(monkeypatch)
+def test_the_limit_of_explain_includes_the_first_and_the_last_rerun(seconds, monkeypatch, capsys):
+    runs = fake_runs(monkeypatch)
     command(["run", *TEST])
     explain = ["explain", "--shrink", f"--shrink-time={seconds}s"]
     assert command(explain) == 1
@@ -56,18 +56,18 @@ def test_the_limit_of_explain_includes_the_first_and_the_last_repeat(seconds, mo
     assert "splitbrain shrink runs/default/" in capsys.readouterr().out
 
 
-def test_explain_prints_the_stored_run_before_any_repeat(monkeypatch, capsys):
-    made_up(monkeypatch)
+def test_explain_prints_the_stored_run_before_any_rerun(monkeypatch, capsys):
+    fake_runs(monkeypatch)
     command(["run", *TEST])
     capsys.readouterr()
     printed = []
-    made_up(monkeypatch, step=lambda phase: printed.append(capsys.readouterr().out))
+    fake_runs(monkeypatch, step=lambda phase: printed.append(capsys.readouterr().out))
     command(["explain", "--shrink"])
     assert "Key events:" in printed[0]
 
 
-def test_shrink_repeats_no_trial_of_an_earlier_command_but_the_smallest(monkeypatch):
-    runs = made_up(monkeypatch)
+def test_shrink_reruns_only_the_smallest_attempt_of_an_earlier_command(monkeypatch):
+    runs = fake_runs(monkeypatch)
     command(["run", *TEST, "--shrink", "--shrink-time=4s"])
     earlier, count = {each.test for each in runs if each.test.requests}, len(runs)
     assert command(["shrink"]) == 1
@@ -77,7 +77,7 @@ def test_shrink_repeats_no_trial_of_an_earlier_command_but_the_smallest(monkeypa
 
 @pytest.mark.parametrize("content", ["", "[]", '{"format": 99, "passes": 50}', '{"event_log": "other", "passes": 50}'])
 def test_a_checkpoint_that_does_not_fit_is_ignored(content, monkeypatch):
-    runs = made_up(monkeypatch)
+    runs = fake_runs(monkeypatch)
     command(["run", *TEST])
     Path("runs/latest/shrinking.json").write_text(content)
     assert command(["shrink"]) == 1
@@ -85,7 +85,7 @@ def test_a_checkpoint_that_does_not_fit_is_ignored(content, monkeypatch):
 
 
 @pytest.mark.slow
-def test_after_ctrl_c_the_smallest_run_is_kept_without_a_repeat(monkeypatch, capsys):
+def test_after_ctrl_c_the_smallest_run_is_kept_without_a_rerun(monkeypatch, capsys):
     recorded, smaller = run(stored("stale read"), "run", trials=False), []
 
     said = []
@@ -108,7 +108,7 @@ def test_after_ctrl_c_the_smallest_run_is_kept_without_a_repeat(monkeypatch, cap
 
 
 def test_the_command_does_not_name_the_directory_of_a_killed_shrink(monkeypatch, capsys):
-    made_up(monkeypatch)
+    fake_runs(monkeypatch)
     command(["run", *TEST])
     recorded = str(Path("runs/latest").resolve())
     command(["shrink", recorded])
@@ -120,9 +120,9 @@ def test_the_command_does_not_name_the_directory_of_a_killed_shrink(monkeypatch,
     assert document["replay"] == f"splitbrain replay {document['run']}"
 
 
-def test_the_blame_ends_at_its_limit_and_keeps_the_failure(monkeypatch):
+def test_localization_stops_at_its_time_limit_and_keeps_the_failure(monkeypatch):
     def search(folder):
-        runs = made_up(monkeypatch, needs=SITES[:2])
+        runs = fake_runs(monkeypatch, needs=SITES[:2])
         assert command(["run", *TEST, "--until-failure", "--faults=kill", "--runs-dir", folder]) == 1
         return len(runs), " ".join(read_record(Path(folder, "latest")).warnings)
 
@@ -157,8 +157,8 @@ def test_the_time_of_a_server_that_still_runs_counts():
     assert spent >= 0.15
 
 
-def test_a_trial_that_only_loses_liveness_is_shown_with_its_doubt(monkeypatch):
-    made_up(monkeypatch)
+def test_a_shrink_attempt_that_only_loses_liveness_is_shown_with_its_doubt(monkeypatch):
+    fake_runs(monkeypatch)
     first = run(STORE, "first", world="simulated")
     trial = run(STORE, world="simulated", requests=[Request("read", "x", thread=0)])
     lost = Liveness(promised=True, met=False, sentence="no read was ok")
@@ -169,7 +169,7 @@ def test_a_trial_that_only_loses_liveness_is_shown_with_its_doubt(monkeypatch):
 
 
 def test_a_saving_rerun_that_fails_differently_is_reported(monkeypatch):
-    made_up(monkeypatch)
+    fake_runs(monkeypatch)
     first = run(STORE, world="simulated")
     lost = Liveness(promised=True, met=False, sentence="no read was ok")
     rerun = replace(first, verdicts=(), record=msgspec.structs.replace(first.record, liveness=lost))
@@ -179,7 +179,7 @@ def test_a_saving_rerun_that_fails_differently_is_reported(monkeypatch):
 
 
 @pytest.mark.parametrize("count", range(4))
-def test_removal_by_chance_keeps_exactly_the_needed_items(count):
+def test_random_removal_keeps_exactly_the_required_items(count):
     for needed in map(set, combinations(range(9), count)):
         left, proposals = set(range(9)), remove_by_probability(dict.fromkeys(range(9), 0.1), lambda kept: kept)
         with suppress(StopIteration):
@@ -197,7 +197,7 @@ def three_pauses():
     return hints_of(run(Test("ping_pong", schedule=faults, requests=requests, time="7s")))
 
 
-def test_a_scene_goes_with_its_time_and_its_requests(three_pauses):
+def test_a_churn_step_is_removed_with_its_time_and_requests(three_pauses):
     test = three_pauses.run.test
     _, second, _ = fault_intervals(three_pauses, test)
     shorter = without_intervals(three_pauses, test, [second])
@@ -211,15 +211,15 @@ def test_a_failure_in_a_slow_last_request_has_no_excerpt_of_negative_length(thre
 
 
 def test_an_internal_error_after_a_failure_prints_its_traceback_on_request(monkeypatch, capsys):
-    made_up(monkeypatch, step=lambda phase: phase == "trial" and [].pop())
+    fake_runs(monkeypatch, step=lambda phase: phase == "trial" and [].pop())
     monkeypatch.setenv("SPLITBRAIN_TRACEBACK", "1")
     assert command(["run", *TEST, "--shrink"]) == 1
     assert f'File "{__file__}"' in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(("anomaly", "others"), [("stale read", 0), (UNNAMED, 0), ("dirty read", 1)])
-def test_a_trial_is_another_failure_only_if_its_anomaly_is_clearly_different(anomaly, others, monkeypatch):
-    made_up(monkeypatch, needs=())
+def test_a_shrink_attempt_is_another_failure_only_if_its_anomaly_is_clearly_different(anomaly, others, monkeypatch):
+    fake_runs(monkeypatch, needs=())
     first = run(STORE, world="simulated", requests=[Request("read", "x", thread=0)])
     verdict, investigation = first.verdicts[0], Investigation()
     renamed = replace(verdict, evidence=(replace(verdict.evidence[0], anomaly=anomaly),))

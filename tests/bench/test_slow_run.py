@@ -59,11 +59,11 @@ def test_a_heavy_workload_is_not_blamed_on_a_node() -> None:
     assert "4,000 operations and 8,000 messages: lower --time" in note
 
 
-def test_wakeups_that_the_traffic_explains_are_no_polling_loop() -> None:
+def test_wakeups_that_the_traffic_explains_are_not_a_polling_loop() -> None:
     assert "lower --time, --rate" in note_after(messages=500, wakeups=3000)
 
 
-def test_a_few_messages_in_a_short_time_are_no_storm() -> None:
+def test_a_few_messages_in_a_short_time_are_not_a_storm() -> None:
     assert "the clients are waiting" in note_after(seconds=0.001, operations=0)
 
 

@@ -52,14 +52,14 @@ def test_the_systems_pass_if_nothing_raises(run: Run, system: str) -> None:
 
 
 @pytest.mark.parametrize(("system", "place"), SIMULATED)
-def test_an_exception_is_no_pass(run: Run, system: str, place: str) -> None:
+def test_an_exception_does_not_pass(run: Run, system: str, place: str) -> None:
     code, said = run(system, place, "KeyError")
     assert code == SIMULATED[system, place]
     assert "charged twice" in said
 
 
 @pytest.mark.parametrize(("system", "place"), SIMULATED)
-def test_an_exit_with_code_0_is_no_pass(run: Run, system: str, place: str) -> None:
+def test_an_exit_with_code_0_does_not_pass(run: Run, system: str, place: str) -> None:
     code, said = run(system, place, "SystemExit")
     assert code != 0
     assert "sys.exit" in said or "SystemExit" in said
@@ -96,7 +96,7 @@ def test_an_exit_in_the_thread_that_asks_for_roles_is_noticed(run: Run) -> None:
         pytest.param(TRACED, "AssertionError", INVALID, "broken at n1: charged twice", marks=needs_tracer),
     ],
 )
-def test_a_last_check_that_raises_is_no_pass(run: Run, system: str, error: str, expected: int, words: str) -> None:
+def test_a_last_check_that_raises_does_not_pass(run: Run, system: str, error: str, expected: int, words: str) -> None:
     code, said = run(system, "differences", error)
     assert code == expected
     assert words in said

@@ -39,7 +39,7 @@ def test_histories_are_linearizable(shape: Shape) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("shape", [SMALL, replace(SMALL, crashed=3), replace(SMALL, values=8, cas=True, crashed=2)])
-def test_a_stale_read_cannot_be_explained(shape: Shape) -> None:
+def test_a_stale_read_is_not_linearizable(shape: Shape) -> None:
     for seed in range(20):
         recorded = record(replace(shape, operations=60, stale=True, seed=seed))
         history = forms.history(recorded)
@@ -48,7 +48,7 @@ def test_a_stale_read_cannot_be_explained(shape: Shape) -> None:
         assert rivals.prepared_columns(forms.columns(recorded))() is False
 
 
-def test_clients_overlap_as_much_as_there_are_clients() -> None:
+def test_concurrency_matches_the_client_count() -> None:
     columns = forms.columns(record(Shape(1_000, clients=7)))[0]
     calls, returns = sorted(columns.times.call), sorted(columns.times.return_)
     depth = [place + 1 - sum(end < call for end in returns) for place, call in enumerate(calls)]
@@ -86,7 +86,7 @@ def test_every_target_is_a_row() -> None:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="it looks at the processor time of other processes as Linux has it")
 @pytest.mark.slow
-def test_the_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_benchmark_command_prints_timings_and_writes_a_plot(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     tiny = rows.Series("length", "tiny", "operations", "columns", {30: SMALL}, 30)
     monkeypatch.setattr(checker, "SERIES", (tiny,))
     picture = tmp_path / "picture.svg"
@@ -101,7 +101,7 @@ def test_the_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="it looks at the processor time of other processes as Linux has it")
 @pytest.mark.parametrize("wrong", [False, True])
-def test_whole_processes(wrong: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_process_benchmark_checks_exit_codes_and_reports_memory(wrong: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     """Their exit codes are compared with what the history is."""
     shape = rows.Object("counter", 150, 3, wrong=wrong)
     monkeypatch.setattr(

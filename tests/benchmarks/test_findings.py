@@ -17,7 +17,7 @@ STORED = sorted((ROOT / "tests" / "findings").glob("*.jsonl.gz"))
 
 
 @pytest.mark.parametrize("path", STORED, ids=lambda path: path.name)
-def test_what_was_found_is_found_again(path: Path, tmp_path: Path) -> None:
+def test_recorded_findings_reproduce(path: Path, tmp_path: Path) -> None:
     [case] = [case for case in CASES if f"{case.name}.jsonl.gz" == path.name]
     assert case.finds
     history = tmp_path / "history.jsonl"

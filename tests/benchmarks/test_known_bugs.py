@@ -25,7 +25,7 @@ SERVER = KNOWN.servers[BUG.server]
 
 @pytest.mark.slow
 @pytest.mark.parametrize("bug", KNOWN.bugs, ids=lambda bug: bug.name)
-def test_a_bug_names_what_exists(bug):
+def test_bug_definitions_have_valid_references(bug):
     server = KNOWN.servers[bug.server]
     if server.program == "weed":
         pytest.importorskip("botocore")
@@ -66,7 +66,7 @@ def test_a_missing_server_and_another_version_are_refused(tmp_path):
         SERVER.require(home_of(BUG.server, tmp_path))
 
 
-def failed(workload, *rows, fault=("kill", 0, 0), found_by=()):
+def invalid_run(workload, *rows, fault=("kill", 0, 0), found_by=()):
     """An invalid run. A row has the seconds of the call and the return, then `f`, the key, the input and the output."""
     operations = [
         Operation(
@@ -93,32 +93,34 @@ def failed(workload, *rows, fault=("kill", 0, 0), found_by=()):
 def test_a_stale_read_needs_a_server_that_missed_the_write():
     rows = (1, 2, "write", "x", 1, None), (5, 6, "write", "x", 2, None), (7, 8, "read", "x", None, 1)
     later = 20, 21, "read", "x", None, 2
-    assert symptoms.stale_read(failed("register", *rows, later, fault=("pause", 4, 7)))
-    assert not symptoms.stale_read(failed("register", *rows, later, fault=("pause", 10, 12)))
-    assert not symptoms.stale_read(failed("register", *rows, later, fault=("pause", 4, 7), found_by=["convergence"]))
-    assert not symptoms.stale_read(failed("register", *rows, fault=("pause", 4, 7)))  # a lost write
+    assert symptoms.stale_read(invalid_run("register", *rows, later, fault=("pause", 4, 7)))
+    assert not symptoms.stale_read(invalid_run("register", *rows, later, fault=("pause", 10, 12)))
+    assert not symptoms.stale_read(
+        invalid_run("register", *rows, later, fault=("pause", 4, 7), found_by=["convergence"])
+    )
+    assert not symptoms.stale_read(invalid_run("register", *rows, fault=("pause", 4, 7)))  # a lost write
 
 
 def test_a_condition_that_is_not_atomic_needs_writes_that_overlap():
     first, swap = (1, 2, "write", "x", 1, None), (3, 6, "cas", "x", (1, 2), True)
-    assert symptoms.condition_not_atomic(failed("register", first, swap, (4, 8, "cas", "x", (1, 3), True)))
-    assert not symptoms.condition_not_atomic(failed("register", first, swap, (7, 8, "cas", "x", (1, 3), True)))
+    assert symptoms.condition_not_atomic(invalid_run("register", first, swap, (4, 8, "cas", "x", (1, 3), True)))
+    assert not symptoms.condition_not_atomic(invalid_run("register", first, swap, (7, 8, "cas", "x", (1, 3), True)))
 
 
 @pytest.mark.parametrize(("compacted", "is_the_bug"), [(2, True), (1, False)])
 def test_a_missed_deletion_needs_a_compaction_at_its_revision(compacted, is_the_bug):
     changes = (1, 2, "put", "x", 1, 1), (3, 4, "delete", "x", None, 2), (5, 6, "put", "x", 2, 3)
     compaction, watch = (7, 8, "compact", None, compacted, None), (9, 10, "watch", None, 2, ((3, "x", 2),))
-    assert symptoms.compacted_deletion(failed("watch", *changes, compaction, watch)) is is_the_bug
+    assert symptoms.compacted_deletion(invalid_run("watch", *changes, compaction, watch)) is is_the_bug
 
 
 def test_a_lost_element_needs_its_fault():
     rows = (1, 2, "add", None, 1, None), (10, 11, "add", None, 2, None), (200, 201, "read", None, None, (1,))
-    assert symptoms.lost_in_crash(failed("set", *rows, fault=("kill", 11, 12)))
-    assert symptoms.lost_in_crash(failed("set", *rows, fault=("power", 11, 12)))
-    assert not symptoms.lost_in_crash(failed("set", *rows, fault=("kill", 30, 31)))
-    assert symptoms.lost_in_power_failure(failed("set", *rows, fault=("power", 30, 31)))
-    assert not symptoms.lost_in_power_failure(failed("set", *rows, fault=("kill", 30, 31)))
+    assert symptoms.lost_in_crash(invalid_run("set", *rows, fault=("kill", 11, 12)))
+    assert symptoms.lost_in_crash(invalid_run("set", *rows, fault=("power", 11, 12)))
+    assert not symptoms.lost_in_crash(invalid_run("set", *rows, fault=("kill", 30, 31)))
+    assert symptoms.lost_in_power_failure(invalid_run("set", *rows, fault=("power", 30, 31)))
+    assert not symptoms.lost_in_power_failure(invalid_run("set", *rows, fault=("kill", 30, 31)))
 
 
 def transaction(call, return_, *steps):
@@ -131,4 +133,4 @@ def test_a_write_skew_needs_a_row_that_was_not_found(read, is_the_bug):
     inserts = [transaction(1, 2, ("append", 0, 1), ("append", 1, 1))] if read else []
     skew = transaction(3, 5, ("r", 0, read), ("append", 1, 2)), transaction(4, 6, ("r", 1, read), ("append", 0, 2))
     last = transaction(7, 8, *(("r", key, (*(read or ()), 2)) for key in (0, 1)))
-    assert symptoms.missed_insert(failed("append", *inserts, *skew, last)) is is_the_bug
+    assert symptoms.missed_insert(invalid_run("append", *inserts, *skew, last)) is is_the_bug

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from failing_runs import EVERY_SYSTEM, failing_run
 from report_viewer import NARROW, WIDE, Viewer, report_viewer
-from samples.handmade import MS, Step, build, judge, record
+from samples.handmade import MS, Step, build, invalid_verdict, record
 
 from splitbrain import check, linearizable, run
 from splitbrain.bench.cli import main
@@ -82,7 +82,7 @@ def test_a_long_history_with_hostile_values(viewer: Viewer) -> None:
     values = [*range(quiet), HOSTILE, "w" * 500]
     steps: list[Step] = [(n % 9, "write", value, None, "ok", 2 * n, 2 * n + 1) for n, value in enumerate(values)]
     history = build([*steps, (0, "read", None, HOSTILE, "ok", 2 * quiet + 5, 2 * quiet + 6)])
-    html = render(record(), history, [judge(history, "stale read", range(quiet, quiet + 3))])
+    html = render(record(), history, [invalid_verdict(history, "stale read", range(quiet, quiet + 3))])
     assert len(html.encode()) < 200_000
     viewer.open(html)
     viewer.assert_every_tab_fits()
@@ -99,7 +99,7 @@ def test_plots_fit_the_window_and_share_one_axis(width: int, page: Any) -> None:
     pause = [NemesisEvent(what="start", time=100 * MS, fault="pause"), NemesisEvent(what="heal", time=150 * MS)]
     history = build([*steps, (2, "read", None, 4, "ok", 100, 110)], nemesis=pause)
     page.set_viewport_size({"width": width, "height": 900})
-    page.set_content(render(record(), history, [judge(history, "stale read", range(3))]))
+    page.set_content(render(record(), history, [invalid_verdict(history, "stale read", range(3))]))
 
     def box(selector: str) -> Any:
         return page.locator(selector).last.evaluate("each => each.getBoundingClientRect().toJSON()")
@@ -127,7 +127,7 @@ def test_transactions_show_their_cycle(viewer: Viewer) -> None:
     viewer.assert_every_tab_fits()
 
 
-def test_an_order_opens_at_its_wrong_answer_and_shows_states_without_a_script(page: Any) -> None:
+def test_an_order_opens_at_its_wrong_response_and_shows_states_without_a_script(page: Any) -> None:
     values = [*range(80), HOSTILE]
     steps: list[Step] = [(n % 3, "write", value, None, "ok", 2 * n, 2 * n + 1) for n, value in enumerate(values)]
     history = build([*steps, (0, "read", None, 79, "ok", 200, 201)])

@@ -31,15 +31,15 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")
-def blank(browser: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Viewer]:
+def blank_viewer(browser: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Viewer]:
     with report_viewer(browser, tmp_path_factory.mktemp("pages")) as viewer:
         yield viewer
 
 
 @pytest.fixture
-def viewer(blank: Viewer) -> Viewer:
-    blank.open(page_of(traced_run()))
-    return blank
+def viewer(blank_viewer: Viewer) -> Viewer:
+    blank_viewer.open(page_of(traced_run()))
+    return blank_viewer
 
 
 def value(viewer: Viewer, node: str, path: str) -> str:
@@ -54,7 +54,7 @@ def drag(viewer: Viewer, start: tuple[float, float], end: tuple[float, float]) -
     mouse.up()
 
 
-def test_it_opens_on_the_key_events_at_the_handler_that_responded(viewer: Viewer) -> None:
+def test_viewer_opens_on_the_key_events_at_the_responding_handler(viewer: Viewer) -> None:
     assert (viewer.rows, viewer.selected) == (KEY_EVENTS, GET)
     assert viewer.texts("h1 :is(ins, del)") == ["1", f'"{MARKUP}"']
     assert viewer.texts(".listing b") == ["Store.on_get"]
@@ -225,55 +225,55 @@ def test_logs_are_filtered_by_text_and_node(viewer: Viewer) -> None:
     assert viewer.texts("td:last-child") == ["served x"]
 
 
-def test_the_switch_changes_the_trace_and_the_copied_command(blank: Viewer) -> None:
+def test_the_switch_changes_the_trace_and_the_copied_command(blank_viewer: Viewer) -> None:
     original = traced_run()
     small = replace(traced_run(events=original.trace.events[READ:]), record=record(command="replay smallest"))
-    blank.open(page_of(original, small))
+    blank_viewer.open(page_of(original, small))
     for run, rows in ((small, [READ, GET, STALE]), (original, KEY_EVENTS)):
-        blank.find(".copy").click()
-        assert blank.page.evaluate("navigator.clipboard.readText()") == run.record.command
-        assert blank.rows == rows
-        blank.find("[data-switch=original]").click()
-        blank.wait()
-    blank.page.reload()
-    blank.wait()
-    assert blank.rows == KEY_EVENTS
+        blank_viewer.find(".copy").click()
+        assert blank_viewer.page.evaluate("navigator.clipboard.readText()") == run.record.command
+        assert blank_viewer.rows == rows
+        blank_viewer.find("[data-switch=original]").click()
+        blank_viewer.wait()
+    blank_viewer.page.reload()
+    blank_viewer.wait()
+    assert blank_viewer.rows == KEY_EVENTS
 
 
-def test_groups_of_lanes_expand_and_two_owners_of_a_key_are_both_shown(blank: Viewer) -> None:
+def test_groups_of_lanes_expand_and_two_owners_of_a_key_are_both_shown(blank_viewer: Viewer) -> None:
     nodes = tuple(Node(f"s{number + 1}", "server", f"g{number // 3}") for number in range(15))
     owners = (Ownership("x", "g0", 0, 120 * MS), Ownership("x", "g1", 100 * MS, 200 * MS))
-    blank.open(page_of(traced_run(nodes=nodes, ownership=owners)))
-    assert blank.texts(".lane-group b") == ["×3"] * 5
-    blank.root.get_by_title("Expand g0").click()
-    assert blank.texts(".lane-group b")[:4] == ["s1", "s2", "s3", "×3"]
-    assert blank.texts(".interval.owner") == ["g0", "g1"]
-    assert blank.find(".intervals:has(.owner)").count() == 2
+    blank_viewer.open(page_of(traced_run(nodes=nodes, ownership=owners)))
+    assert blank_viewer.texts(".lane-group b") == ["×3"] * 5
+    blank_viewer.root.get_by_title("Expand g0").click()
+    assert blank_viewer.texts(".lane-group b")[:4] == ["s1", "s2", "s3", "×3"]
+    assert blank_viewer.texts(".interval.owner") == ["g0", "g1"]
+    assert blank_viewer.find(".intervals:has(.owner)").count() == 2
 
 
-def test_a_liveness_failure_opens_on_the_state_of_the_server_that_was_asked(blank: Viewer) -> None:
-    blank.open(page_of(replace(traced_run(final_states=(FinalState("s2", True, ("retry",)),)), verdicts=[])))
-    assert value(blank, "s2", "memory.ticks") == "200"
-    assert "retry" in blank.find(".pending").inner_text()
+def test_a_liveness_failure_opens_on_the_state_of_the_server_that_was_asked(blank_viewer: Viewer) -> None:
+    blank_viewer.open(page_of(replace(traced_run(final_states=(FinalState("s2", True, ("retry",)),)), verdicts=[])))
+    assert value(blank_viewer, "s2", "memory.ticks") == "200"
+    assert "retry" in blank_viewer.find(".pending").inner_text()
 
 
-def test_related_events_are_hidden_at_first(blank: Viewer) -> None:
+def test_related_events_are_hidden_at_first(blank_viewer: Viewer) -> None:
     events = list(traced_run().trace.events)
     events[100] = msgspec.structs.replace(events[100], key=KeyEventReason("test", CONTEXT))
-    blank.open(page_of(traced_run(events=tuple(events))))
-    assert blank.rows == KEY_EVENTS
-    blank.find("[data-level=related]").click()
-    assert blank.rows == sorted([*KEY_EVENTS, 100])
+    blank_viewer.open(page_of(traced_run(events=tuple(events))))
+    assert blank_viewer.rows == KEY_EVENTS
+    blank_viewer.find("[data-level=related]").click()
+    assert blank_viewer.rows == sorted([*KEY_EVENTS, 100])
 
 
-def test_a_window_is_stated_and_starts_from_its_snapshot(blank: Viewer) -> None:
+def test_a_window_is_stated_and_starts_from_its_snapshot(blank_viewer: Viewer) -> None:
     events = traced_run().trace.events
     window = Window(200, STALE, {"s2": {"memory": {".ticks": 195, ".term": 9}}})
-    blank.open(page_of(traced_run(events=(events[0], *events[200:]), windows=(window,))), "#panel=state")
-    assert "9 of 208 events" in blank.find(".notice").inner_text()
-    assert blank.texts(".field .value") == ["200", "9"]
-    blank.press("Home")
-    assert blank.texts(".field") == []
+    blank_viewer.open(page_of(traced_run(events=(events[0], *events[200:]), windows=(window,))), "#panel=state")
+    assert "9 of 208 events" in blank_viewer.find(".notice").inner_text()
+    assert blank_viewer.texts(".field .value") == ["200", "9"]
+    blank_viewer.press("Home")
+    assert blank_viewer.texts(".field") == []
 
 
 def test_the_inspector_is_resized_by_dragging(viewer: Viewer) -> None:
@@ -294,10 +294,10 @@ def test_markup_stays_text(viewer: Viewer) -> None:
     assert viewer.page.locator("img").count() == 0
 
 
-def test_a_redacted_report_keeps_its_events(blank: Viewer) -> None:
-    blank.open(page_of(traced_run(), redact=redacted))
-    assert (blank.rows, blank.press("ArrowLeft")) == (KEY_EVENTS, GET)
-    assert blank.texts(".panels [role=tab]") == ["Cluster"]
+def test_a_redacted_report_keeps_its_events(blank_viewer: Viewer) -> None:
+    blank_viewer.open(page_of(traced_run(), redact=redacted))
+    assert (blank_viewer.rows, blank_viewer.press("ArrowLeft")) == (KEY_EVENTS, GET)
+    assert blank_viewer.texts(".panels [role=tab]") == ["Cluster"]
 
 
 def test_both_widths_and_colour_schemes(viewer: Viewer) -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 from msgspec.structs import replace
-from samples.valid_histories import ARGUMENTS, in_turn, of_model, of_workload
+from samples.valid_histories import ARGUMENTS, of_model, of_workload, sequential_history
 
 from splitbrain import Budget
 from splitbrain.bench.checking.check_history import CheckOptions, check_history
@@ -17,16 +17,16 @@ EACH = 6
 """How many answers of each operation are changed, spread over the history."""
 
 
-def changed(value, path=()):
+def mutations(value, path=()):
     """The value with one part replaced, and the path to that part. Of a long list only the ends are replaced."""
     yield from ((path, new, new) for new in (TEXT, NUMBER))
     if isinstance(value, tuple):
         for place in range(len(value)) if len(value) <= 5 else (0, len(value) - 1):
-            for where, new, part in changed(value[place], (*path, place)):
+            for where, new, part in mutations(value[place], (*path, place)):
                 yield where, new, (*value[:place], part, *value[place + 1 :])
 
 
-def is_free(history, operation, path, new):
+def is_unconstrained(history, operation, path, new):
     """Whether the system may choose this part of the answer, so that a new value is a right answer too."""
     match operation.f:
         case "generate":
@@ -56,23 +56,23 @@ def require_no_blind_spot(history, asked):
     for f in {each.f for each in history}:
         answered = [each for each in history.filter(f=f, outcome="ok") if each.output is not None or f in READS]
         for operation in answered[:: -(-len(answered) // EACH) or 1]:
-            for path, new, output in changed(operation.output):
-                if not is_free(history, operation, path, new):
+            for path, new, output in mutations(operation.output):
+                if not is_unconstrained(history, operation, path, new):
                     wrong = replace(operation, output=output)
                     other = history.with_operations(wrong if each == operation else each for each in history)
                     assert grade(other, asked) != "valid", wrong
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_a_model_finds_every_changed_answer(name):
+def test_a_model_finds_every_changed_response(name):
     require_no_blind_spot(of_model(name), CheckOptions(named(ARGUMENTS.get(name, name))))
 
 
 @pytest.mark.parametrize("name", WORKLOADS)
-def test_a_workload_finds_every_changed_answer(name):
+def test_a_workload_finds_every_changed_response(name):
     require_no_blind_spot(of_workload(name), CheckOptions(workload=workload(name)))
 
 
 def test_an_early_read_of_a_converging_counter_may_lack_any_additions():
-    history = in_turn([("add", 5, None), ("add", -2, None), ("read", None, -2), ("read", "s1", 3)])
+    history = sequential_history([("add", 5, None), ("add", -2, None), ("read", None, -2), ("read", "s1", 3)])
     assert grade(history, CheckOptions(workload=workload("counter"))) == "valid"

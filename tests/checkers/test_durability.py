@@ -62,7 +62,7 @@ def test_a_read_counts_only_long_after_the_faults_and_the_write():
     assert validity((0, "write", 1, None, "ok", 5000, 5001), empty_read(SETTLED)) == "unknown"
 
 
-def test_a_failed_final_read_is_no_pass_until_it_is_repeated():
+def test_a_failed_final_read_does_not_pass_until_it_is_repeated():
     failed = (1, "read", None, None, "fail", SETTLED, SETTLED + 1)
     assert validity(WRITE, failed) == "unknown"
     assert validity(WRITE, failed, (1, "read", None, 1, "ok", SETTLED + 2, SETTLED + 3)) == "valid"

@@ -51,7 +51,7 @@ class Replicas:
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_causally_ordered_replicas(seed: int) -> None:
+def test_causally_ordered_replicas_are_never_invalid(seed: int) -> None:
     rng = random.Random(seed)
     for broadcast in (False, True):
         replicas, steps, names = Replicas(rng), list[Step](), [0, 1, 2]
@@ -75,7 +75,7 @@ def test_causally_ordered_replicas(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_clocks_within_what_they_say(seed: int) -> None:
+def test_clocks_within_their_error_bounds_are_never_invalid(seed: int) -> None:
     """Clocks that are wrong by some amount and drift by up to one percent, and know it."""
     rng = random.Random(seed)
     ms = 1_000_000
@@ -100,7 +100,7 @@ def test_a_broadcast_that_was_refused_causes_nothing() -> None:
     assert causal_order.check(build(steps), Budget()).validity is Validity.VALID
 
 
-def test_of_what_is_broadcast_twice_nobody_knows_the_cause() -> None:
+def test_a_duplicate_broadcast_has_unknown_dependencies() -> None:
     steps: list[Step] = [
         (0, "add", 5, None, "ok", 0, 1),
         (1, "add", 1, None, "ok", 2, 3),

@@ -27,21 +27,21 @@ def every_order(model: Model, left: Sequence[Operation], state: object, met: tup
                 yield from every_order(model, [one for one in left if one is not each], after, (*met, (each, state)))
 
 
-def answered(operations: Sequence[Operation]) -> int:
+def count_ok(operations: Sequence[Operation]) -> int:
     return sum(each.outcome == "ok" for each in operations)
 
 
 @pytest.mark.parametrize("count", [80, pytest.param(1000, marks=(pytest.mark.slow, pytest.mark.long))])
 @pytest.mark.parametrize("name", ["kv", "queue", "set", "counter", "mutex"])
-def test_no_order_gets_further_and_no_state_is_missing(name: str, count: int) -> None:
+def test_partial_linearization_is_longest_and_has_all_states(name: str, count: int) -> None:
     model, invalid = by_name(name), 0
     for recorded in histories(model, count):
         operations = [each for each in recorded if each.outcome != "fail"]
         orders = [([each for each, _ in met], end) for met, end in every_order(model, operations, model.initial)]
-        furthest, longest = max((end, answered(order)) for order, end in orders)
+        furthest, longest = max((end, count_ok(order)) for order, end in orders)
         found = longest_order(model, recorded, UNLIMITED)
         assert (list(found.operations), furthest) in orders
-        assert answered(found.operations) == longest
+        assert count_ok(found.operations) == longest
         assert (found.dead_end is None) == (furthest == inf)
         if found.dead_end is None or not found.dead_end.is_complete:
             continue
@@ -66,7 +66,7 @@ def test_no_order_gets_further_and_no_state_is_missing(name: str, count: int) ->
     "kind", [each for each in busy_clients.KINDS if each.name != "mutex"], ids=lambda kind: kind.name
 )
 def test_a_long_history_has_a_window(kind: busy_clients.Kind) -> None:
-    operations = busy_clients.made(kind, 200, clients=3)
+    operations = busy_clients.linearizable_operations(kind, 200, clients=3)
     valid = longest_order(kind.model, operations, UNLIMITED)
     assert valid.dead_end is None
     assert [point.operation for point in valid.points] == list(valid.operations[-WINDOW_OPERATIONS:])

@@ -4,7 +4,7 @@ import json
 import shlex
 
 import pytest
-from samples.valid_histories import in_turn
+from samples.valid_histories import sequential_history
 
 from splitbrain import Budget, check
 from splitbrain.bench.checking.check_history import CheckOptions, check_history
@@ -29,29 +29,34 @@ def test_responses_to_counter_updates(model, responses, grade):
     updates = [("add", 5, responses[0]), ("add", 7, responses[1])]
     if model == "counter-bounds" and responses == (5, 7):
         grade = "valid"  # It allows any sum from before to after the update.
-    assert check(in_turn([*updates, ("read", None, 12)]), model).grade == grade
-    assert check(in_turn([*updates, ("read", None, 7)]), model).grade == "invalid"
+    assert check(sequential_history([*updates, ("read", None, 12)]), model).grade == grade
+    assert check(sequential_history([*updates, ("read", None, 7)]), model).grade == "invalid"
 
 
 @pytest.mark.parametrize("model", ["counter", "counter-bounds"])
 @pytest.mark.parametrize(("total", "grade"), [(9, "valid"), (8, "invalid"), (1, "invalid")])
 @pytest.mark.parametrize("code", [1, 20000])
 def test_many_equal_responses_are_acknowledgements(model, code, total, grade):
-    assert check(in_turn([("inc", None, code)] * 9 + [("read", None, total)]), model).grade == grade
+    assert check(sequential_history([("inc", None, code)] * 9 + [("read", None, total)]), model).grade == grade
 
 
 def test_a_repeated_sum_is_a_lost_update():
-    assert check(in_turn([("read", None, 9), ("inc", None, 10), ("inc", None, 10)]), "counter:9").grade == "invalid"
+    assert (
+        check(sequential_history([("read", None, 9), ("inc", None, 10), ("inc", None, 10)]), "counter:9").grade
+        == "invalid"
+    )
 
 
 @pytest.mark.parametrize(("response", "grade"), [(1, "valid"), (200, "valid"), (7, "invalid")])
 def test_a_release_that_returns_the_token_does_not_excuse_its_reuse(response, grade):
-    assert check(in_turn([("acquire", None, response), ("release", None, response)] * 2), "lock").grade == grade
+    assert (
+        check(sequential_history([("acquire", None, response), ("release", None, response)] * 2), "lock").grade == grade
+    )
 
 
 def test_a_status_code_does_not_hide_the_wrong_sum_of_another_update():
     steps = [("inc", 10, 10), ("inc", 10, 21), ("add", 2, 200), ("read", None, 22)]
-    verdict = check(in_turn(steps), "counter-bounds")
+    verdict = check(sequential_history(steps), "counter-bounds")
     assert [finding["value"] for finding in verdict.details["findings"]] == [21]
 
 
@@ -98,7 +103,8 @@ def test_lease_durations_do_not_pass_as_lock_names(tokens, grade):
 @pytest.mark.parametrize(("total", "grade"), [(5, "valid"), (None, "invalid")])
 def test_the_bounds_checker_accepts_get_as_the_model_does(total, grade):
     assert (
-        check(in_turn([("get", None, None), ("add", 5, None), ("get", None, total)]), "counter-bounds").grade == grade
+        check(sequential_history([("get", None, None), ("add", 5, None), ("get", None, total)]), "counter-bounds").grade
+        == grade
     )
 
 

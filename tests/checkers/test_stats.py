@@ -29,12 +29,12 @@ def test_counts_by_function_and_outcome() -> None:
     assert list(counts) == ["read", "write"]
 
 
-def test_nothing_ok_is_vacuous() -> None:
+def test_a_history_without_successes_is_inconclusive() -> None:
     assert inconclusive_reason(history()) == "none of the 0 operations was ok"
     assert inconclusive_reason(history(("read", "info"), ("write", "fail"))) == "none of the 2 operations was ok"
 
 
-def test_what_most_operations_were_told_is_repeated() -> None:
+def test_inconclusive_reason_quotes_the_most_common_errors() -> None:
     """Clients that ask at a wrong port should not have to be looked for."""
     told = ["no answer", *["no connection: port 7001"] * 2, None]
     operations = history(("read", "fail"), ("read", "fail"), ("read", "info"), ("read", "info")).operations
@@ -52,7 +52,7 @@ def test_the_three_commonest_errors_are_named_if_a_tenth_of_the_operations_faile
     assert errors_suffix([*failed, *ok * 100]) == ""
 
 
-def test_a_function_that_never_succeeds_is_vacuous_once_it_was_tried_often() -> None:
+def test_a_function_that_never_succeeds_is_inconclusive_once_it_was_tried_often() -> None:
     often: list[tuple[str, Outcome]] = [("cas", "fail")] * MIN_INVOCATIONS
     assert (
         inconclusive_reason(history(("read", "ok"), *often)) == f"none of the {MIN_INVOCATIONS} operations cas was ok"
@@ -61,7 +61,7 @@ def test_a_function_that_never_succeeds_is_vacuous_once_it_was_tried_often() -> 
     assert inconclusive_reason(history(("read", "ok"), ("cas", "ok"), *often)) is None
 
 
-def test_the_checker_says_so() -> None:
+def test_stats_checker_is_unknown_without_successes() -> None:
     assert stats.check(history(("read", "ok")), Budget()).validity is Validity.VALID
     verdict = stats.check(history(("read", "info")), Budget())
     assert verdict.validity is Validity.UNKNOWN

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 MIN_VALID_SHARE = 0.95
 
 
-def full(*arguments):
+def long_case(*arguments):
     return pytest.param(*arguments, marks=pytest.mark.long)
 
 
@@ -76,7 +76,7 @@ def test_all_targets_and_profiles_obey_all_laws(seed):
     assert_mostly_valid(results)
 
 
-@pytest.mark.parametrize(("seed", "every"), [(0, 13), *(full(seed, 1) for seed in range(1, 5))])
+@pytest.mark.parametrize(("seed", "every"), [(0, 13), *(long_case(seed, 1) for seed in range(1, 5))])
 def test_long_histories_obey_the_laws(seed, every):
     results = list(checks([seed], LONG_PROFILES, every=every))
     assert_laws_hold(results)
@@ -88,14 +88,14 @@ def test_rare_interleavings_obey_the_laws_on_every_route(pattern):
     assert_laws_hold(checks(range(4), LONG_PROFILES, pattern=pattern))
 
 
-@pytest.mark.parametrize("pattern", ["^model:register/", full("^model:(cas-register|kv|counter|lock|set-full)")])
+@pytest.mark.parametrize("pattern", ["^model:register/", long_case("^model:(cas-register|kv|counter|lock|set-full)")])
 def test_files_that_are_read_by_sampling_obey_the_laws(pattern):
     results = list(checks([0, 1], [SAMPLED_PROFILE], pattern=pattern))
     assert_laws_hold(results)
     assert_mostly_valid(results)
 
 
-@pytest.mark.parametrize("every", [29, full(1)])
+@pytest.mark.parametrize("every", [29, long_case(1)])
 def test_verdicts_do_not_depend_on_native_code(every):
     native = [check.title for check in checks([14], every=every)]
     assert sweep_without_native_code("--first=14", f"--every={every}") == native

@@ -34,19 +34,19 @@ clients hardly served, as in two-phase commit, where one server that is away blo
 up, because a small sample would otherwise allow none."""
 
 
-def attempt(tested: str, workload: str, seed: int, bug: str | None = None, servers: int = 0) -> RunResult:
+def run_seed(tested: str, workload: str, seed: int, bug: str | None = None, servers: int = 0) -> RunResult:
     """One run of such a test, in this process; nothing is kept."""
-    return run(made(tested, workload, seed, bug, servers))
+    return run(make_test(tested, workload, seed, bug, servers))
 
 
-def finding(tested: str, bug: str) -> RunResult:
+def run_finding_bug(tested: str, bug: str) -> RunResult:
     """A run that finds the planted bug. A rare bug has a stored plan, and any other is searched for."""
     name = f"{tested}/{bug}"
     tests = [stored(name)] if name in ENTRIES else seeds_and_workloads(tested, bug)
     return first(tests, lambda result: result.grade == "invalid")
 
 
-def made(tested: str, workload: str, seed: int, bug: str | None = None, servers: int = 0) -> Test:
+def make_test(tested: str, workload: str, seed: int, bug: str | None = None, servers: int = 0) -> Test:
     """A test under the default swarm, with the system's own number of servers if none is given."""
     return Test(system=tested, workload=workload, seed=seed, bug=bug, servers=servers or system(tested).servers)
 
@@ -89,7 +89,7 @@ def hunt(pool: Executor, tested: str, workload: str, bug: str | None, seeds: Ite
     invariants = {monitor.name for monitor in system(tested).monitors}
     of_nobody = {*invariants, "liveness", "crash"}
     rows: list[ResultRow] = []
-    jobs = (Job(number=seed, test=made(tested, workload, seed, bug, servers)) for seed in seeds)
+    jobs = (Job(number=seed, test=make_test(tested, workload, seed, bug, servers)) for seed in seeds)
     run_jobs(jobs, pool, rows.append, lambda: True)
     rows.sort(key=lambda row: row.seed)
     return Hunt(
@@ -134,9 +134,9 @@ def print_runs_needed(pool: Executor, systems: Iterable[str], most: int) -> None
     for tested, bug in bugs:
         jobs = (Job(number=test.seed, test=test) for test in seeds_and_workloads(tested, bug, most))
         rows, found = run_until(jobs, pool, lambda row: bool(row.found_by))
-        out(f"{tested:20}{bug:32}{len(rows) if found else '-':>5}")
+        print_now(f"{tested:20}{bug:32}{len(rows) if found else '-':>5}")
         total += found
-    out(f"{total} of {len(bugs)} bugs found within {most} runs each")
+    print_now(f"{total} of {len(bugs)} bugs found within {most} runs each")
 
 
 def print_row(tested: str, workload: str, bug: str, result: Hunt) -> None:
@@ -145,13 +145,13 @@ def print_row(tested: str, workload: str, bug: str, result: Hunt) -> None:
     cells = [str(part) for hits in seen for part in (len(hits), hits[0] if hits else "-")]
     text = "".join(f"{cell:>{width}}" for cell, width in zip(cells, WIDTHS, strict=True))
     others = "".join(f"  seed {seed} {grade}" for seed, grade in result.undecided[:5])
-    out(f"{tested:20}{bug:32}{workload:14}{text}  {result.cpu:6.1f} s{others}")
+    print_now(f"{tested:20}{bug:32}{workload:14}{text}  {result.cpu:6.1f} s{others}")
 
 
 WIDTHS = (6, 7, 9, 7, 11, 7)
 
 
-def out(line: str) -> None:
+def print_now(line: str) -> None:
     """Print at once, since a campaign is long."""
     print(line, flush=True)  # noqa: T201
 
@@ -172,7 +172,7 @@ def main() -> int:
             print_runs_needed(pool, asked, options.runs)
         return 0
     head = f"{'found':>6}{'first':>7}{'history':>9}{'first':>7}{'invariant':>11}{'first':>7}"
-    out(f"{'system':20}{'bug':32}{'workload':14}{head}  {'CPU':>8}")
+    print_now(f"{'system':20}{'bug':32}{'workload':14}{head}  {'CPU':>8}")
     seeds = range(options.first, options.first + options.seeds)
     with Pool(cores()) as pool:
         if options.sizes:

@@ -26,7 +26,7 @@ def compare(seed: int, count: int, kind: str) -> Counter[str]:
     found: Counter[str] = Counter()
     for _ in range(count):
         txns = tiny(random, lists=kind.endswith("lists"))
-        txns = _wild(random, txns) if kind.startswith("wild") else txns
+        txns = _with_random_reads(random, txns) if kind.startswith("wild") else txns
         versions = _versions(random, txns) if kind == "versions" else {}
         verdict = judge(transactions_of(history_of([_numbered(txn, versions) for txn in txns])), EVERY[1:])
         for level, holds in levels_of(txns, partial(_is_older, versions)).items():
@@ -37,7 +37,7 @@ def compare(seed: int, count: int, kind: str) -> Counter[str]:
     return found
 
 
-def _wild(random: Random, txns: Sequence[Txn]) -> list[Txn]:
+def _with_random_reads(random: Random, txns: Sequence[Txn]) -> list[Txn]:
     def read(key: str) -> Value:
         values = (value for txn in txns for f, on, value in txn.steps if on == key and f != "append")
         return random.choice([None, *values])

@@ -84,12 +84,12 @@ def project(directory: Path, etcd: str) -> Iterator[Project]:
             relay = stack.enter_context(_Relay(name, addresses, services))
             threading.Thread(target=relay.serve_forever, daemon=True).start()
             stack.callback(relay.shutdown)
-        stack.callback(_end, services)
+        stack.callback(_kill_services, services)
         subprocess.run([services / "systemctl", "up"], env=environment, check=True)
         yield Project(directory, services, environment)
 
 
-def _end(services: Path) -> None:
+def _kill_services(services: Path) -> None:
     for file in services.glob("*.pid"):
         with suppress(ProcessLookupError):
             os.kill(int(file.read_text()), signal.SIGKILL)

@@ -21,7 +21,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 import click
-from oracles import drained_queues, first_look, programmed, small, small_objects, step_models
+from oracles import columnar_agreement, drained_queues, programmed, small, small_objects, step_models
 from oracles.agreement import by_porcupine, check_all
 from oracles.random_columns import histories, is_linearizable, medium
 from oracles.small import UNLIMITED, Maker, makers
@@ -146,33 +146,38 @@ def main(count: int) -> int:
     sizes = {name: Counter[int]() for name in small.MODELS}
     tenth = count // 10
     wrong = [
-        _tell("registers, as columns", columns(4 * tenth)),
-        _tell("  more operations", longer_columns(tenth)),
+        _print_comparison("registers, as columns", columns(4 * tenth)),
+        _print_comparison("  more operations", longer_columns(tenth)),
         *(
-            _tell(f"in columns: {name}", first_look.compared(name, tenth // len(first_look.NAMES)))
-            for name in first_look.NAMES
+            _print_comparison(
+                f"in columns: {name}", columnar_agreement.compare_engines(name, tenth // len(columnar_agreement.NAMES))
+            )
+            for name in columnar_agreement.NAMES
             if kernel.NATIVE
         ),
-        *(_tell(name, own_engine(name, tenth // len(OWN_ENGINE))) for name in OWN_ENGINE),
-        *(_tell(f"program: {name}", as_programs(name, tenth // len(programmed.KINDS))) for name in programmed.KINDS),
+        *(_print_comparison(name, own_engine(name, tenth // len(OWN_ENGINE))) for name in OWN_ENGINE),
         *(
-            _tell(f"only a step: {name}", step_only(name, tenth // len(step_models.MODELS)))
+            _print_comparison(f"program: {name}", as_programs(name, tenth // len(programmed.KINDS)))
+            for name in programmed.KINDS
+        ),
+        *(
+            _print_comparison(f"only a step: {name}", step_only(name, tenth // len(step_models.MODELS)))
             for name in step_models.MODELS
         ),
         *(
-            _tell(f"drained: {name}{', values twice' * more}", drained(name, tenth // 40 * 2 + more))
+            _print_comparison(f"drained: {name}{', values twice' * more}", drained(name, tenth // 40 * 2 + more))
             for name in ("queue", "unordered-queue")
             for more in (0, 1)
         ),
         *(
-            _tell(f"whole checker: {name}", whole_checker(name, tenth // len(sizes), own), own)
+            _print_comparison(f"whole checker: {name}", whole_checker(name, tenth // len(sizes), own), own)
             for name, own in sizes.items()
         ),
     ]
     return int(any(wrong))
 
 
-def _tell(name: str, comparison: Comparison, sizes: Counter[int] | None = None) -> int:
+def _print_comparison(name: str, comparison: Comparison, sizes: Counter[int] | None = None) -> int:
     """Print a line, and every mistake before it. How many there were."""
     number = invalid = wrong = 0
     for expected, mistake in comparison:

@@ -5,7 +5,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
-from campaign import finding
+from campaign import run_finding_bug
 
 from splitbrain import run
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
@@ -30,7 +30,7 @@ EVERY_SYSTEM = [pytest.param(name, marks=MARKS.get(name, pytest.mark.slow)) for 
 
 def failing_run(name: str, directory: Path) -> RunResult:
     """The run that finds a bug of the system; if possible one that only clients see."""
-    test = finding(name, SEEN_BY_CLIENTS.get(name) or next(iter(system(name).bugs))).test
+    test = run_finding_bug(name, SEEN_BY_CLIENTS.get(name) or next(iter(system(name).bugs))).test
     # The trace must not depend on the machine's speed.
     with patch("splitbrain.bench.diagnosis.trace_rerun.MAX_CPU_SECONDS", inf):
         return run(test, directory, budget=Budget(None), trials=False)

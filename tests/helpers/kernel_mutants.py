@@ -21,7 +21,7 @@ from typing import Final
 
 import click
 from oracles.agreement import by_porcupine, check_kernel, is_linearization
-from oracles.random_columns import histories, is_linearizable, medium, rare
+from oracles.random_columns import histories, is_linearizable, medium, rare_histories
 
 from splitbrain.checkers._native import _kernel
 from splitbrain.checkers.linearizability.engines import kernel
@@ -234,7 +234,7 @@ def decide(kernel_file: str) -> int:
     assert Path(str(_kernel.__file__)).samefile(kernel_file)
     for columns in histories("mutants", LONGER, medium):
         check_kernel(columns, by_porcupine(columns))
-    for columns in chain(rare(), histories("mutants", TINY)):
+    for columns in chain(rare_histories(), histories("mutants", TINY)):
         check_kernel(columns, is_linearizable(columns))
         count = len(columns.kind)
         for order in (list(range(count)), list(range(count))[::-1], [*range(count), 0], list(range(count - 1))):

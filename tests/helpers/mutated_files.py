@@ -64,7 +64,7 @@ def edn(records):
     return text.replace("null", "nil").replace("{ ", "{").replace("[ ", "[")
 
 
-def ours(events):
+def splitbrain_format(events):
     records, open_ = [{"format": "splitbrain", "version": 1}], {}
     for place, (process, kind, steps) in enumerate(events):
         if kind == "invoke":
@@ -86,8 +86,8 @@ def bincode():
 
 RECORDS = [dict(zip(COLUMNS, row, strict=True)) for row in ROWS]
 TEXTS = {
-    "lists.jsonl": ours(LISTS),
-    "registers.jsonl": ours(REGISTERS),
+    "lists.jsonl": splitbrain_format(LISTS),
+    "registers.jsonl": splitbrain_format(REGISTERS),
     "lists.edn": edn(elle(LISTS)),
     "registers.edn": edn(elle(REGISTERS)),
     "lists.json": json.dumps(elle(LISTS)),
@@ -127,7 +127,7 @@ TEXTS = {
 }
 SAMPLES = {name: text.encode() for name, text in TEXTS.items()} | {
     "history.bincode": bincode(),
-    "packed.jsonl.gz": gzip.compress(ours(LISTS).encode(), mtime=0),
+    "packed.jsonl.gz": gzip.compress(splitbrain_format(LISTS).encode(), mtime=0),
 }
 
 WORD = re.compile(rb'"[^"\n]*"|:?[\w.-]+')

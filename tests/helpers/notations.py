@@ -20,7 +20,7 @@ from random import Random
 from tempfile import TemporaryDirectory
 
 import click
-from oracles.object_histories import OBJECTS, drawn
+from oracles.object_histories import OBJECTS, random_history
 from recorders.notation_habits import recorded
 from recorders.notation_records import Drawing, Notation
 from recorders.notation_texts import CONTAINERS
@@ -55,18 +55,18 @@ class Verdicts:
         return "right" if self.code == (0 if self.written.valid else 1) else "wrong"
 
 
-def written(seed: str, held_back: bool = False) -> Written:
+def generate_file(seed: str, held_back: bool = False) -> Written:
     """The history of that seed."""
     drawing = Drawing(Random(seed), held_back)
     name = drawing.random.choice(list(OBJECTS))
     notation = Notation(drawing, name)
-    calls, valid = drawn(name, drawing.random, notation.options())
+    calls, valid = random_history(name, drawing.random, notation.options())
     records = recorded(notation, calls)
     container = CONTAINERS[drawing.pick("container", list(CONTAINERS), rare=1)]
     return Written(seed, container(records), valid, tuple(drawing.elements))
 
 
-def judged(histories: Iterator[Written]) -> Iterator[Verdicts]:
+def check_files(histories: Iterator[Written]) -> Iterator[Verdicts]:
     """What `splitbrain check` says of each of them."""
     with TemporaryDirectory() as folder:
         path = Path(folder, "history")
@@ -78,7 +78,7 @@ def judged(histories: Iterator[Written]) -> Iterator[Verdicts]:
             yield Verdicts(history, code, said.getvalue().replace(str(path), "history"))
 
 
-def shared(wrong: Sequence[Verdicts], all_with: Counter[str]) -> Iterator[tuple[str, list[Verdicts]]]:
+def group_by_shared_element(wrong: Sequence[Verdicts], all_with: Counter[str]) -> Iterator[tuple[str, list[Verdicts]]]:
     """The wrong ones by the element that explains most of them, one element after the other."""
     left = list(wrong)
     rate = len(wrong) / max(all_with.values(), default=1)
@@ -102,14 +102,14 @@ def shared(wrong: Sequence[Verdicts], all_with: Counter[str]) -> Iterator[tuple[
 def main(count: int, seed: str, held_back: bool, examples: int) -> None:
     """Judge COUNT files of SEED. A seed with a dot, as they are printed, names one file, which is shown."""
     if "." in seed:
-        (one,) = judged(iter([written(seed, held_back)]))
+        (one,) = check_files(iter([generate_file(seed, held_back)]))
         right = "valid" if one.written.valid else "invalid"
         click.echo(f"{one.written.text}\n{one.said}\n{one.result}: it is {right}\n" + "\n".join(one.written.elements))
         return
     results: Counter[str] = Counter()
     all_with: Counter[str] = Counter()
     wrong = []
-    for each in judged(written(f"{seed}.{number}", held_back) for number in range(count)):
+    for each in check_files(generate_file(f"{seed}.{number}", held_back) for number in range(count)):
         results[each.result] += 1
         all_with.update(set(each.written.elements))
         if each.result == "wrong":
@@ -117,7 +117,7 @@ def main(count: int, seed: str, held_back: bool, examples: int) -> None:
     for result in ("right", "asked", "wrong"):
         click.echo(f"{result:6}{results[result]:7}{results[result] / count:8.2%}")
     option = " --held-back" if held_back else ""
-    for element, group in shared(wrong, all_with):
+    for element, group in group_by_shared_element(wrong, all_with):
         click.echo(f"\n{element}: {len(group)} wrong; {all_with[element]} files have it")
         for each in group[:examples]:
             click.echo(f"  python tests/helpers/notations.py 1 {each.written.seed}{option}")

@@ -19,14 +19,14 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from socket_programs import HERE, name_of, noting, program, result
+from socket_programs import HERE, name_of, program, record_loop_errors, result
 
 # Tasks and callbacks
 
 
 @program
 async def callback_raises(port: int, directory: Path) -> Any:
-    told = noting()
+    told = record_loop_errors()
     asyncio.get_running_loop().call_soon(lambda: 1 / 0)
     await asyncio.sleep(0.01)
     return told
@@ -35,7 +35,7 @@ async def callback_raises(port: int, directory: Path) -> Any:
 @program
 async def forgotten_task_raises(port: int, directory: Path) -> Any:
     """ "Task exception was never retrieved" is often the only sign of a bug."""
-    told = noting()
+    told = record_loop_errors()
 
     async def fail() -> None:
         raise ValueError("a bug")

@@ -20,7 +20,7 @@ def failing(system: str | System, **options: object) -> RunResult:
 
 def passing(system: str | System, **options: object) -> RunResult:
     """The first run that is valid. Runs that prove nothing are skipped, and one that fails is an AssertionError."""
-    result = first(seeds(system, **options), lambda result: not proves_nothing(result))
+    result = first(seeds(system, **options), lambda result: not is_inconclusive(result))
     assert result, result
     return result
 
@@ -44,6 +44,6 @@ def seeds_and_workloads(system: str, bug: str, count: int = SEEDS) -> Iterator[T
     return (Test(system, bug=bug, seed=seed, workload=next(workloads)) for seed in range(count))
 
 
-def proves_nothing(result: RunResult) -> bool:
+def is_inconclusive(result: RunResult) -> bool:
     """Whether the faults had no effect or left no client served, which happens to correct systems too."""
     return result.grade in ("inert", "vacuous")

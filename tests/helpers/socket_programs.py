@@ -87,7 +87,7 @@ class Noted(asyncio.Protocol):
         self.lost.set()
 
 
-def noting() -> list[Any]:
+def record_loop_errors() -> list[Any]:
     """What the loop's exception handler is told from now on."""
     told: list[Any] = []
     asyncio.get_running_loop().set_exception_handler(
@@ -283,7 +283,7 @@ async def port_shared(port: int, directory: Path) -> Any:
 @program
 async def handler_raises(port: int, directory: Path) -> Any:
     """An exception in a connection's coroutine is told to the loop's handler."""
-    told = noting()
+    told = record_loop_errors()
 
     async def serve(reader: Any, writer: Any) -> None:
         raise ValueError("a bug")
@@ -297,7 +297,7 @@ async def handler_raises(port: int, directory: Path) -> Any:
 @program
 async def data_received_raises(port: int, directory: Path) -> Any:
     """The connection is lost, the server goes on, and the handler is told the exception."""
-    told = noting()
+    told = record_loop_errors()
 
     class Broken(Noted):
         def data_received(self, data: bytes) -> None:
@@ -313,7 +313,7 @@ async def data_received_raises(port: int, directory: Path) -> Any:
 
 @program
 async def datagram_received_raises(port: int, directory: Path) -> Any:
-    told = noting()
+    told = record_loop_errors()
     seen = []
 
     class Broken(asyncio.DatagramProtocol):

@@ -111,7 +111,7 @@ def mariadb() -> Iterator[Engine]:
 def _serving(command: list[Any], engine: Engine, socket: str) -> Iterator[None]:
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as server:
         try:
-            while not (os.path.exists(socket) and _answers(engine)):
+            while not (os.path.exists(socket) and _accepts_connections(engine)):
                 assert server.poll() is None, f"{engine.name} did not start"
                 time.sleep(0.1)
             yield
@@ -119,7 +119,7 @@ def _serving(command: list[Any], engine: Engine, socket: str) -> Iterator[None]:
             server.terminate()
 
 
-def _answers(engine: Engine) -> bool:
+def _accepts_connections(engine: Engine) -> bool:
     try:
         engine.connect().close()
     except engine.error:

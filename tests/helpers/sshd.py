@@ -24,7 +24,7 @@ AHEAD = 1000
 """Seconds that each host's monotonic clock is ahead of that of the host before."""
 
 
-def missing() -> str:
+def missing_requirement() -> str:
     """What this machine lacks for hosts; "" if nothing."""
     if os.geteuid() != 0:
         return "only root can make network namespaces and start sshd"
@@ -96,7 +96,7 @@ class Hosts:
     known_hosts: Path
 
 
-def reached(made: Hosts, count: int | None = None, **changes: object) -> Remote:
+def remote_for(made: Hosts, count: int | None = None, **changes: object) -> Remote:
     """The hosts, or the first so many, as a test names them."""
     given = {
         "hosts": tuple(host.host for host in made.hosts[:count]),

@@ -83,11 +83,11 @@ def _recorded(entry: Entry) -> Entry:
     tests = (_test(entry, seed=seed) for seed in range(start, start + SEEDS))
     found = first(tests, lambda result: entry.found_by in result.found_by)
     return replace(
-        entry, test=entry.test | {"seed": found.test.seed}, plan=found.plan if entry.whole else _needed(found)
+        entry, test=entry.test | {"seed": found.test.seed}, plan=found.plan if entry.whole else _minimized_plan(found)
     )
 
 
-def _needed(found: RunResult) -> Plan:
+def _minimized_plan(found: RunResult) -> Plan:
     """The plan without the faults that the failure does not need. It tries halves, then quarters, and so on."""
 
     def fails_alike(plan: Plan) -> bool:
@@ -97,17 +97,19 @@ def _needed(found: RunResult) -> Plan:
     plan, size = found.plan, len(found.plan.faults) + 1
     while size := min(size, len(plan.faults) + 1) // 2:
         for end in range(len(plan.faults), 0, -size):
-            smaller = replace(plan, faults=_consistent(plan.faults[: max(0, end - size)] + plan.faults[end:]))
+            smaller = replace(
+                plan, faults=_without_dangling_faults(plan.faults[: max(0, end - size)] + plan.faults[end:])
+            )
             if smaller != plan and fails_alike(smaller):
                 plan = smaller
     return plan
 
 
-def _consistent(faults: tuple[Fault, ...]) -> tuple[Fault, ...]:
+def _without_dangling_faults(faults: tuple[Fault, ...]) -> tuple[Fault, ...]:
     """The faults without those that refer to one that is missing."""
     units = {fault.unit for fault in faults}
     left = tuple(fault for fault in faults if units >= fault.refers_to)
-    return faults if left == faults else _consistent(left)
+    return faults if left == faults else _without_dangling_faults(left)
 
 
 def _lines(name: str) -> str:

@@ -27,7 +27,7 @@ from typing import Any
 from socket_programs import HERE, name_of, program
 
 
-def tried(function: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+def result_or_error(function: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
     """The result of the function, or the name of the error that it raises."""
     try:
         return function(*args, **kwargs)
@@ -63,12 +63,12 @@ def events_of(end: socket.socket, wanted: int) -> list[int]:
 @program
 async def flags_of_datagrams(port: int, directory: Path) -> Any:
     receiver, sender = datagram_ends(port)
-    nothing = tried(receiver.recvfrom, 9, socket.MSG_DONTWAIT)
+    nothing = result_or_error(receiver.recvfrom, 9, socket.MSG_DONTWAIT)
     sender.send(b"first")
     sender.sendall(b"")
     peeked = receiver.recvfrom(9, socket.MSG_PEEK)[0]
-    errors = tried(receiver.recvmsg, 9, 99, socket.MSG_ERRQUEUE)
-    return nothing, peeked, errors, receiver.recvmsg(3)[:3], receiver.recv(9), tried(receiver.listen)
+    errors = result_or_error(receiver.recvmsg, 9, 99, socket.MSG_ERRQUEUE)
+    return nothing, peeked, errors, receiver.recvmsg(3)[:3], receiver.recv(9), result_or_error(receiver.listen)
 
 
 @program
@@ -88,7 +88,7 @@ async def flags_of_streams(port: int, directory: Path) -> Any:
     other.shutdown(socket.SHUT_WR)
     buffers = [bytearray(1), bytearray(2)]
     read = one.recv(0), one.recvmsg_into(buffers), buffers, one.recv(9, socket.MSG_WAITALL)
-    while type(sent := tried(one.send, bytes(100_000), socket.MSG_DONTWAIT)) is int:
+    while type(sent := result_or_error(one.send, bytes(100_000), socket.MSG_DONTWAIT)) is int:
         pass
     return read, sent
 
@@ -105,37 +105,44 @@ async def socket_options(port: int, directory: Path) -> Any:
         listener.getsockopt(SOL_SOCKET, socket.SO_LINGER, 8),
         other.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY),
         other.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1),
-        tried(one.recv, 1),
+        result_or_error(one.recv, 1),
     )
 
 
 @program
 async def wrong_addresses(port: int, directory: Path) -> Any:
     ends = socket.socket(), socket.socket()
-    wrong = [tried(ends[0].bind, address) for address in ((HERE, 70_000), (HERE, "80"), HERE, (None, port))]
+    wrong = [result_or_error(ends[0].bind, address) for address in ((HERE, 70_000), (HERE, "80"), HERE, (None, port))]
     for end in ends:
         end.setsockopt(SOL_SOCKET, socket.SO_REUSEADDR, 1)
         end.bind((HERE, port))
-    return wrong, tried(ends[0].bind, (HERE, 0)), [tried(end.listen) for end in ends]
+    return wrong, result_or_error(ends[0].bind, (HERE, 0)), [result_or_error(end.listen) for end in ends]
 
 
 @program
 async def states_of_a_connection(port: int, directory: Path) -> Any:
     end = socket.socket()
-    refused = tried(end.connect, (HERE, port)), tried(end.getpeername)
+    refused = result_or_error(end.connect, (HERE, port)), result_or_error(end.getpeername)
     listener = socket.create_server((HERE, port))
     end.setblocking(False)
     numbers = end.connect_ex((HERE, port)), events_of(end, select.POLLOUT)
     again = [end.connect_ex((HERE, port)) for _ in range(2)]
     listener.close()
-    return refused, numbers, again, events_of(end, select.POLLIN), tried(end.getpeername), tried(end.recv, 1)
+    return (
+        refused,
+        numbers,
+        again,
+        events_of(end, select.POLLIN),
+        result_or_error(end.getpeername),
+        result_or_error(end.recv, 1),
+    )
 
 
 @program
 async def shutdown_ends_accept(port: int, directory: Path) -> Any:
     listener = socket.create_server((HERE, port))
     soon(listener.shutdown, socket.SHUT_RDWR)
-    return tried(listener.accept)
+    return result_or_error(listener.accept)
 
 
 @program
@@ -162,7 +169,7 @@ async def selectors_of_all_kinds(port: int, directory: Path) -> Any:
 @program
 async def numeric_names(port: int, directory: Path) -> Any:
     asked = ((HERE, "no such service"), (None, None), ("::1", 80, socket.AF_INET), ("::", 80), (HERE, b"80"))
-    return [tried(socket.getaddrinfo, *each) for each in asked]
+    return [result_or_error(socket.getaddrinfo, *each) for each in asked]
 
 
 @program
@@ -184,7 +191,7 @@ async def descriptor_of_a_socket(port: int, directory: Path) -> Any:
     waited = os.read(number, 1), fcntl.ioctl(number, termios.FIONREAD, bytes(4)), os.read(number, 9)
     fcntl.fcntl(one, fcntl.F_SETFL, os.O_NONBLOCK)
     facts = stat.S_ISSOCK(os.fstat(number).st_mode), os.get_blocking(number), os.get_inheritable(number)
-    return waited, facts, tried(os.read, number, 1), socket.socket(fileno=number).family
+    return waited, facts, result_or_error(os.read, number, 1), socket.socket(fileno=number).family
 
 
 @program
@@ -219,9 +226,9 @@ async def process_lock_by_keyword(port: int, directory: Path) -> Any:
 async def locked_file(port: int, directory: Path) -> Any:
     with open(directory / "lock", "w") as one, open(directory / "lock") as other:
         fcntl.flock(one, fcntl.LOCK_EX)
-        busy = tried(fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        busy = result_or_error(fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB)
         soon(fcntl.flock, one, fcntl.LOCK_UN)
-        return busy, tried(fcntl.flock, other, fcntl.LOCK_EX)
+        return busy, result_or_error(fcntl.flock, other, fcntl.LOCK_EX)
 
 
 @program
@@ -276,7 +283,7 @@ async def spinning_beside_a_thread(port: int, directory: Path) -> Any:
     while items.empty():
         pass
     soon(other.send, b"x")
-    while (read := tried(one.recv, 1, socket.MSG_DONTWAIT)) != b"x":
+    while (read := result_or_error(one.recv, 1, socket.MSG_DONTWAIT)) != b"x":
         pass
     thread = threading.Timer(0.02, int)
     thread.start()
@@ -289,7 +296,7 @@ async def spinning_beside_a_thread(port: int, directory: Path) -> Any:
 async def pool_of_processes_ends(port: int, directory: Path) -> Any:
     with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
         slept = pool.submit(time.sleep, 0.02)
-    return slept.done(), tried(pool.submit, int)
+    return slept.done(), result_or_error(pool.submit, int)
 
 
 @program

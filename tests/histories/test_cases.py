@@ -14,7 +14,7 @@ ROWS = [shlex.split(line) for line in LINES if not line.startswith("#")]
 
 @pytest.mark.slow
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row[1])
-def test_exit_code(row):
+def test_each_case_has_its_expected_exit_code(row):
     codes, name, *options = row
     assert (CASES / name).exists()
     assert str(run(["check", str(CASES / name), *options])) in codes.split(",")

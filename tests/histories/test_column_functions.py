@@ -12,7 +12,7 @@ from splitbrain.histories.columns import NEVER
 native = pytest.mark.skipif(not column_functions.NATIVE, reason="there is no native code here")
 
 
-def both(ask: Callable[[], object]) -> object:
+def native_and_python_result(ask: Callable[[], object]) -> object:
     """What native code answers, which is also what Python does."""
     found = ask()
     with pytest.MonkeyPatch.context() as patch:
@@ -22,13 +22,15 @@ def both(ask: Callable[[], object]) -> object:
 
 
 @native
-def test_numbers_and_pairs_of_numbers() -> None:
+def test_native_and_python_counts_of_values_and_pairs_agree() -> None:
     choose = Random(1)
     for size in range(60):
         column = array("i", [choose.choice((0, 1, 7, 100_000)) for _ in range(size)])
         small = array("B", [choose.randrange(3) for _ in column])
-        assert both(lambda column=column: column_functions.distinct(column)) == set(column)  # type: ignore[misc]
-        found = both(lambda column=column, small=small: list(column_functions.count_pairs(column, small).items()))  # type: ignore[misc]
+        assert native_and_python_result(lambda column=column: column_functions.distinct(column)) == set(column)  # type: ignore[misc]
+        found = native_and_python_result(
+            lambda column=column, small=small: list(column_functions.count_pairs(column, small).items())
+        )  # type: ignore[misc]
         assert sum(times for _, times in found) == size  # type: ignore[attr-defined]
 
 
@@ -40,7 +42,7 @@ def test_processes_that_overlap() -> None:
         process = array("q", [choose.choice((0, 1, 2**40)) for _ in range(6)])
         call = array("i", range(0, 12, 2))
         returns = array("i", [choose.choice((at + 1, at + 1, at + 5, NEVER)) for at in call])
-        found.add(both(lambda all=(process, call, returns): column_functions.first_overlap(*all)))  # type: ignore[misc]
+        found.add(native_and_python_result(lambda all=(process, call, returns): column_functions.first_overlap(*all)))  # type: ignore[misc]
     assert found == {None, 1, 2, 3, 4, 5}
 
 

@@ -47,7 +47,7 @@ def test_a_filter_that_leaves_no_row_leaves_no_operation() -> None:
     assert len(History.from_pandas(frame[frame["client"] == 9])) == 0
 
 
-def test_columns_of_one_name_are_named() -> None:
+def test_duplicate_column_names_are_reported() -> None:
     frame = pd.DataFrame({"client": [0], "op": ["write"], "value": [1], "start": [0], "end": [10]})
     with pytest.raises(HistoryError, match="several columns called value: rename or drop all but one"):
         History.from_pandas(pd.concat([frame, frame[["value"]]], axis=1))

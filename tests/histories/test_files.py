@@ -39,7 +39,7 @@ def test_any_form_and_encoding(tmp_path: Path, form: str, encoding: str) -> None
     assert TEXT.encode().startswith(read(path, 24))
 
 
-def test_zstd_is_read_or_the_sentence_says_what_to_install(tmp_path: Path) -> None:
+def test_zstd_is_read_or_gets_an_install_hint(tmp_path: Path) -> None:
     path = tmp_path / "text.zst"
     path.write_bytes(b"\x28\xb5\x2f\xfd\x20\x03\x19\x00\x00abc")
     try:
@@ -59,7 +59,7 @@ def test_pipes_and_standard_input(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     assert read("-").decode() == TEXT
 
 
-def test_what_cannot_be_read(tmp_path: Path) -> None:
+def test_unreadable_files_are_rejected_with_a_reason(tmp_path: Path) -> None:
     path = tmp_path / "text.gz"
     path.write_bytes(gzip.compress(os.urandom(99))[:50])
     for wrong, why in ((path, "is truncated"), (tmp_path, "a directory"), (tmp_path / "no", "no such file")):

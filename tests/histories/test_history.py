@@ -81,7 +81,7 @@ def test_span_covers_operations_and_nemesis() -> None:
     assert History.from_events([invoke(0, time=5), complete(0, time=9), heal]).span == (5, 30)
 
 
-def test_events_give_the_history_back() -> None:
+def test_a_history_round_trips_through_events() -> None:
     events: list[Event] = [
         NemesisEvent(what="start", time=0),
         invoke(0, 0, time=1),
@@ -137,7 +137,7 @@ def test_events_give_the_history_back() -> None:
         (["invoke"], "str is not a history event"),
     ],
 )
-def test_events_that_one_recorder_cannot_have_recorded(events: list[Event], reason: str) -> None:
+def test_inconsistent_events_are_rejected(events: list[Event], reason: str) -> None:
     with pytest.raises(HistoryError) as raised:
         History.from_events(events)
     assert str(raised.value) == reason
@@ -151,7 +151,7 @@ def test_a_value_nested_too_deeply_is_refused() -> None:
         History.from_events([invoke(0, input=nested)])
 
 
-def test_what_is_built_by_hand_is_checked_like_what_is_loaded() -> None:
+def test_constructed_histories_are_validated_like_loaded_ones() -> None:
     numpy: Any = pytest.importorskip("numpy")
     made: Any = History
     written = Operation(

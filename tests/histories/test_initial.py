@@ -26,7 +26,7 @@ TABLE = "client,op,key,value,start,end\n1,read,x,5,1,2\n1,write,x,1,3,4\n"
         f"initially: 5\n\n{TABLE}",
     ],
 )
-def test_the_first_value_counts(text: str, tmp_path: Path) -> None:
+def test_the_initial_value_counts(text: str, tmp_path: Path) -> None:
     file, saved = tmp_path / "history", tmp_path / "saved.jsonl"
     file.write_text(text)
     history = splitbrain.load(file)
@@ -40,7 +40,7 @@ def test_the_first_value_counts(text: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("write", ["write", "put", "add"])
-def test_a_first_value_for_each_key(write: str, tmp_path: Path) -> None:
+def test_an_initial_value_for_each_key(write: str, tmp_path: Path) -> None:
     file, saved = tmp_path / "history", tmp_path / "saved"
     for y, validity in ((6, "valid"), (5, "invalid")):
         lines = READ, READ.replace('"x"', '"y"').replace("5", str(y)), WRITE.replace("write", write)
@@ -51,7 +51,7 @@ def test_a_first_value_for_each_key(write: str, tmp_path: Path) -> None:
         assert splitbrain.check(file).validity == splitbrain.check(saved).validity == validity
 
 
-def test_a_first_value_that_the_model_cannot_hold(tmp_path: Path) -> None:
+def test_an_initial_value_that_the_model_cannot_hold(tmp_path: Path) -> None:
     file = tmp_path / "history"
     file.write_text('{"initial": 7}\n' + WRITE.replace("write", "enqueue") + "\n" + READ.replace("read", "dequeue"))
     assert splitbrain.check(file).validity == "unknown"
@@ -74,7 +74,7 @@ def test_a_key_that_is_not_listed_holds_nothing(first: str, validity: str, tmp_p
         ("read", None, {"1": 10, "2": 10}, "invalid"),
     ],
 )
-def test_equal_first_values_inside_operations(
+def test_equal_initial_values_inside_operations(
     f: str, given: object, answer: object, validity: str, tmp_path: Path
 ) -> None:
     change = {"op": "txn", "in": [["w", 3, 30]], "out": [["w", 3, 30]]}

@@ -73,7 +73,7 @@ def test_a_journal_that_cannot_be_created(tmp_path: Path) -> None:
     assert str(raised.value) == f"{path}: cannot create the journal: No such file or directory"
 
 
-def test_a_closed_journal_takes_nothing(tmp_path: Path) -> None:
+def test_a_closed_journal_rejects_writes(tmp_path: Path) -> None:
     journal = FileJournal(tmp_path / "history.jsonl")
     journal.close()
     journal.close()
@@ -90,7 +90,7 @@ def test_a_closed_journal_takes_nothing(tmp_path: Path) -> None:
     ],
     ids=["nan", "surrogate", "huge"],
 )
-def test_what_could_not_be_read_back_is_not_written(tmp_path: Path, output: float | str, reason: str) -> None:
+def test_unloadable_events_are_not_written(tmp_path: Path, output: float | str, reason: str) -> None:
     journal = FileJournal(tmp_path / "history.jsonl")
     with pytest.raises(HistoryError, match=reason):
         journal.write(Completion(operation=0, process=0, outcome="ok", output=output, time=0))

@@ -46,7 +46,7 @@ def read(text: str | bytes, format: str = "splitbrain") -> str:
         return str(error)
 
 
-def both(text: str | bytes, monkeypatch: pytest.MonkeyPatch, format: str = "splitbrain") -> tuple[str, str]:
+def read_with_both(text: str | bytes, monkeypatch: pytest.MonkeyPatch, format: str = "splitbrain") -> tuple[str, str]:
     """What becomes of the file with and without native code."""
     with_native = read(text, format)
     with monkeypatch.context() as patch:
@@ -71,18 +71,18 @@ def test_columns_hold_the_operations(history: History) -> None:
 @pytest.mark.slow
 @native
 @given(histories())
-def test_what_a_recorder_writes_is_plain(history: History) -> None:
+def test_recorder_output_is_read_natively(history: History) -> None:
     written = jsonl.write(history)
     assert is_plain(written)
     with pytest.MonkeyPatch.context() as patch:
-        one, other = both(written, patch)
+        one, other = read_with_both(written, patch)
         assert one == other
 
 
 @native
 @pytest.mark.parametrize("stride", [1, 2, 10, 16, 1000, 1024, 65536])
 @pytest.mark.parametrize("first", [1, 10**6, 10**7, 12_345_678, 10**12, 10**18])
-def test_values_at_equal_distances_are_plain(first: int, stride: int) -> None:
+def test_evenly_spaced_values_are_read_natively(first: int, stride: int) -> None:
     """Native code gives up on values that share a place in its table, and reading takes ten times as long then."""
     written = (
         f"{INVOKE}{OK}".replace('"operation":0', f'"operation":{number}').replace('"input":1', f'"input":{value}')
@@ -92,12 +92,12 @@ def test_values_at_equal_distances_are_plain(first: int, stride: int) -> None:
 
 
 @pytest.mark.slow
-def test_damaged_files(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_both_readers_agree_on_damaged_files(monkeypatch: pytest.MonkeyPatch) -> None:
     random = Random(1)
     samples = [OURS.encode(), PLAIN.encode(), LONGER.encode()]
     for _ in range(3000):
         data = damaged(random, samples)
-        one, other = both(data, monkeypatch)
+        one, other = read_with_both(data, monkeypatch)
         assert one == other, data
 
 
@@ -121,10 +121,10 @@ def test_damaged_files(monkeypatch: pytest.MonkeyPatch) -> None:
         ('"type":"invoke","operation":0', '"operation":0,"type":"invoke"'),
     ],
 )
-def test_plain_files(old: str, new: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_both_readers_agree_on_plain_files(old: str, new: str, monkeypatch: pytest.MonkeyPatch) -> None:
     text = PLAIN.replace(old, new)
     assert is_plain(text)
-    one, other = both(text, monkeypatch)
+    one, other = read_with_both(text, monkeypatch)
     assert one == other
     assert one.startswith("((Operation(")
 
@@ -164,12 +164,12 @@ def test_plain_files(old: str, new: str, monkeypatch: pytest.MonkeyPatch) -> Non
         (OK, OK + '{"type":"nemesis","what":"heal","time":6,"unit":"one"}\n'),
     ],
 )
-def test_what_is_not_plain_is_read_without_native_code(old: str, new: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_other_files_fall_back_to_the_python_reader(old: str, new: str, monkeypatch: pytest.MonkeyPatch) -> None:
     text = PLAIN.replace(old, new)
     assert text != PLAIN
     if "unit" not in new:  # a line about something else is looked at later
         assert not is_plain(text)
-    one, other = both(text, monkeypatch)
+    one, other = read_with_both(text, monkeypatch)
     assert one == other
 
 
@@ -189,13 +189,13 @@ def recorded_events(random: Random) -> str:
         elif waiting or (process in open_ and random.random() < 0.9):
             is_waiting = process not in open_ or (waiting and random.random() < 0.5)
             asked = waiting.pop() if is_waiting else open_.pop(process)
-            value = _answer(random, str(asked["f"]), asked["value"])
+            value = _random_response(random, str(asked["f"]), asked["value"])
             kind = random.choice(("ok", "ok", "ok", "info", "fail"))
             lines.append(asked | {"type": kind, "t": time, "value": value, "error": random.choice((None, "why"))})
             if random.random() < 0.2:
                 del lines[-1]["f"], lines[-1]["key"]
         else:
-            asked = _asked(random, ("process", "f", "key", "value", "node"), process)
+            asked = _random_request(random, ("process", "f", "key", "value", "node"), process)
             if process in open_ and random.random() < 0.5:  # which another process of the same number goes on with
                 waiting.append(open_[process])
             open_[process] = asked
@@ -213,26 +213,26 @@ def recorded_pairs(random: Random) -> str:
     )
     traced = random.choice((0, 0, 0, 0.5, 1))  # A field of some operations may matter: then Python reads the file.
     for _ in range(random.randint(1, 15)):
-        row = _asked(random, ("client", "op", "key", "in", "node"), random.choice((0, 1, 2, -7)))
+        row = _random_request(random, ("client", "op", "key", "in", "node"), random.choice((0, 1, 2, -7)))
         call = began + (random.randint(0, 40) if random.random() < tied else random.randint(0, 10**7))
         end = call + random.choice((0, 1, 5, 10**6))
         row |= {"call": call, "return": random.choice((None, *[end] * 12, 0, -1, 2**63 - 1))}
         if random.random() < 0.05:
             del row["return"]
         if random.random() < with_output:
-            row["out"] = _answer(random, str(row["op"]), row["in"])
+            row["out"] = _random_response(random, str(row["op"]), row["in"])
         lines.append(row | ({"trace": "blue"} if random.random() < traced else {}))
     return "".join(json.dumps(line) + "\n" for line in lines)
 
 
-def _asked(random: Random, names: Sequence[str], process: int) -> dict[str, object]:
+def _random_request(random: Random, names: Sequence[str], process: int) -> dict[str, object]:
     f = random.choice(("read", "write", "cas", "append", "add"))
     given = {"read": None, "cas": [random.randint(0, 2), 5]}.get(f, random.choice((1, 1.0, True, "a", [1])))
     values = (process, f, random.choice(("x", 3, ["y", 1], None)), given, random.choice((None, 2, "n1")))
     return dict(zip(names, values, strict=True))
 
 
-def _answer(random: Random, f: str, given: object) -> object:
+def _random_response(random: Random, f: str, given: object) -> object:
     if f == "cas":
         return random.choice((True, False, given)) if random.random() < 0.98 else 7
     return random.choice((given, given, None, 1, 1.0, "b"))
@@ -240,7 +240,7 @@ def _answer(random: Random, f: str, given: object) -> object:
 
 @pytest.mark.parametrize(("format", "recorded"), [("events", recorded_events), ("paired", recorded_pairs)])
 @pytest.mark.slow
-def test_foreign_files(
+def test_both_readers_agree_on_foreign_formats(
     format: str, recorded: Callable[[Random], str], share: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     random = Random(1)
@@ -249,7 +249,7 @@ def test_foreign_files(
         data = recorded(random).encode()
         if random.random() < 0.3:
             data = damaged(random, [data])
-        one, other = both(data, monkeypatch, format)
+        one, other = read_with_both(data, monkeypatch, format)
         assert one == other, data
         loaded += one.startswith("((Operation(")
         plain_ones += bool(data) and read_natively(data, format) is not None
@@ -258,23 +258,23 @@ def test_foreign_files(
 
 
 @pytest.mark.slow
-def test_recorded_files_are_plain(recordings: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_recorded_files_are_read_natively(recordings: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for path in recordings.glob("*.jsonl"):
         data = path.read_bytes()
         format = "events" if path.name.endswith(".events.jsonl") else "paired"
         if plain.NATIVE:
             assert read_natively(data, format) is not None, path
-        one, other = both(data, monkeypatch, format)
+        one, other = read_with_both(data, monkeypatch, format)
         assert one == other, path
 
 
 @native
-def test_events_of_a_process_that_has_two_operations_open(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_both_readers_agree_on_overlapping_operations_of_one_process(monkeypatch: pytest.MonkeyPatch) -> None:
     events_in = [("invoke", "write", 1), ("invoke", "read", None), ("ok", "write", 1), ("ok", "read", 1)]
     rows = [{"process": 0, "type": kind, "f": f, "value": value, "t": 5} for kind, f, value in events_in]
     data = "".join(json.dumps(row) + "\n" for row in rows).encode()
     assert read_natively(data, "events") is not None
-    one, other = both(data, monkeypatch, "events")
+    one, other = read_with_both(data, monkeypatch, "events")
     assert one == other
 
 
@@ -290,19 +290,21 @@ def test_events_of_a_process_that_has_two_operations_open(monkeypatch: pytest.Mo
         pytest.param([(0, 1_700_000_000_000, 1_700_000_000_009), (1, 1_700_000_000_003, -1)], id="milliseconds"),
     ],
 )
-def test_odd_times_are_plain(times: Sequence[tuple[int, int, int | None]], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unusual_times_are_read_natively(
+    times: Sequence[tuple[int, int, int | None]], monkeypatch: pytest.MonkeyPatch
+) -> None:
     rows = [
         {"client": client, "op": "write", "key": "x", "in": value, "out": None, "call": call, "return": end}
         for value, (client, call, end) in enumerate(times)
     ]
     data = "".join(json.dumps(row) + "\n" for row in rows).encode()
     assert read_natively(data, "paired") is not None
-    one, other = both(data, monkeypatch, "paired")
+    one, other = read_with_both(data, monkeypatch, "paired")
     assert one == other
 
 
 @native
-def test_many_values() -> None:
+def test_many_distinct_values_are_read_natively() -> None:
     """More than the table of texts has room for at first, and many of them alike."""
     lines = [
         f'{{"type":"invoke","operation":{n},"process":{n},"time":5,"f":"write","key":{n % 7},"input":"{n:020x}"}}\n'
@@ -313,7 +315,7 @@ def test_many_values() -> None:
     assert [operation.input for operation in jsonl.read("h", data)] == [f"{n:020x}" for n in range(20_000)]
 
 
-def test_operations_are_made_when_they_are_asked_for(tmp_path: Path) -> None:
+def test_operations_are_created_lazily(tmp_path: Path) -> None:
     history = jsonl.read("h", PLAIN.encode())
     assert len(history) == 1
     assert history.counts == {("write", "ok"): 1}
@@ -334,6 +336,6 @@ def test_an_info_completes_the_second_of_two_open_operations(named, monkeypatch:
         {"type": "info", **named},
     ]
     lines = (json.dumps({"process": 0, "value": None, "t": time} | row) + "\n" for time, row in enumerate(rows))
-    one, other = both("".join(lines), monkeypatch, "events")
+    one, other = read_with_both("".join(lines), monkeypatch, "events")
     assert one == other
     assert "completed=3" in other

@@ -59,7 +59,7 @@ def test_the_histories_of_knossos(real_data: Path) -> None:
 
 
 @pytest.mark.slow
-def test_all_of_them_in_one_call(real_data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_one_command_checks_all_recorded_histories(real_data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     listed = {file: VALID[verdict] for file, _, _, _, _, verdict in knossos(real_data)}
     listed |= {f"porcupine/{file}": VALID[verdict] for file, verdict, _, _ in porcupine(real_data)}
     folders = [str(real_data / folder) for folder in ("adversarial", "knossos", "porcupine")]
@@ -94,7 +94,9 @@ def test_recordings_of_real_clusters(file: str, recordings: Path, capsys: pytest
 
 
 @pytest.mark.parametrize("folder", ["porcupine", "knossos", "adversarial", "real"])
-def test_what_is_written_as_edn_loads_equal(folder: str, recordings: Path, request: pytest.FixtureRequest) -> None:
+def test_recorded_histories_round_trip_through_edn(
+    folder: str, recordings: Path, request: pytest.FixtureRequest
+) -> None:
     root = recordings if folder == "real" else request.getfixturevalue("real_data") / folder
     for path in sorted(root.rglob("*.*")):
         if path.suffix in (".log", ".txt", ".edn", ".jsonl") and path.stat().st_size < 400_000:
@@ -104,7 +106,7 @@ def test_what_is_written_as_edn_loads_equal(folder: str, recordings: Path, reque
             assert loaded.nemesis == history.nemesis, path
 
 
-def test_formats_are_told_apart_by_content(real_data: Path, recordings: Path) -> None:
+def test_formats_are_distinguished_by_content(real_data: Path, recordings: Path) -> None:
     formats: dict[str, set[str]] = {}
     for path in (*real_data.rglob("*.*"), *recordings.iterdir()):
         if path.suffix in (".log", ".txt", ".edn", ".jsonl"):

@@ -32,7 +32,7 @@ WITH_THE_DOUBT = {
 
 
 @pytest.mark.parametrize("name", WITH_THE_DOUBT)
-def test_a_part_keeps_the_open_question(name):
+def test_a_slice_keeps_its_ambiguity(name):
     history = History.from_records(RECORDS)
     assert check(history).grade == "unknown"
     verdict = check(WITH_THE_DOUBT[name](history))
@@ -40,19 +40,19 @@ def test_a_part_keeps_the_open_question(name):
     assert "-1" in verdict.reason
 
 
-def test_a_part_without_the_doubtful_record_is_decided():
+def test_a_slice_without_the_ambiguous_record_is_decided():
     history = History.from_records(RECORDS)
     assert check(history[:2]).grade == check(history.filter(key="b")).grade == "valid"
     assert check(history[4:]).grade == "invalid"
 
 
-def test_a_part_is_the_same_records_in_another_reading():
+def test_rereading_a_slice_keeps_its_records():
     part = History.from_records(RECORDS)[1:3]
     assert [each.output for each in part] == [1, None]
     assert [each.output for each in part.reread({("answers", "dequeue:-1"): "value"})] == [1, -1]
 
 
-def test_a_part_keeps_the_first_value_that_its_format_prescribes(tmp_path):
+def test_a_slice_keeps_the_initial_value_of_its_format(tmp_path):
     (tmp_path / "plume.txt").write_text("r(1,0,1,1)\nw(1,5,1,1)\nr(1,5,2,2)\n")
     with pytest.raises(UsageError, match="every key starts as 0"):
         with_initial(load(tmp_path / "plume.txt")[:1], 7)

@@ -32,7 +32,7 @@ def test_a_saved_history_loads_equal(tmp_path_factory: pytest.TempPathFactory, h
     assert repr(loaded) == repr(history)  # 1, 1.0 and True are equal
 
 
-def written(folder: Path, content: str | bytes) -> Path:
+def write_history(folder: Path, content: str | bytes) -> Path:
     path = folder / "history.jsonl"
     path.write_bytes(content.encode() if isinstance(content, str) else content)
     return path
@@ -47,8 +47,8 @@ def refusal(path: Path, format: str | None = None) -> str:
     return message[len(str(path)) :]
 
 
-def test_absent_fields_are_null_and_blank_lines_nothing(tmp_path: Path) -> None:
-    history = load(written(tmp_path, "\n" + HEADER + "\r\n" + INVOKE + "\n  \n" + OK + "\n\n"))
+def test_absent_fields_are_null_and_blank_lines_are_skipped(tmp_path: Path) -> None:
+    history = load(write_history(tmp_path, "\n" + HEADER + "\r\n" + INVOKE + "\n  \n" + OK + "\n\n"))
     (operation,) = history
     assert (operation.output, operation.node, operation.error, operation.return_) == (None, None, None, 1)
     assert history.warnings == ()
@@ -56,13 +56,13 @@ def test_absent_fields_are_null_and_blank_lines_nothing(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("cut", range(1, len(OK) - 1))
 def test_a_torn_last_line_is_left_out_and_reported(tmp_path: Path, cut: int) -> None:
-    history = load(written(tmp_path, HEADER + INVOKE + OK[:cut]))
+    history = load(write_history(tmp_path, HEADER + INVOKE + OK[:cut]))
     assert [op.outcome for op in history] == ["info"]
     assert history.warnings == ("line 3, the last, is truncated and was ignored: not JSON: cut off",)
 
 
 def test_a_last_line_that_lacks_only_its_newline_is_whole(tmp_path: Path) -> None:
-    history = load(written(tmp_path, HEADER + INVOKE + OK.rstrip("\n")))
+    history = load(write_history(tmp_path, HEADER + INVOKE + OK.rstrip("\n")))
     assert [op.outcome for op in history] == ["ok"]
     assert history.warnings == ()
 
@@ -76,8 +76,8 @@ def test_a_last_line_that_lacks_only_its_newline_is_whole(tmp_path: Path) -> Non
         (b'{"type":"ok","operation":0,"process":0,"time":2,"error":"\xff"}', "not UTF-8 text"),
     ],
 )
-def test_a_last_line_that_is_no_json_is_torn_too(tmp_path: Path, tail: bytes, why: str) -> None:
-    history = load(written(tmp_path, (HEADER + INVOKE).encode() + tail))
+def test_a_last_line_with_invalid_json_counts_as_torn(tmp_path: Path, tail: bytes, why: str) -> None:
+    history = load(write_history(tmp_path, (HEADER + INVOKE).encode() + tail))
     assert len(history) == 1
     (warning,) = history.warnings
     assert warning.startswith(f"line 3, the last, is truncated and was ignored: {why}")
@@ -123,8 +123,8 @@ def test_a_last_line_that_is_no_json_is_torn_too(tmp_path: Path, tail: bytes, wh
         ("[" * 100_000, f":1: unrecognized history format: {WRITE}"),
     ],
 )
-def test_file_line_and_reason(tmp_path: Path, lines: str | bytes, message: str) -> None:
-    assert refusal(written(tmp_path, lines)) == message
+def test_errors_give_file_line_and_reason(tmp_path: Path, lines: str | bytes, message: str) -> None:
+    assert refusal(write_history(tmp_path, lines)) == message
 
 
 @pytest.mark.parametrize(
@@ -149,8 +149,8 @@ def test_file_line_and_reason(tmp_path: Path, lines: str | bytes, message: str) 
         (HEADER.replace("1", '"1"'), 1, "version"),
     ],
 )
-def test_line_and_field_whatever_the_words_of_the_library(tmp_path: Path, lines: str, number: int, named: str) -> None:
-    said = refusal(written(tmp_path, lines))
+def test_decoder_errors_give_line_and_field(tmp_path: Path, lines: str, number: int, named: str) -> None:
+    said = refusal(write_history(tmp_path, lines))
     assert said.startswith(f":{number}: ")
     assert named in said
 
@@ -162,17 +162,17 @@ def test_missing_files_and_directories(tmp_path: Path) -> None:
 
 
 def test_a_format_can_be_named(tmp_path: Path) -> None:
-    path = written(tmp_path, HEADER + INVOKE + OK)
+    path = write_history(tmp_path, HEADER + INVOKE + OK)
     assert load(path, "splitbrain") == load(path)
     assert refusal(path, "paired").startswith(": cannot find a field for the start and end times: pass --fields")
-    assert refusal(written(tmp_path, "\n"), "splitbrain") == ": the file is empty"
+    assert refusal(write_history(tmp_path, "\n"), "splitbrain") == ": the file is empty"
     with pytest.raises(UsageError) as raised:
         load(path, "edn")
     assert str(raised.value) == f"unknown format 'edn': the formats are {FORMATS}"
 
 
 def test_saving_replaces_the_file_only_when_all_is_written(tmp_path: Path) -> None:
-    path = written(tmp_path, "precious")
+    path = write_history(tmp_path, "precious")
     surrogate = NemesisEvent(what="start", time=0, detail="\ud800")
     with pytest.raises(HistoryError):
         save(History(nemesis=(surrogate,)), path)
@@ -182,7 +182,7 @@ def test_saving_replaces_the_file_only_when_all_is_written(tmp_path: Path) -> No
     assert list(tmp_path.iterdir()) == [path]
 
 
-def test_saving_where_nothing_can_be_written(tmp_path: Path) -> None:
+def test_saving_to_an_unwritable_path(tmp_path: Path) -> None:
     path = tmp_path / "absent" / "history.jsonl"
     with pytest.raises(RunDirectoryError) as raised:
         save(History(), path)
@@ -191,9 +191,9 @@ def test_saving_where_nothing_can_be_written(tmp_path: Path) -> None:
 
 def test_loading_leaves_the_collector_as_it_was(tmp_path: Path) -> None:
     assert gc.isenabled()
-    load(written(tmp_path, HEADER))
+    load(write_history(tmp_path, HEADER))
     assert gc.isenabled()
-    refusal(written(tmp_path, HEADER + "x\n" + INVOKE))
+    refusal(write_history(tmp_path, HEADER + "x\n" + INVOKE))
     assert gc.isenabled()
 
 
@@ -209,6 +209,6 @@ def test_junk_is_an_error_and_never_a_traceback(tmp_path_factory: pytest.TempPat
                 load(path, name)
 
 
-def test_a_byte_order_mark_is_passed_over(tmp_path: Path) -> None:
+def test_a_byte_order_mark_is_ignored(tmp_path: Path) -> None:
     (tmp_path / "h.jsonl").write_bytes(b"\xef\xbb\xbf" + (HEADER + INVOKE + OK).encode())
     assert len(load(tmp_path / "h.jsonl")) == 1

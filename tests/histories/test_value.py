@@ -27,7 +27,7 @@ def test_round_trip(value: Value) -> None:
     assert to_value(value) == value
 
 
-def test_lists_for_tuples() -> None:
+def test_to_json_converts_tuples_to_lists() -> None:
     assert to_json((1, (2, ()))) == [1, [2, []]]
 
 

@@ -9,7 +9,7 @@ import pytest
 import splitbrain
 
 
-def written(path: Path, rows: list[tuple[object, str, object, str]], *, paired: bool) -> Path:
+def write_history(path: Path, rows: list[tuple[object, str, object, str]], *, paired: bool) -> Path:
     lines = []
     for n, (client, f, value, status) in enumerate(rows):
         if paired:
@@ -30,7 +30,10 @@ def written(path: Path, rows: list[tuple[object, str, object, str]], *, paired: 
 def test_monotonic_reads_span_a_timeout(tmp_path, client, paired, timeouts, last, validity) -> None:
     lost = [(client, "read", None, "timeout")] * timeouts
     rows = [(0, "write", 1, "ok"), (client, "read", 1, "ok"), *lost, (client, "read", last, "ok")]
-    assert splitbrain.check(written(tmp_path / "h", rows, paired=paired), level="monotonic-reads").validity == validity
+    assert (
+        splitbrain.check(write_history(tmp_path / "h", rows, paired=paired), level="monotonic-reads").validity
+        == validity
+    )
 
 
 @pytest.mark.slow
@@ -39,7 +42,7 @@ def test_only_a_write_of_unknown_outcome_ends_a_session(tmp_path, paired) -> Non
     steps = [("read", None, "ok"), ("read", None, "timeout"), ("write", 7, "timeout")]
     for chosen in product(steps, repeat=4):
         rows = [(1, "write", 7, "ok"), *((client, *step) for step in chosen for client in (1, 2))]
-        history = splitbrain.load(written(tmp_path / "h", rows, paired=paired))
+        history = splitbrain.load(write_history(tmp_path / "h", rows, paired=paired))
         assert len(splitbrain.History([*history])) == len(rows)  # which checks that no process overlaps itself
         sessions: dict[tuple[object, int], set[int]] = {}
         for n, (operation, (client, f, _, status)) in enumerate(zip(history, rows, strict=True)):

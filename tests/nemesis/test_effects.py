@@ -11,7 +11,7 @@ CUT = Fault(unit=5, family="partition", at=0, lasts=1, shape="halves")
 HALVES = (("s1", "s2"), ("s1", "s3"), ("s2", "s1"), ("s3", "s1"))
 
 
-def test_a_unit_begins_with_its_nodes_counted_and_its_messages_not() -> None:
+def test_a_new_effect_counts_nodes_but_no_messages() -> None:
     killed = new_effect(Unit(fault=KILL, nodes=("s1", "s2"), downgraded="only two"), 7)
     assert killed == Effect(
         unit=4, family="kill", started=7, targets=("s1", "s2"), count=2, downgraded="only two", detail="s1 s2"
@@ -40,12 +40,12 @@ def test_a_run_is_inert_if_faults_were_planned_and_none_had_an_effect() -> None:
         ("deaf-clients", "s1 → c0"),
     ],
 )
-def test_a_cut_in_short(shape: str, phrase: str) -> None:
+def test_each_partition_shape_has_a_short_description(shape: str, phrase: str) -> None:
     nodes = Nodes(("s1", "s2", "s3", "s4"), ("c0",), ("s1",))
     assert describe_cut(SHAPES[shape].generate(nodes, random.Random(0))) == phrase
 
 
-def test_a_cut_that_has_no_sides_is_said_pair_by_pair() -> None:
+def test_a_partition_without_sides_is_described_by_its_links() -> None:
     assert describe_cut((("s1", "s3"), ("s2", "s4"), ("s3", "s1"), ("s4", "s2"))) == "s1–s3, s2–s4"
     assert describe_cut((("s1", "s2"), ("s2", "s3"))) == "s1 → s2, s2 → s3"
 
@@ -58,7 +58,7 @@ def test_details_of_faults_of_messages() -> None:
     assert describe_targets(Unit(fault=loss)) == "no target"
 
 
-def test_sentences() -> None:
+def test_effect_descriptions() -> None:
     parted = new_effect(Unit(fault=CUT, grudge=HALVES), 1_200_000_000)
     assert describe_effect(parted) == "partition {s1} / {s2, s3} from 1.200 s on: no effect"
     parted.count, parted.stopped = 34, 1_900_000_000

@@ -27,7 +27,7 @@ def test_faults_that_stop_everything_leave_clients_a_third_of_the_time(recovery:
     assert hits >= 2
 
 
-def test_faults_go_on_while_clients_are_served() -> None:
+def test_faults_continue_while_clients_are_served() -> None:
     respite = FaultPacer(30 * SECOND, STEP)
     for now in range(STEP, 30 * SECOND, STEP):
         respite.record_success(now)

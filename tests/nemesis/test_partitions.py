@@ -23,7 +23,7 @@ def draw(shape: str, among: Nodes, seed: int = 0) -> Grudge:
     return SHAPES[shape].generate(among, random.Random(seed))
 
 
-def ends(grudge: Grudge) -> set[str]:
+def affected_nodes(grudge: Grudge) -> set[str]:
     return {node for link in grudge for node in link}
 
 
@@ -36,12 +36,12 @@ def test_equal_draws_give_equal_grudges_between_known_nodes(shape: str, servers:
     among = nodes(servers)
     grudge = draw(shape, among, seed)
     assert grudge == draw(shape, among, seed)
-    assert ends(grudge) <= {*among.servers, *among.clients}
+    assert affected_nodes(grudge) <= {*among.servers, *among.clients}
     assert all(a != b for a, b in grudge)
 
 
 @pytest.mark.parametrize("shape", sorted(SHAPES))
-def test_a_shape_cuts_something_from_its_fewest_servers_on(shape: str) -> None:
+def test_each_shape_cuts_links_from_its_minimum_size(shape: str) -> None:
     for servers in range(1, 10):
         assert bool(draw(shape, nodes(servers))) == (servers >= SHAPES[shape].servers), servers
 
@@ -49,7 +49,7 @@ def test_a_shape_cuts_something_from_its_fewest_servers_on(shape: str) -> None:
 @given(st.sampled_from(sorted(SHAPES)), COUNTS, SEEDS)
 def test_links_of_clients_are_cut_exactly_by_the_shapes_that_say_so(shape: str, servers: int, seed: int) -> None:
     among = nodes(servers)
-    touched = ends(draw(shape, among, seed)) & set(among.clients)
+    touched = affected_nodes(draw(shape, among, seed)) & set(among.clients)
     assert bool(touched) == SHAPES[shape].clients
 
 
@@ -88,7 +88,7 @@ def test_in_a_majorities_ring_everyone_talks_to_a_majority_and_no_two_to_the_sam
 
 
 @given(st.sampled_from([4, 5, 8, 9]), SEEDS)
-def test_the_majorities_are_bare_where_a_symmetric_ring_allows_it(servers: int, seed: int) -> None:
+def test_a_symmetric_ring_has_minimal_majorities(servers: int, seed: int) -> None:
     among = nodes(servers)
     grudge = draw("majorities-ring", among, seed)
     assert {len(hears(grudge, server, among.servers)) for server in among.servers} == {servers // 2 + 1}
@@ -98,7 +98,7 @@ def test_the_majorities_are_bare_where_a_symmetric_ring_allows_it(servers: int, 
 def test_one_server_bridges_two_halves(servers: int, seed: int) -> None:
     among = nodes(servers)
     grudge = draw("bridge", among, seed)
-    middle = [server for server in among.servers if server not in ends(grudge)]
+    middle = [server for server in among.servers if server not in affected_nodes(grudge)]
     assert len(middle) == 1
     assert sum(map(len, sides(grudge))) == servers - 1
     assert len(sides(grudge)) == 2
@@ -110,7 +110,7 @@ def test_an_isolated_server_still_hears_the_clients() -> None:
     assert hears(draw("isolate", among), "s1", among.clients) == set(among.clients)
 
 
-def test_a_fully_isolated_server_hears_nobody_and_nobody_hears_it() -> None:
+def test_a_fully_isolated_server_has_no_links() -> None:
     assert sides(draw("isolate-fully", nodes(3, clients=1))) == (("c0", "s2", "s3"), ("s1",))
 
 
@@ -128,11 +128,11 @@ def test_link_cuts_one_pair_and_every_pair_comes_up() -> None:
     assert seen == {(("s1",), (other,)) for other in ("s2", "s3", "s4")}
 
 
-def test_a_deaf_server_is_heard_and_hears_only_clients() -> None:
+def test_deaf_shape_drops_inbound_server_messages() -> None:
     assert draw("deaf", nodes(3)) == (("s2", "s1"), ("s3", "s1"))
 
 
-def test_a_mute_server_hears_and_is_not_heard() -> None:
+def test_mute_shape_drops_outbound_messages() -> None:
     assert draw("mute", nodes(2, clients=1)) == (("s1", "c0"), ("s1", "s2"))
 
 
@@ -145,14 +145,14 @@ def test_client_links_are_cut_both_ways_or_only_back(seed: int) -> None:
 
 
 @pytest.mark.parametrize("shape", ["isolate", "isolate-fully", "sides", "deaf", "clients", "deaf-clients"])
-def test_a_client_can_be_aimed_at(shape: str) -> None:
+def test_a_client_can_be_targeted(shape: str) -> None:
     among = nodes(3, chosen=("c0",))
     grudge = draw(shape, among)
-    assert "c0" in ends(grudge)
+    assert "c0" in affected_nodes(grudge)
     assert all({a, b} & set(among.clients) for a, b in grudge)
 
 
-def test_shapes_that_are_not_aimed_ignore_the_chosen_nodes() -> None:
+def test_untargeted_shapes_ignore_the_chosen_nodes() -> None:
     for name, shape in SHAPES.items():
         if not shape.targeted:
             assert draw(name, nodes(5, chosen=("s1",))) == draw(name, nodes(5, chosen=("s4",)))

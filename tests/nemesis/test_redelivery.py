@@ -75,7 +75,7 @@ def test_a_message_that_never_left_its_sender_is_not_delivered():
 
 
 @pytest.mark.parametrize("promise", ["fifo", "reliable"])
-def test_the_fault_model_can_forbid_it(promise):
+def test_the_fault_model_can_forbid_redelivery(promise):
     cluster = partitioned(**{promise: True})
     cluster.run(200)
     assert not cluster.sim.nodes["s2"].received
@@ -83,6 +83,6 @@ def test_the_fault_model_can_forbid_it(promise):
 
 @pytest.mark.parametrize("faults", ["swarm", "old-messages,partition"])
 @pytest.mark.parametrize("planner", [5, 6])
-def test_only_the_sixth_planner_draws_it(planner, faults):
+def test_only_the_sixth_planner_schedules_redelivery(planner, faults):
     plans = (plan_of(Test("paxos", seed=seed, faults=faults, planner=planner)) for seed in range(60))
     assert any(each.family == "old-messages" and each.delay for plan in plans for each in plan.faults) == (planner == 6)

@@ -28,7 +28,7 @@ def test_faults_are_numbered_by_their_position(tmp_path: Path) -> None:
     )
 
 
-def test_what_was_planned_can_be_loaded_again(tmp_path: Path) -> None:
+def test_a_generated_schedule_can_be_loaded(tmp_path: Path) -> None:
     faults = (
         Fault(unit=3, family="messages.delay", at=7_000_000, lasts=1_000_000, rate=0.25, delay=9_000_000, on="s1, c0"),
         Fault(unit=5, family="pause", at=Trigger(moment="deliver", n=4, after=2_000_000), lasts=1_000_000),
@@ -61,7 +61,7 @@ def test_what_was_planned_can_be_loaded_again(tmp_path: Path) -> None:
     assert load_schedule(file, nodes=["s1", "c0"]) == faults
 
 
-def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
+def test_an_empty_schedule_is_valid(tmp_path: Path) -> None:
     assert load_schedule(write(tmp_path, [])) == ()
 
 
@@ -145,7 +145,7 @@ def test_a_wrong_schedule_is_refused_in_one_line(tmp_path: Path, content: Any, c
     assert "\n" not in str(error.value)
 
 
-def test_a_file_that_is_not_there(tmp_path: Path) -> None:
+def test_a_missing_schedule_file_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"missing\.json: cannot be read \(no such file\)"):
         load_schedule(tmp_path / "missing.json")
 
@@ -181,7 +181,7 @@ def test_a_fault_with_a_trigger_cannot_repeat(tmp_path: Path) -> None:
         ({**KILL, "at": {"moment": "send"}}, "moment"),
     ],
 )
-def test_a_wrong_field_is_named_whatever_the_words_of_the_library(tmp_path: Path, fault: Any, named: str) -> None:
+def test_decoder_errors_name_the_invalid_field(tmp_path: Path, fault: Any, named: str) -> None:
     with pytest.raises(UsageError) as error:
         load_schedule(write(tmp_path, [fault]))
     assert "fault 0: " in str(error.value)

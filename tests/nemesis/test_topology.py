@@ -19,7 +19,7 @@ def test_a_side_without_nodes_cuts_nothing() -> None:
     assert split(["a", "b"], []) == ()
 
 
-def test_nobody_drops_its_own_messages() -> None:
+def test_no_node_drops_its_own_messages() -> None:
     assert directed_cut(["a", "b"], ["a", "b"]) == (("a", "b"), ("b", "a"))
 
 
@@ -30,6 +30,6 @@ def test_sides_finds_the_sides_of_a_split(names: list[str], data: st.DataObject)
     assert sides(split(names[:middle], names[middle:])) == tuple(expected)
 
 
-def test_what_no_split_makes_has_no_sides() -> None:
+def test_a_partition_that_is_not_a_split_has_no_sides() -> None:
     assert sides(directed_cut(["a"], ["b"])) == ()
     assert sides((("a", "b"), ("b", "a"), ("c", "d"), ("d", "c"))) == ()

@@ -5,8 +5,8 @@ for it. That script also runs campaigns over many seeds.
 """
 
 import pytest
-from campaign import finding
-from seed_search import first, proves_nothing, seeds, seeds_and_workloads
+from campaign import run_finding_bug
+from seed_search import first, is_inconclusive, seeds, seeds_and_workloads
 from stored_plans import ENTRIES, stored
 
 from splitbrain import run
@@ -24,13 +24,13 @@ NEVER_SERVE = {"snapshot/one-marker"}
 """The documented effect of these bugs is that no operation completes, even without faults."""
 
 
-def test_only_planted_bugs_are_stored_under_such_names() -> None:
+def test_all_rare_bugs_are_planted_bugs() -> None:
     assert {*RARE} <= {*BUGS}
 
 
 @pytest.mark.parametrize("bug", [pytest.param(bug, marks=() if bug in QUICK else pytest.mark.slow) for bug in BUGS])
 def test_every_planted_bug_is_found(bug: str) -> None:
-    result = finding(*bug.split("/"))
+    result = run_finding_bug(*bug.split("/"))
     assert result.found_by
     if result.found_by == ("liveness",):  # A variant that never works would fail in this way too.
         healthy = run(result.test.system, bug=result.test.bug, workload=result.test.workload, faults="none", seed=1)
@@ -42,7 +42,7 @@ def test_every_planted_bug_is_found(bug: str) -> None:
 @pytest.mark.parametrize("bug", RARE)
 def test_the_correct_twin_survives_the_plan_of_a_rare_bug(bug: str) -> None:
     result = run(stored(bug, bug=None))
-    assert result or proves_nothing(result), result
+    assert result or is_inconclusive(result), result
 
 
 @pytest.mark.slow
@@ -60,7 +60,7 @@ def test_correct_systems_are_valid(name: str, workload: str, share: float) -> No
     wanted = round(VALID * share)
     tests = seeds(name, wanted + EMPTY, workload=workload)
     for _ in range(wanted):
-        result = first(tests, lambda result: not proves_nothing(result))
+        result = first(tests, lambda result: not is_inconclusive(result))
         assert result, result
 
 
@@ -71,6 +71,6 @@ def test_correct_systems_are_valid(name: str, workload: str, share: float) -> No
         ("berkeley", "time_together", 756),  # a correction from before a restart was applied after it
     ],
 )
-def test_released_seeds_that_once_found_something_find_nothing(name: str, workload: str, seed: int) -> None:
+def test_released_seeds_of_past_failures_no_longer_fail(name: str, workload: str, seed: int) -> None:
     result = run(name, workload=workload, seed=seed, planner=4)
-    assert result or proves_nothing(result), result
+    assert result or is_inconclusive(result), result

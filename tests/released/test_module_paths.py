@@ -29,7 +29,7 @@ def test_the_api_reference_lists_exactly_the_public_paths():
 
 
 @pytest.mark.parametrize("path", [*PUBLIC_PATHS.split(), *FORMER_PATHS.split()])
-def test_a_released_module_is_there(path):
+def test_released_modules_still_exist(path):
     assert import_module(f"splitbrain.{path}").__name__ == f"splitbrain.{path}"
 
 

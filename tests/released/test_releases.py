@@ -57,7 +57,7 @@ def environment(release: Path, out: Path) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
-def test_a_program_prints_what_it_printed(release: Path, tmp_path: Path) -> None:
+def test_released_programs_keep_their_output(release: Path, tmp_path: Path) -> None:
     program = [sys.executable, str(release / "program.py")]
     done = subprocess.run(program, cwd=tmp_path, env=environment(release, tmp_path), capture_output=True, text=True)
     expected = (release / "expected.txt").read_text().splitlines()
@@ -66,14 +66,14 @@ def test_a_program_prints_what_it_printed(release: Path, tmp_path: Path) -> None
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("release", "command", "code"), list(commands()))
-def test_a_command_line_ends_as_it_ended(release: Path, command: str, code: int, tmp_path: Path) -> None:
+def test_released_commands_keep_their_exit_codes(release: Path, command: str, code: int, tmp_path: Path) -> None:
     require_code(release, command, code, tmp_path)
 
 
 @pytest.mark.slow
 @needs_tracer
 @pytest.mark.parametrize("name", IN_ONE_FOLDER)
-def test_command_lines_in_one_folder_end_as_they_ended(name: str, tmp_path: Path) -> None:
+def test_released_command_sequences_keep_their_exit_codes(name: str, tmp_path: Path) -> None:
     release = Path(__file__).parent / name
     for line in (release / "commands.txt").read_text().splitlines()[1:]:
         code, _, command = line.partition(" ")

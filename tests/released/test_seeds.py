@@ -61,7 +61,7 @@ def test_a_stored_run_opens_and_replays(stored, tmp_path, monkeypatch, capsys):
     assert "the event logs are equal" in capsys.readouterr().out
 
 
-def test_a_test_that_names_no_planner_was_drawn_by_the_first(tmp_path):
+def test_a_test_without_a_planner_version_uses_the_first(tmp_path):
     old = read_recorded(HERE / "runs" / "ping_pong").test
     assert old.planner == 1
     assert command(old).endswith("--planner 1")

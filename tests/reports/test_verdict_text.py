@@ -13,7 +13,7 @@ from splitbrain.reports.counterexample.explain import MAX_ROWS, explanations
 
 
 @pytest.fixture
-def said(tmp_path, cli):
+def check_outputs(tmp_path, cli):
     """A function that gives the three outputs for the text of an invalid history."""
 
     def check(text, *options):
@@ -59,8 +59,8 @@ def jepsen(times):
         ((7, 7, "a"), "process 7", "client a"),
     ],
 )
-def test_clients_have_the_names_of_the_file(said, tmp_path, clients, writer, reader):
-    texts = said(stale(clients))
+def test_clients_have_the_names_of_the_file(check_outputs, tmp_path, clients, writer, reader):
+    texts = check_outputs(stale(clients))
     (data,) = runs_in((tmp_path / "page.html").read_text())
     assert {node.name: node.kind for node in data.trace.nodes} == {writer: "client", reader: "client"}
     for text in texts:
@@ -68,10 +68,12 @@ def test_clients_have_the_names_of_the_file(said, tmp_path, clients, writer, rea
         assert not re.search(r"(?i)process [018]\b", text)
 
 
-def test_a_client_keeps_its_number_after_an_unknown_outcome(said):
+def test_a_client_keeps_its_number_after_an_unknown_outcome(check_outputs):
     rows = [("write", 1, None, 1, 2), ("write", 2, None, 3, None), ("read", None, None, 5, 6)]
     fields = ("op", "in", "out", "call", "return")
-    texts = said("".join(json.dumps({"client": 3, **dict(zip(fields, row, strict=True))}) + "\n" for row in rows))
+    texts = check_outputs(
+        "".join(json.dumps({"client": 3, **dict(zip(fields, row, strict=True))}) + "\n" for row in rows)
+    )
     for text in texts:
         assert "process 3 read null" in text
         assert "process 4" not in text
@@ -94,14 +96,14 @@ def test_a_client_keeps_its_number_after_an_unknown_outcome(said):
     ],
     ids=lambda each: each if len(each) < 20 else "",
 )
-def test_times_are_those_of_the_file(said, text, moment):
-    for output in said(text):
+def test_times_match_the_file(check_outputs, text, moment):
+    for output in check_outputs(text):
         assert f"read 1 at {moment}," in output
         assert moment.endswith(" s") or not re.search(r"\d\.\d{3,} s\b|\d ns\b", output)
 
 
-def test_transactions_without_times_get_none(said):
-    for text in said("w(1,1,0,0)\nw(2,1,0,0)\nr(1,1,1,1)\nr(2,0,1,1)\n"):
+def test_transactions_without_times_get_none(check_outputs):
+    for text in check_outputs("w(1,1,0,0)\nw(2,1,0,0)\nr(1,1,1,1)\nr(2,0,1,1)\n"):
         assert not re.search(r"\d\.\d{3,} s\b|\d ns\b", text)
 
 
@@ -114,22 +116,22 @@ def test_transactions_without_times_get_none(said):
         ([(0, "write", 5), (1, "read", 5), (0, "write", 6), (0, "read", 7)], "no violation found, but only 1 of 2"),
     ],
 )
-def test_a_missed_own_write_is_never_all_kept(said, steps, words):
-    terminal, page, data = said(log(*steps))
+def test_a_missed_own_write_is_never_reported_as_all_guarantees_holding(check_outputs, steps, words):
+    terminal, page, data = check_outputs(log(*steps))
     for text in terminal, page:
         assert f"session guarantees: {words}" in text
     assert (json.loads(data)["beyond"]["guarantees"]["read-your-writes"] != "held") == words.startswith("read-your")
     assert not re.search(r"all hold|key (nil|null|None)", terminal + page + data)
 
 
-def test_a_value_that_is_found_again_is_not_lost_though_it_is_written_later(said):
+def test_a_value_that_is_found_again_is_not_lost_though_it_is_written_later(check_outputs):
     steps = [(0, "write", 1), (0, "write", 2), (1, "read", None), (1, "read", 2), (0, "write", 1), (0, "write", 2)]
-    for text in said(log(*steps)):
+    for text in check_outputs(log(*steps)):
         assert "stale read" in text
         assert "lost write:" not in text.lower()
 
 
-def one_stale_answer(kind, random):
+def history_with_stale_read(kind, random):
     """Operations in a row, of which one read misses the last change. The next read finds it."""
     size = random.choice((6, 60, 400))
     wrong = random.choice((1, random.randrange(1, size), size - 1))
@@ -151,18 +153,18 @@ def one_stale_answer(kind, random):
 
 
 @pytest.mark.parametrize("kind", ["register", "counter", "set", "text"])
-def test_evidence_shows_the_wrong_operation_and_calls_nothing_lost_that_is_found_again(kind):
+def test_a_counterexample_shows_its_culprit_and_calls_no_reappearing_value_lost(kind):
     random = Random(kind)
     for _ in range(8):
-        history, culprit = one_stale_answer(kind, random)
+        history, culprit = history_with_stale_read(kind, random)
         (words,) = explanations(splitbrain.check(history), history)
         assert [row.index for row in words.rows if row.culprit] == [culprit]
         assert "lost" not in words.anomaly
         assert not words.later
 
 
-def test_the_rows_of_long_evidence_include_its_culprit():
-    history, _ = one_stale_answer("counter", Random(0))
+def test_a_long_counterexample_includes_its_culprit():
+    history, _ = history_with_stale_read("counter", Random(0))
     evidence = splitbrain.Evidence(None, history.operations, "value out of bounds", 3)
     (words,) = explanations(splitbrain.Verdict("mine", "invalid", "", evidence=(evidence,)), history)
     assert [row.index for row in words.rows if row.culprit] == [3]
@@ -172,7 +174,7 @@ def test_the_rows_of_long_evidence_include_its_culprit():
 @pytest.mark.parametrize(
     ("model", "answer", "shown"), [("counter-bounds", 3, "read +3 "), ("set-full", "[3]", r"read +\[3\]")]
 )
-def test_a_checker_without_evidence_shows_the_operations_that_it_names(said, model, answer, shown):
-    terminal, _, data = said(log((0, "add", 3), (0, "add", 4), (1, "read", answer)), "--model", model)
+def test_a_checker_without_a_counterexample_shows_the_operations_that_it_names(check_outputs, model, answer, shown):
+    terminal, _, data = check_outputs(log((0, "add", 3), (0, "add", 4), (1, "read", answer)), "--model", model)
     for text in terminal, data:
         assert re.search(f"operation 2 +process 1 +{shown}.*events 5–6", text)

@@ -25,7 +25,7 @@ from splitbrain.support import cores
         ("1:cpu:/\n", {"cpu/cpu.cfs_quota_us": "-1\n", "cpu/cpu.cfs_period_us": "100000\n"}, 8),
     ],
 )
-def test_the_least_of_affinity_and_quotas_counts(tmp_path, monkeypatch, membership, files, expected):
+def test_core_count_is_the_minimum_of_affinity_and_quotas(tmp_path, monkeypatch, membership, files, expected):
     for name, content in {"cgroup": membership, **files}.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(content)

@@ -22,7 +22,7 @@ def plan(folder: Path, *faults: dict) -> tuple[Fault, ...]:
 
 
 @pytest.mark.parametrize("given", ["90s", "1.5m", "1m30s", "90000ms", " 90 s", "90", timedelta(seconds=90), 90e9])
-def test_all_spellings_mean_the_same(given: object) -> None:
+def test_duration_spellings_are_equivalent(given: object) -> None:
     length = 90 * SECOND
     assert Test("raft", time=given, timeout=given) == Test("raft", time=length, timeout=length)
     fault = Fault(family="kill", at=Trigger(moment="role", wait=given), lasts=given)
@@ -31,7 +31,7 @@ def test_all_spellings_mean_the_same(given: object) -> None:
 
 
 @pytest.mark.parametrize("given", ["3s", timedelta(seconds=3)])
-def test_budgets_and_promises_take_them_too(given: object) -> None:
+def test_budgets_and_guarantees_accept_duration_spellings(given: object) -> None:
     assert sb.Budget(given).seconds == 3
     model = sb.FaultModel({}, liveness=given, note="", failover=given)
     assert (model.liveness, model.failover) == (3 * SECOND, 3 * SECOND)

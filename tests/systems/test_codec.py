@@ -65,7 +65,7 @@ def test_handlers_are_found_by_annotation_also_inherited_ones() -> None:
         Batch((Entry("a", 1), Entry("b")), last=Entry("c", 2), mode="slow", data=b"\x00\xff", rate=1.5),
     ],
 )
-def test_messages_come_back_equal(message: Message) -> None:
+def test_messages_round_trip(message: Message) -> None:
     codec = Codec([Server])
     data = codec.encode(message, "inner")
     assert tag(type(message)).encode() in data
@@ -82,7 +82,7 @@ class UnionServer(Node):
 
 
 @pytest.mark.parametrize("message", [Unions("a", (1, 2)), Unions(b"a", ("Entry", "k")), Unions("", Entry("k"))])
-def test_unions_of_similar_types_come_back_equal(message: Unions) -> None:
+def test_unions_of_similar_types_round_trip(message: Unions) -> None:
     codec = Codec([UnionServer])
     assert codec.decode(codec.encode(message)) == ("", message)
 
@@ -94,7 +94,7 @@ def test_a_message_that_nobody_handles_cannot_be_decoded() -> None:
 
 
 @pytest.mark.parametrize("data", [b"", b"\xff", b"\x93\x01\x02\x03", pickle.dumps(("", "Batch", b""))])
-def test_what_is_no_message_is_an_error_of_one_line(data: bytes) -> None:
+def test_a_non_message_gets_a_one_line_error(data: bytes) -> None:
     with pytest.raises(ContractError, match=r"^the object that was sent is not a message: .+$"):
         Codec([Base]).decode(data)
 

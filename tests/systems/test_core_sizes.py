@@ -35,10 +35,10 @@ def code_lines(path: Path) -> int:
         ("raft", ("log", "state", "snapshots", "replication", "election")),
     ],
 )
-def test_what_is_in_the_paper_is_within_400_lines(system: str, modules: Sequence[str]) -> None:
+def test_core_algorithms_fit_in_400_lines(system: str, modules: Sequence[str]) -> None:
     assert sum(code_lines(SYSTEMS / system / f"{module}.py") for module in modules) <= CORE
 
 
-def test_what_counts_as_code(tmp_path: Path) -> None:
+def test_code_line_counting(tmp_path: Path) -> None:
     (tmp_path / "module.py").write_text('"""What."""\n\n# why\nx = 1  # because\n"""Of x."""\ny = (\n    2,\n)\n')
     assert code_lines(tmp_path / "module.py") == 4

@@ -7,18 +7,18 @@ from splitbrain.bench.runner.preparation import resolve
 from splitbrain.systems.large_values import small_value, with_large_values
 
 
-def sent(given):
+def enlarged_input(given):
     return with_large_values(Invocation(operation=0, process=0, time=0, f="cas", key="x", input=given)).input
 
 
 def test_a_value_comes_back_as_its_number():
-    nothing, seven = sent((None, 7))
+    nothing, seven = enlarged_input((None, 7))
     assert (nothing, len(seven)) == (None, 100_002)
     assert [small_value(each) for each in (seven, None, True)] == [7, None, True]
 
 
-def test_a_torn_or_mixed_value_is_no_number():
-    seven, eight = sent((7, 8))
+def test_a_torn_or_mixed_value_is_not_a_number():
+    seven, eight = enlarged_input((7, 8))
     for damaged in (seven[:-1], seven[:512] + eight[512:], "7", ""):
         assert "damaged" in small_value(damaged)
 

@@ -1,7 +1,7 @@
 """Ping-pong is correct under all its faults, and its planted bugs are found."""
 
 import pytest
-from seed_search import failing, proves_nothing, seeds
+from seed_search import failing, is_inconclusive, seeds
 
 from splitbrain.bench.run import run
 from splitbrain.systems.ping_pong import system
@@ -9,7 +9,7 @@ from splitbrain.systems.ping_pong import system
 
 def test_ping_pong_is_valid() -> None:
     results = [run(test) for test in seeds("ping_pong", 20, operations=60)]
-    assert [each for each in results if not (each or proves_nothing(each))] == []
+    assert [each for each in results if not (each or is_inconclusive(each))] == []
     assert sum(map(bool, results)) >= 15
 
 

@@ -18,7 +18,7 @@ def write(disk: Disk, change: Write) -> None:
         disk.put(key, value)
 
 
-def after(changes: list[Write]) -> dict[str, int]:
+def state_after(changes: list[Write]) -> dict[str, int]:
     """What a store holds after these writes."""
     state: dict[str, int] = {}
     for key, value in changes:
@@ -41,16 +41,16 @@ def test_a_crash_keeps_what_was_synced_and_a_prefix(
     for change in unsynced:
         write(disk, change)
     disk.finish(mark)
-    assert disk.visible == after(synced + unsynced)
+    assert disk.visible == state_after(synced + unsynced)
     assert disk.unsynced == len(unsynced)
     survivors = synced + unsynced[:keep]
     disk.crash(min(keep, len(unsynced)))
-    assert disk.visible == after(survivors)
+    assert disk.visible == state_after(survivors)
     for change in again:
         write(disk, change)
     disk.finish(disk.mark())
     disk.crash(0)
-    assert disk.visible == after(survivors + again)
+    assert disk.visible == state_after(survivors + again)
 
 
 def test_an_earlier_sync_that_finishes_later_changes_nothing() -> None:

@@ -18,7 +18,7 @@ from .shapes import record
 from .strings import appends
 
 sys.path.append(str(Path(__file__).parents[3] / "tests" / "helpers"))
-from samples.busy_clients import CONTAINERS, FEW_VALUES, KINDS, broken, made
+from samples.busy_clients import CONTAINERS, FEW_VALUES, KINDS, linearizable_operations, with_wrong_response
 
 UNSUPPORTED_FORMAT: Final = 3
 
@@ -44,8 +44,8 @@ def history_of(row: Row) -> History:
         return appends(shape.operations, shape.clients, shape.seed)
     if isinstance(shape, Object):
         kind = next(each for each in (*KINDS, *CONTAINERS, FEW_VALUES) if each.name == shape.kind)
-        operations = made(kind, shape.operations, shape.clients, shape.seed)
-        return History(tuple(broken(kind, operations) if shape.wrong else operations))
+        operations = linearizable_operations(kind, shape.operations, shape.clients, shape.seed)
+        return History(tuple(with_wrong_response(kind, operations) if shape.wrong else operations))
     return forms.history(record(shape))
 
 

@@ -132,7 +132,9 @@ def test_the_forms_of_real_files_are_read(project: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.containers
 @pytest.mark.parametrize("files", [EVERYTHING, SEVERAL])
-def test_compose_reads_the_same(project: Path, files: dict[str, str], request: pytest.FixtureRequest) -> None:
+def test_builtin_parser_agrees_with_docker_compose(
+    project: Path, files: dict[str, str], request: pytest.FixtureRequest
+) -> None:
     if not compose_file._find_compose_command(os.environ.get("PATH")):
         pytest.skip("Docker Compose is not installed")
     write(project, files)
@@ -255,7 +257,7 @@ def test_only_the_simulator_starts_the_services(project: Path, monkeypatch: pyte
     )
 
 
-def test_a_search_can_aim_at_the_services(project: Path) -> None:
+def test_a_search_can_inject_crash_points_into_services(project: Path) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", **DRIVER})
     job = Job(test=Test("compose.yaml", world="simulated", seed=1))
     jobs = SearchJobs([job], project / "runs")
@@ -308,7 +310,7 @@ def test_one_file_serves_the_simulator_and_a_running_cluster(project: Path) -> N
 
 
 @pytest.mark.parametrize(("checks", "ends"), [("finally_f", {False}), ("eventually_e", {False, True})])
-def test_most_default_plans_have_faults_of_requests(project: Path, checks: str, ends: set[bool]) -> None:
+def test_most_default_schedules_have_request_faults(project: Path, checks: str, ends: set[bool]) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", f"tests/{checks}": ":", **DRIVER})
     with catalogue.caching_compose_files():
         plans = [plan_of(Test("compose.yaml", world="simulated", seed=seed)) for seed in range(20)]

@@ -49,7 +49,7 @@ def with_store(project: Path, *services: str, files: dict[str, str] | None = Non
     return simulated(project, PROGRAMS | compose | (files or {}), **{"rate": 8} | options)
 
 
-def test_one_request_is_late_and_others_overtake_it_also_in_a_repeat(project: Path) -> None:
+def test_delayed_request_is_overtaken_reproducibly(project: Path) -> None:
     result = with_store(project, schedule=[Fault(family="requests.delay", type="*", at=0, lasts="3s", delay="1s")])
     [late] = [each for each in result.history.operations if each.completed - each.invoked >= SECOND]
     log = log_of(result, "store1")
@@ -59,7 +59,7 @@ def test_one_request_is_late_and_others_overtake_it_also_in_a_repeat(project: Pa
 
 
 @pytest.mark.parametrize("shape", ["requests", "replies"])
-def test_only_a_request_whose_answer_is_lost_has_happened(project: Path, shape: str) -> None:
+def test_only_a_request_whose_response_is_lost_has_happened(project: Path, shape: str) -> None:
     result = with_store(project, schedule=[Fault(family="requests.loss", shape=shape, at=0, lasts="2s")])
     [lost] = [each for each in result.history.operations if each.outcome != "ok"]
     assert "reset by peer" in lost.error
@@ -110,7 +110,7 @@ def test_a_migration_must_survive_a_kill(project: Path, service: str, ending: st
 
 
 @pytest.mark.long
-def test_a_start_that_fails_without_the_kill_too_is_no_bug(project: Path) -> None:
+def test_a_start_that_fails_without_the_kill_too_is_not_a_bug(project: Path) -> None:
     with pytest.raises(ContractError, match="setup failed: exit code 3"):
         with_store(project, JOB, files={"migrate": "bash post table; exit 3"}, schedule=FIRST_START)
 
@@ -169,7 +169,7 @@ def test_output_does_not_decide_whether_a_driver_was_aborted(
 
 
 @pytest.mark.long
-def test_a_slow_driver_is_no_failure_to_recover(project: Path) -> None:
+def test_a_slow_driver_is_not_a_failure_to_recover(project: Path) -> None:
     files = {"compose.yaml": f"services: {{{IDLE}}}\nx-splitbrain: {{within: 5s}}", "tests/serial_driver_s": "sleep 12"}
     assert simulated(project, files).grade == "valid"
 
@@ -187,7 +187,7 @@ def test_a_test_can_ask_for_a_quiet_period(project: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "script"), [("eventually_e", "[ -e tried ] || ! touch tried"), ("anytime_a", "[ $ID != 700005 ]")]
 )
-def test_tests_for_antithesis_get_no_second_try(project: Path, name: str, script: str) -> None:
+def test_antithesis_tests_are_not_retried(project: Path, name: str, script: str) -> None:
     service = "app: {build: ., command: sleep 10000, volumes: ['./own/tests:/opt/antithesis/test/v1/main']}"
     files = {"compose.yaml": f"services: {{{service}}}", "own/tests/anytime_a": ":"} | {f"own/tests/{name}": script}
     result = simulated(project, files, schedule=[Fault(family="pause", on="app1", at=0, lasts="2s")], rate=8)
@@ -195,7 +195,7 @@ def test_tests_for_antithesis_get_no_second_try(project: Path, name: str, script
     assert name in result.record.sentence
 
 
-def test_a_container_is_as_docker_makes_it(project: Path) -> None:
+def test_container_environment_matches_docker(project: Path) -> None:
     keys = "hostname: alpha, volumes: ['./tests:/given:ro', /given/inner]"
     files = {
         "compose.yaml": f"""

@@ -67,7 +67,7 @@ def test_after_a_fault_a_test_may_fail_only_until_it_has_recovered(project: Path
     assert simulated(project, files | {"tests/parallel_driver_p": f"[ $ID != {failing} ]"}, **options).grade == grade
 
 
-def test_a_test_that_never_succeeded_is_no_pass(project: Path) -> None:
+def test_a_test_that_never_succeeded_does_not_pass(project: Path) -> None:
     tests = {"tests/singleton_driver_all": "sleep 1; echo no luck; exit 3", "tests/anytime_a": ":"}
     result = simulated(project, IDLE | tests, schedule=[Fault(family="kill", on="app1", at="500ms", lasts="1s")])
     assert result.grade == "unknown"
@@ -205,7 +205,7 @@ def test_a_power_failure_undoes_names_that_absolute_paths_have_changed(project: 
 
 @pytest.mark.servers
 @pytest.mark.long
-def test_the_example_loses_a_job_replays_and_is_mended(project: Path, installed: Any) -> None:
+def test_the_example_loses_a_job_replays_and_passes_after_the_fix(project: Path, installed: Any) -> None:
     installed("redis")
     assert main.run(["new", ".", "--kind", "compose"]) == 0
     kills = [Fault(family="kill", on="worker1", at=f"{1000 + 450 * each}ms", lasts="200ms") for each in range(4)]
@@ -216,7 +216,7 @@ def test_the_example_loses_a_job_replays_and_is_mended(project: Path, installed:
 
 
 @pytest.mark.servers
-def test_a_bundled_workload_judges_a_database_of_the_file(project: Path, installed: Any) -> None:
+def test_a_bundled_workload_checks_a_database_of_the_file(project: Path, installed: Any) -> None:
     installed("redis")
     compose = "services: {cache: {image: redis, command: --requirepass secret}}"
     kill = Fault(family="kill", on="cache1", at="1s", lasts="200ms")

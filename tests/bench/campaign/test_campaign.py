@@ -31,7 +31,7 @@ def rows(name: str) -> list[dict[str, object]]:
 
 
 @pytest.mark.slow
-def test_failures_are_grouped_and_what_is_new_is_said(campaign: Command) -> None:
+def test_failures_are_grouped_and_new_groups_are_announced(campaign: Command) -> None:
     Path("mine.toml").write_text('system = "ping_pong"\nfaults = "none"\nbug = "previous-ping"\nseeds = 4\n')
     result = campaign("mine.toml")
     assert result.exit_code == 1
@@ -49,7 +49,7 @@ def test_failures_are_grouped_and_what_is_new_is_said(campaign: Command) -> None
 
 
 @pytest.mark.slow
-def test_what_failed_is_kept_and_reported(campaign: Command) -> None:
+def test_failed_runs_are_saved_and_reported(campaign: Command) -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
     written = ("--junit", "junit.xml", "--markdown", "summary.md")
     assert campaign("ping_pong", "--seeds", 3, "--keep", 2, "--no-shrink", *bug, *written).exit_code == 1
@@ -84,7 +84,7 @@ def test_runs_are_listed_failures_first(cli: Command) -> None:
 
 
 @pytest.mark.slow
-def test_a_campaign_goes_on_where_it_ended(campaign: Command) -> None:
+def test_a_campaign_resumes_where_it_stopped(campaign: Command) -> None:
     assert campaign("ping_pong", "--seeds", 3).exit_code == 0
     path = Path("runs/ping_pong/results.jsonl")
     whole = path.read_text().splitlines(keepends=True)
@@ -112,7 +112,7 @@ def test_old_campaigns_may_be_removed(campaign: Command) -> None:
 
 
 @pytest.mark.slow
-def test_a_campaign_of_a_given_length_goes_on_with_new_seeds(campaign: Command) -> None:
+def test_a_campaign_of_a_given_length_continues_with_new_seeds(campaign: Command) -> None:
     def first_seed(name: str, *arguments: object) -> int:
         campaign("ping_pong", "--faults", "none", *arguments)
         return read_metadata(Path("runs", name)).plan.tests[0].test.seed
@@ -126,7 +126,7 @@ def test_a_campaign_of_a_given_length_goes_on_with_new_seeds(campaign: Command) 
 
 
 @pytest.mark.slow
-def test_equal_tests_are_one(campaign: Command) -> None:
+def test_duplicate_tests_run_once(campaign: Command) -> None:
     result = campaign("ping_pong", "ping_pong", "--seeds", 1)
     assert result.exit_code == 0
     assert len(rows("ping_pong")) == 1
@@ -134,7 +134,7 @@ def test_equal_tests_are_one(campaign: Command) -> None:
 
 
 @pytest.mark.slow
-def test_an_example_that_was_cut_short_is_kept_anew(campaign: Command) -> None:
+def test_resume_saves_an_incomplete_example_again(campaign: Command) -> None:
     some = ("ping_pong", "--seeds", 1, "--bug", "previous-ping", "--faults", "none")
     assert campaign(*some).exit_code == 1
     (report,) = Path("runs/ping_pong").glob("*/report.html")
@@ -155,7 +155,7 @@ def test_an_example_that_was_cut_short_is_kept_anew(campaign: Command) -> None:
         (["ping_pong", "--junit", "no/junit.xml"], "no/junit.xml: there is no directory no"),
     ],
 )
-def test_what_cannot_be_meant_is_told_in_a_line(arguments: Sequence[object], message: str, campaign: Command) -> None:
+def test_invalid_arguments_get_a_one_line_error(arguments: Sequence[object], message: str, campaign: Command) -> None:
     result = campaign(*arguments)
     assert result.exit_code == BAD_INPUT
     assert message in result.stderr.splitlines()[-1]
@@ -163,7 +163,7 @@ def test_what_cannot_be_meant_is_told_in_a_line(arguments: Sequence[object], mes
 
 
 @pytest.mark.slow
-def test_other_tests_are_not_mixed_with_those_that_are_done(campaign: Command) -> None:
+def test_resume_does_not_mix_different_tests(campaign: Command) -> None:
     assert campaign("ping_pong", "--seeds", 1).exit_code == 0
     result = campaign("ping_pong", "--seeds", 1, "--resume", "--faults", "none")
     assert result.exit_code == BAD_INPUT
@@ -247,7 +247,7 @@ def test_the_command_line_overrides_the_file(campaign: Command) -> None:
         ),
     ],
 )
-def test_a_file_is_told_what_is_wrong_in_it(text: str, message: str) -> None:
+def test_campaign_file_errors_are_explained(text: str, message: str) -> None:
     Path("mine.toml").write_text(text)
     with pytest.raises(UsageError, match=r"^mine\.toml: ") as raised:
         read(Path("mine.toml"))
@@ -256,7 +256,7 @@ def test_a_file_is_told_what_is_wrong_in_it(text: str, message: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", sorted(HUNTS.glob("*.toml")), ids=lambda path: path.stem)
-def test_the_files_of_the_hunts_are_campaigns(path: Path) -> None:
+def test_bug_hunt_campaign_files_load(path: Path) -> None:
     assert {job.test.system for job in read(path).tests} == {path.stem}
 
 

@@ -74,7 +74,7 @@ def without_times(fields: dict[str, object]) -> dict[str, object]:
     ],
     ids=["until a failure", "all fail", "own system with coverage"],
 )
-def test_three_jobs_report_what_one_job_reports(tmp_path, arguments):
+def test_parallel_and_serial_series_report_the_same(tmp_path, arguments):
     assert outcome(tmp_path / "three", 3, arguments) == outcome(tmp_path / "one", 1, arguments)
 
 

@@ -32,7 +32,7 @@ MAY_CHANGE = (("info", None), ("info", True))
 """The outcomes and answers of open operations that may have changed the register."""
 
 
-def judged(history: History) -> Verdict:
+def verdict_of(history: History) -> Verdict:
     return linearizable("cas-register").check(history, Budget(seconds=None))
 
 
@@ -69,12 +69,12 @@ def with_refusals(draw: Random) -> tuple[list[Step], str]:
 
 
 @pytest.mark.slow
-def test_a_refused_write_is_suggested_only_if_it_alone_explains_the_answer() -> None:
+def test_a_refused_write_is_suggested_only_if_it_alone_explains_the_response() -> None:
     draw, seen = Random(1), Counter[str]()
     for _ in range(600):
         steps, flaw = with_refusals(draw)
         history = build(steps)
-        for evidence in judged(history).evidence:
+        for evidence in verdict_of(history).evidence:
             if evidence.anomaly != "not linearizable" and not evidence.formerly:
                 continue
             end = max(each.completed or 0 for each in evidence.operations)
@@ -94,9 +94,9 @@ def test_a_refused_write_is_suggested_only_if_it_alone_explains_the_answer() -> 
     assert len(seen) == 4, seen
 
 
-def test_the_refused_write_is_a_hint_in_the_evidence_and_the_story() -> None:
+def test_the_refused_write_is_a_hint_in_the_counterexample_and_the_trace() -> None:
     history = build(REFUSED)
-    verdict = judged(history)
+    verdict = verdict_of(history)
     sentence, _, row, _ = explain(verdict, history, 0)
     assert "took effect" not in sentence
     assert row.endswith("would explain the result if it took effect")
@@ -105,7 +105,7 @@ def test_the_refused_write_is_a_hint_in_the_evidence_and_the_story() -> None:
 
 
 def test_a_later_read_of_another_value_clears_the_refused_write() -> None:
-    (evidence,) = judged(build([*REFUSED, (0, "read", None, 140, "ok", 70, 80)])).evidence
+    (evidence,) = verdict_of(build([*REFUSED, (0, "read", None, 140, "ok", 70, 80)])).evidence
     assert (evidence.anomaly, evidence.context) == ("not linearizable", frozenset())
 
 
@@ -120,7 +120,7 @@ def test_a_value_belongs_to_another_key_only_if_it_was_written_there_alone() -> 
         found, place = draw.randrange(6), draw.randrange(6)
         steps[place] = (place, "read", None, found, "ok", 10 * place, 10 * place + 5)
         history = History([replace(each, key=draw.choice("xyz")) for each in build(steps).operations])
-        read, verdict = history.operations[place], judged(history)
+        read, verdict = history.operations[place], verdict_of(history)
         writes = [each for each in history.operations if each.input == found]
         if any(each.key == read.key for each in writes):
             assert all(each.anomaly != "value of another key" for each in verdict.evidence)
@@ -137,7 +137,7 @@ def test_a_value_belongs_to_another_key_only_if_it_was_written_there_alone() -> 
     assert min(seen.values()) >= 20, seen
 
 
-def restarted(steps: Sequence[Step], family: str = "power") -> History:
+def history_with_restart(steps: Sequence[Step], family: str = "power") -> History:
     """The history of one server that is down from 36 to 38 ms."""
     times = (("start", 36), ("stop", 38))
     fault = [NemesisEvent(what=what, time=time * MS, unit=0, fault=family, targets=("s1",)) for what, time in times]
@@ -145,7 +145,7 @@ def restarted(steps: Sequence[Step], family: str = "power") -> History:
 
 
 @pytest.mark.slow
-def test_a_write_is_lost_at_a_single_server_if_and_only_if_the_restart_explains_all_answers() -> None:
+def test_a_write_is_lost_at_a_single_server_if_and_only_if_the_restart_explains_all_responses() -> None:
     draw, seen = Random(3), Counter[tuple[str, str]]()
     for _ in range(400):
         steps: list[Step] = []
@@ -160,8 +160,8 @@ def test_a_write_is_lost_at_a_single_server_if_and_only_if_the_restart_explains_
                 values.append(number)
             else:
                 steps.append((0, "read", None, values[-1], "ok", 10 * number, 10 * number + 5))
-        history = restarted(steps)
-        verdict = judged(history)
+        history = history_with_restart(steps)
+        verdict = verdict_of(history)
         (named,) = reclassify_for_single_server(Verdicts((verdict,)), history).verdicts
         for before, evidence in zip(verdict.evidence, named.evidence, strict=True):
             operations = history.operations
@@ -192,8 +192,8 @@ OVERWRITTEN: Sequence[Step] = [
     ],
 )
 def test_only_a_fault_that_can_take_a_write_makes_it_lost(family: str, is_stopped: bool, name: str) -> None:
-    history = restarted(OVERWRITTEN[:3] if is_stopped else OVERWRITTEN, family)
-    verdicts = Verdicts((judged(history),))
+    history = history_with_restart(OVERWRITTEN[:3] if is_stopped else OVERWRITTEN, family)
+    verdicts = Verdicts((verdict_of(history),))
     (verdict,) = reclassify_for_single_server(verdicts, history, is_stopped=is_stopped).verdicts
     assert verdict.evidence[0].anomaly == name
 
@@ -207,7 +207,7 @@ def test_final_reads_witness_a_loss_only_at_every_server(asked: dict[int, str], 
     history = build(steps, nemesis=[NemesisEvent(what="heal", time=38 * MS)])
     checkers = [linearizable("cas-register")]
     (verdict,) = reclassify_by_final_reads(
-        Verdicts((judged(history),)), history, checkers, ("n1", "n2"), asked
+        Verdicts((verdict_of(history),)), history, checkers, ("n1", "n2"), asked
     ).verdicts
     assert verdict.evidence[0].anomaly == name
     assert verdict.reason.endswith(f'{name} on key "x"')
@@ -215,7 +215,7 @@ def test_final_reads_witness_a_loss_only_at_every_server(asked: dict[int, str], 
 
 def row_of(history: History) -> ResultRow:
     run = CheckedRun(
-        record(findings=()), history, reclassify_for_single_server(Verdicts((judged(history),)), history).verdicts
+        record(findings=()), history, reclassify_for_single_server(Verdicts((verdict_of(history),)), history).verdicts
     )
     failure = failure_of(run)
     assert failure is not None
@@ -236,7 +236,7 @@ def test_a_known_stale_read_never_hides_a_witnessed_loss(known: str) -> None:
     tally.add(row_of(build(OVERWRITTEN)))
     tally.add(row_of(build([*OVERWRITTEN[:3], (0, "read", None, 2, "ok", 50, 55)])))
     assert (len(tally.buckets), tally.failures) == (1, 0)
-    lost = row_of(restarted(OVERWRITTEN))
+    lost = row_of(history_with_restart(OVERWRITTEN))
     tally.add(lost)
     tally.add(replace(lost, formerly="linearizable: stale read, of read"))  # as release 0.8 stored it
     assert (len(tally.buckets), tally.failures) == (2, 2)

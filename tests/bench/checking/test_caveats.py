@@ -26,7 +26,7 @@ def schedule(brief, in_tmp_path):
 @pytest.mark.parametrize(
     "words", [["run"], ["run", "--seeds", "2", "-j", "1"], ["campaign", "--seeds", "2", "-j", "1"]]
 )
-def test_the_terminal_and_json_show_it_once(words, capsys):
+def test_terminal_and_json_show_a_caveat_once(words, capsys):
     assert command([*words, *TEST, "--seed", "1"]) == 0
     assert capsys.readouterr().out.count(TEXT) == 1
     assert command([*words, *TEST, "--seed", "1", "--json"]) == 0
@@ -34,7 +34,7 @@ def test_the_terminal_and_json_show_it_once(words, capsys):
     assert (caveat["code"], caveat.get("count")) == ("fault-never-fired", 2 if "--seeds" in words else None)
 
 
-def test_the_files_of_a_campaign_show_it():
+def test_campaign_files_show_caveats():
     assert command(["campaign", *TEST, "--seeds", "2", "-j", "1", "--junit", "out.xml", "--markdown", "out.md"]) == 0
     (results,) = {path.resolve() for path in Path("runs").rglob("results.jsonl")}
     for path in (Path("out.xml"), Path("out.md"), results.with_name("index.html")):
@@ -42,7 +42,7 @@ def test_the_files_of_a_campaign_show_it():
 
 
 @pytest.mark.slow
-def test_pytest_shows_it_once_per_test():
+def test_pytest_shows_a_caveat_once_per_test():
     Path("test_it.py").write_text(
         "import splitbrain\n@splitbrain.seeds(3)\ndef test_it(seed):\n"
         "    splitbrain.verify('exactly_once', faults='faults.json', operations=40, seed=seed)\n"
@@ -61,7 +61,7 @@ def test_only_passed_runs_are_counted():
     assert [(each.count, each.passed, each.seed) for each in counts.listed()] == [(1, 1, 1)]
 
 
-def passed(*codes, system="s", command="splitbrain run s", **counts):
+def passed_row(*codes, system="s", command="splitbrain run s", **counts):
     caveats = tuple(Caveat(code, code) for code in codes)
     test = {"system": system, "workload": "kv", "faults": "kill,messages", "seed": 0}
     return ResultRow(number=0, grade="valid", command=command, caveats=caveats, tested=RunCounts(**counts), **test)
@@ -70,20 +70,20 @@ def passed(*codes, system="s", command="splitbrain run s", **counts):
 @pytest.mark.parametrize(
     ("code", "other_run", "other_test", "is_warning"),
     [
-        ("no-failover", passed(failovers=1), 0, False),
-        ("no-failover", passed(failovers=0), 0, True),
-        ("no-failover", passed(failovers=1, system="another"), 1, True),
-        ("fault-never-fired", passed(), 0, False),
-        ("fault-never-fired", passed(), 1, True),
-        ("fault-never-fired", passed(command=""), 0, True),  # A search chose its faults.
-        ("fault-never-fired", passed("fault-never-fired", episodes={"messages.drop": 1}), 0, False),
-        ("fault-never-fired", passed("fault-never-fired", episodes={"kill": 1}), 0, True),
-        ("incomplete-final-reads", passed(failovers=1), 0, True),
-        ("unverified-writes", passed(failovers=1), 0, True),
+        ("no-failover", passed_row(failovers=1), 0, False),
+        ("no-failover", passed_row(failovers=0), 0, True),
+        ("no-failover", passed_row(failovers=1, system="another"), 1, True),
+        ("fault-never-fired", passed_row(), 0, False),
+        ("fault-never-fired", passed_row(), 1, True),
+        ("fault-never-fired", passed_row(command=""), 0, True),  # A search chose its faults.
+        ("fault-never-fired", passed_row("fault-never-fired", episodes={"messages.drop": 1}), 0, False),
+        ("fault-never-fired", passed_row("fault-never-fired", episodes={"kill": 1}), 0, True),
+        ("incomplete-final-reads", passed_row(failovers=1), 0, True),
+        ("unverified-writes", passed_row(failovers=1), 0, True),
     ],
 )
 def test_other_runs_make_up_for_missing_faults_but_not_for_missing_evidence(code, other_run, other_test, is_warning):
-    runs = [(passed(code, episodes={"kill": 1}), 0), (other_run, other_test)]
+    runs = [(passed_row(code, episodes={"kill": 1}), 0), (other_run, other_test)]
     for order in (runs, runs[::-1]):
         counts = CaveatCounts()
         for row, test_index in order:

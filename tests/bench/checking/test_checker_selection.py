@@ -36,7 +36,7 @@ def paired(*rows: tuple[int, str, object, object], key: str | None = None) -> st
 
 
 @pytest.mark.slow
-def test_a_run_is_judged_by_its_workload_and_told_as_in_its_report(cli: Command) -> None:
+def test_checking_a_run_uses_its_workload_and_matches_its_report(cli: Command) -> None:
     result = run(stored("forgotten replies"), Path("one"))
     outcome = cli("check", "one")
     assert outcome.exit_code == 1
@@ -51,14 +51,14 @@ def test_a_run_is_judged_by_its_workload_and_told_as_in_its_report(cli: Command)
 
 
 @pytest.mark.parametrize(("system", "workload"), [("ping_pong", "ping"), ("transactions", "transactions")])
-def test_runs_that_no_model_would_fit(system: str, workload: str, cli: Command) -> None:
+def test_runs_without_a_matching_model_can_be_checked(system: str, workload: str, cli: Command) -> None:
     run(Test(system=system, workload=workload, seed=1, faults="none", operations=20), Path("one"))
     result = cli("check", "one")
     assert result.exit_code == 0
     assert not re.search("note:|warning:", result.stdout)
 
 
-def test_no_module_of_a_stranger_is_imported(monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
+def test_no_untrusted_module_is_imported(monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
     run(Test(system="raft", workload="register", seed=1, faults="none", operations=20), Path("one"))
     recorded = Path("one/test.json")
     recorded.write_text(recorded.read_text().replace('"workload": "register"', '"workload": "stranger:WORKLOAD"'))
@@ -87,7 +87,7 @@ def test_no_module_of_a_stranger_is_imported(monkeypatch: pytest.MonkeyPatch, cl
         ([(0, "enqueue", 1, None), (0, "enqueue", 2, None), (1, "dequeue", None, 2)], 1, "unordered-queue"),
     ],
 )
-def test_what_nobody_recorded_is_named(
+def test_a_model_that_makes_the_history_valid_is_suggested(
     rows: list[tuple[int, str, object, object]], without: int, instead: str, cli: Command
 ) -> None:
     path = paired(*rows)
@@ -100,7 +100,7 @@ def test_what_nobody_recorded_is_named(
     assert json.loads(result.stdout)["valid_instead"] == instead
 
 
-def test_a_violation_is_not_explained_away(cli: Command) -> None:
+def test_no_other_model_is_suggested_for_a_real_violation(cli: Command) -> None:
     for rows in (
         [(0, "write", 1, None), (0, "write", 2, None), (1, "read", None, 1)],
         [(0, "inc", None, None), (0, "read", None, 0)],
@@ -111,7 +111,7 @@ def test_a_violation_is_not_explained_away(cli: Command) -> None:
         assert "valid with" not in result.stdout
 
 
-def test_operations_by_other_names(cli: Command) -> None:
+def test_f_option_maps_operation_names(cli: Command) -> None:
     path = paired((0, "store", 1, 1), (0, "swap-if", (1, 2), (1, 2)), (1, "load", None, 2))
     result = cli("check", path)
     assert result.exit_code == 2
@@ -122,7 +122,7 @@ def test_operations_by_other_names(cli: Command) -> None:
     assert "as in put=write" in result.stderr
 
 
-def test_collections_by_name(cli: Command) -> None:
+def test_collection_checkers_are_inferred_or_selected_by_name(cli: Command) -> None:
     path = paired((0, "generate", None, 7), (1, "generate", None, 7))
     result = cli("check", path)
     assert result.exit_code == 1

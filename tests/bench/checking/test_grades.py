@@ -49,7 +49,7 @@ def test_a_valid_run() -> None:
     assert grade_run(OK, [VALID], [], LIVE, (), ()) == ("valid", "it is valid")
 
 
-def test_a_run_in_which_nothing_succeeded_under_faults_is_vacuous() -> None:
+def test_a_run_in_which_nothing_succeeded_under_faults_is_inconclusive() -> None:
     """Though many operations did before, and after."""
     ok: Outcome = "ok"
     info: Outcome = "info"
@@ -97,7 +97,7 @@ def test_unknown_comes_before_vacuous_and_vacuous_before_inert() -> None:
     assert grade_history(nothing, [VALID])[0] == "vacuous"
 
 
-def test_an_f_that_was_never_ok_in_twenty_tries_is_vacuous() -> None:
+def test_an_operation_type_that_fails_twenty_times_is_inconclusive() -> None:
     assert grade_history(history("ok", "info", "info"), [VALID])[0] == "valid"
     events: list[Event] = [
         Invocation(operation=0, process=0, f="write", time=0),
@@ -113,7 +113,7 @@ def test_exit_codes() -> None:
     assert [exit_code_for(grade) for grade in grades] == [0, 1, 2, 2, 2, 2]
 
 
-def test_of_several_exit_codes_one_counts() -> None:
+def test_worst_exit_code_takes_precedence() -> None:
     order = [1, 255, 254, 2, 0]
     for position, code in enumerate(order):
         assert worst(order[position:]) == worst(reversed(order[position:])) == code

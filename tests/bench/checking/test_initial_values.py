@@ -55,13 +55,13 @@ CASES = [
 
 
 @pytest.mark.parametrize(("operations", "options", "right", "wrong"), CASES)
-def test_only_the_right_first_value_makes_a_history_valid(operations, options, right, wrong) -> None:
+def test_only_the_right_initial_value_makes_a_history_valid(operations, options, right, wrong) -> None:
     assert check(operations, *options) == 1
     for value, code in ((right, 0), (wrong, 1), ({"x": right, "y": wrong}, 0), ({"x": wrong, "y": right}, 1)):
         assert check(operations, *options, "--initial", json.dumps(value)) == code, value
 
 
-def test_a_key_with_a_first_value_is_never_empty() -> None:
+def test_a_key_with_an_initial_value_is_never_empty() -> None:
     assert check([txn(("r", "x", None), ("w", "x", 6))], "--initial", "5") == 1
     assert check([txn(("r", "x", None), ("r", "y", 5))], "--initial", '{"y": 5}') == 0
     assert check([txn(("append", "x", 2)), txn(("r", "x", [2]))], "--initial", "[1]") == 1
@@ -94,11 +94,11 @@ def test_transactions_that_read_an_unwritten_zero_get_a_question(capsys: pytest.
         ([("generate", None, None, 1)], ["--initial", "1"], "does not accept initial values"),
     ],
 )
-def test_first_values_that_cannot_count_are_refused(operations, options, words, capsys) -> None:
+def test_initial_values_that_cannot_count_are_refused(operations, options, words, capsys) -> None:
     assert check(operations, *options) == BAD_INPUT
     assert words in capsys.readouterr().err
 
 
-def test_a_format_in_which_keys_start_at_zero_takes_no_other_first_value() -> None:
+def test_a_format_in_which_keys_start_at_zero_takes_no_other_initial_value() -> None:
     Path("h.txt").write_text("r(1,0,0,0)\nw(1,5,0,0)\nr(1,5,1,1)\n")
     assert [main.run(["check", "h.txt", "--initial", each]) for each in ("0", "null", "3")] == [0, 0, BAD_INPUT]

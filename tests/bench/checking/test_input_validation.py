@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from samples.handmade import build
-from samples.valid_histories import ARGUMENTS, in_turn, of_model, of_workload
+from samples.valid_histories import ARGUMENTS, of_model, of_workload, sequential_history
 
 import splitbrain
 from splitbrain import Budget, History, Test, Verdict, Workload
@@ -28,16 +28,16 @@ CASES = Path(__file__).parents[2] / "histories" / "cases"
 SYNCED = [("add", 1, None), ("sync", None, None), ("read", None, (1,))]
 
 
-def everything_to_ask():
+def all_check_options():
     yield from ((name, CheckOptions(named(ARGUMENTS.get(name, name)))) for name in NAMES)
     yield from ((name, CheckOptions(workload=workload(name))) for name in WORKLOADS)
     yield from ((level, CheckOptions(isolation(level))) for level in EVERY)
     yield from ((level, CheckOptions(level=level)) for level in ("sequential", "causal", "session-guarantees"))
 
 
-def judge_by_everything(history):
+def assert_all_checkers_handle(history):
     """No workload, model or level raises an internal error, or passes the history without judging its answers."""
-    for name, asked in everything_to_ask():
+    for name, asked in all_check_options():
         try:
             checked = next(check_history(history, asked, Budget(seconds=2)))
         except SplitbrainError:
@@ -48,25 +48,25 @@ def judge_by_everything(history):
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_everything_on_the_history_of_a_model(name):
-    judge_by_everything(of_model(name))
+def test_all_checkers_handle_the_history_of_each_model(name):
+    assert_all_checkers_handle(of_model(name))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", WORKLOADS)
-def test_everything_on_the_history_of_a_workload(name):
-    judge_by_everything(of_workload(name))
+def test_all_checkers_handle_the_history_of_each_workload(name):
+    assert_all_checkers_handle(of_workload(name))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", [*FINDINGS, *sorted(CASES.glob("*"))], ids=lambda path: path.name)
-def test_everything_on_a_recorded_history(path):
-    judge_by_everything(load(path)[:60])
+def test_all_checkers_handle_recorded_histories(path):
+    assert_all_checkers_handle(load(path)[:60])
 
 
 @pytest.mark.parametrize("outcome", ["fail", "info"])
 @pytest.mark.parametrize("name", NAMES)
-def test_nothing_answered_is_no_pass(name, outcome, cli):
+def test_a_history_without_responses_does_not_pass(name, outcome, cli):
     first = of_model(name)[0]
     history = build([(0, first.f, first.input, None, outcome, 0, 1)])
     save(history, "h.jsonl")
@@ -83,14 +83,14 @@ def test_every_bundled_checker_declares_its_operations():
 
 @pytest.mark.parametrize(("file", "line"), [("h.jsonl", 4), ("h.jsonl.gz", 4), ("h.edn", 3)])
 def test_the_line_of_an_unknown_operation_is_named(file, line, cli):
-    save(in_turn(SYNCED), file)
+    save(sequential_history(SYNCED), file)
     result = cli("check", file, "--model", "set-full")
     assert result.exit_code == BAD_INPUT
     assert f"{file}:{line}: operation 1 is a sync: the checker set-full supports add, read." in result.stderr
 
 
 def test_the_advice_to_leave_an_operation_out_leads_to_a_verdict(cli):
-    save(in_turn(SYNCED), "h.edn")
+    save(sequential_history(SYNCED), "h.edn")
     result = cli("check", "h.edn", "--workload", "set")
     assert result.exit_code == BAD_INPUT
     assert result.stderr.endswith("--f sync=none\n")
@@ -99,8 +99,8 @@ def test_the_advice_to_leave_an_operation_out_leads_to_a_verdict(cli):
     assert "--f excluded 1 of 3 operations" in result.stdout
 
 
-def test_the_first_misfit_is_named_at_the_line_of_its_answer(cli):
-    save(in_turn([("add", 1, None), ("read", None, 7), ("sync", None, None)]), "h.jsonl")
+def test_the_first_malformed_response_is_reported_with_its_line(cli):
+    save(sequential_history([("add", 1, None), ("read", None, 7), ("sync", None, None)]), "h.jsonl")
     result = cli("check", "h.jsonl", "--model", "set-full")
     assert result.exit_code == BAD_INPUT
     assert "h.jsonl:5: operation 1: for the checker set-full, the output of read must be a list" in result.stderr
@@ -116,15 +116,17 @@ def test_an_error_of_a_model_has_its_line_too():
     assert raised.value.line == 2
 
 
-def test_a_level_does_not_pass_over_other_operations(cli):
+def test_a_level_does_not_skip_unknown_operations(cli):
     read = (("r", 5, None),)
-    save(in_turn([("init", ((5, 0),), None), ("txn", read, read)]), "h.edn")
+    save(sequential_history([("init", ((5, 0),), None), ("txn", read, read)]), "h.edn")
     assert cli("check", "h.edn", "--level", "strict-serializable").exit_code == BAD_INPUT
 
 
-def test_evidence_of_transactions_keeps_the_numbers_of_operations_when_others_are_left_out(cli):
+def test_transaction_counterexamples_keep_their_indexes_when_operations_are_omitted(cli):
     append, sync = (("append", 1, 1),), ("sync", None, None)
-    save(in_turn([sync, ("txn", append, append), sync, ("txn", (("r", 1, None),), (("r", 1, ()),))]), "h.edn")
+    save(
+        sequential_history([sync, ("txn", append, append), sync, ("txn", (("r", 1, None),), (("r", 1, ()),))]), "h.edn"
+    )
     result = cli("check", "h.edn", "--f", "sync=none", "--json")
     assert result.exit_code == 1
     (evidence,) = json.loads(result.stdout)["evidence"]
@@ -144,18 +146,18 @@ def test_evidence_of_transactions_keeps_the_numbers_of_operations_when_others_ar
         ([("send", 1, 0), ("poll", 0, ())], "--workload=kafka"),
     ],
 )
-def test_answers_that_prove_nothing_are_no_pass(calls, option, cli):
-    save(in_turn(calls), "h.jsonl")
+def test_uninformative_responses_do_not_pass(calls, option, cli):
+    save(sequential_history(calls), "h.jsonl")
     assert cli("check", "h.jsonl", option).exit_code in (2, BAD_INPUT)
 
 
 @pytest.mark.parametrize(("joined", "code"), [(True, 0), (False, 1)])
 def test_the_responses_of_the_shard_master_are_checked(joined, code, cli):
-    save(in_turn([("join", "g3", joined)]), "h.jsonl")
+    save(sequential_history([("join", "g3", joined)]), "h.jsonl")
     assert cli("check", "h.jsonl", "--workload=sharded").exit_code == code
 
 
-def test_json_has_the_number_of_operations_judged(cli):
+def test_json_has_the_number_of_operations_checked(cli):
     save(build([(0, "write", 1, None, "ok", 0, 1), (0, "write", 2, None, "fail", 2, 3)]), "h.jsonl")
     result = cli("check", "h.jsonl", "--json")
     assert result.exit_code == 2  # nothing was read
@@ -163,9 +165,9 @@ def test_json_has_the_number_of_operations_judged(cli):
     assert (found["operations"], found["judged"], found["checkers"][0]["judged"]) == (2, 1, 1)
 
 
-def test_in_a_run_a_malformed_answer_is_invalid_and_other_operations_are_named():
+def test_in_a_run_a_malformed_response_is_invalid_and_other_operations_are_named():
     def verdict(calls):
-        (stages,) = validate_and_check([set_full()], in_turn(calls), Budget(), from_workload=True)
+        (stages,) = validate_and_check([set_full()], sequential_history(calls), Budget(), from_workload=True)
         return next(stages)
 
     assert verdict([("add", 1, None), ("read", None, 7)]).validity == "invalid"

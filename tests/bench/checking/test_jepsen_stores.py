@@ -53,14 +53,14 @@ def check(path: Path, capsys: pytest.CaptureFixture[str]) -> tuple[int, list[str
     return code, [f"{line[0]} {Path(line[1]).relative_to(path)}" for line in lines], err
 
 
-def test_all_runs_of_a_store(store: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_all_runs_of_a_store_are_checked(store: Path, capsys: pytest.CaptureFixture[str]) -> None:
     runs = ["20260301T101500.000+0100", "20260302T090000.000Z"]
     expected = [f"INVALID register/{runs[0]}/history.edn", f"VALID register/{runs[1]}/history.edn"]
     assert check(store, capsys) == (1, expected, "")
 
 
 @pytest.mark.parametrize("name", ["latest", "current", "register/latest", "register/20260302T090000.000Z"])
-def test_one_run(name: str, store: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_single_run_of_a_store_is_checked(name: str, store: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert check(store / name, capsys) == (0, ["VALID history.edn"], "")
 
 
@@ -72,19 +72,19 @@ def test_a_run_that_was_killed_has_only_its_log(store: Path, capsys: pytest.Capt
     assert (result["grade"], Path(result["history"]).name) == ("vacuous", "history.txt")  # it has only a write
 
 
-def test_what_somebody_else_put_there_counts(store: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_extra_history_files_in_a_run_are_checked(store: Path, capsys: pytest.CaptureFixture[str]) -> None:
     shutil.copy(store / "latest" / "history.edn", store / "latest" / "mine.edn")
     assert check(store / "latest", capsys)[1] == ["VALID history.edn", "VALID mine.edn"]
 
 
-def test_results_are_no_history(store: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_results_file_is_rejected_as_a_history(store: Path, capsys: pytest.CaptureFixture[str]) -> None:
     code, _, err = check(store / "latest" / "results.edn", capsys)
     assert code == BAD_INPUT
     assert "file, not a history" in err
 
 
 @pytest.mark.parametrize("kind", ["zip", "tar", "gztar", "xztar"])
-def test_an_archive(kind: str, store: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_archived_store_is_checked(kind: str, store: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     archive = Path(shutil.make_archive(str(tmp_path / "packed"), kind, store.parent, "store/register"))
     code, found, err = check(archive, capsys)
     assert (code, [line.split("/")[0] for line in found], err) == (1, ["INVALID store", "VALID store"], "")
@@ -94,7 +94,7 @@ def test_an_archive(kind: str, store: Path, tmp_path: Path, capsys: pytest.Captu
     assert "no such file" in capsys.readouterr().err
 
 
-def test_an_archive_that_is_torn(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_truncated_archive_gets_a_one_line_error(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "h.edn").write_text(OPS * 1000)
     with tarfile.open(tmp_path / "h.tar", "w") as archive:
         archive.add(tmp_path / "h.edn", "h.edn")

@@ -101,7 +101,7 @@ def test_a_store_in_an_archive_keeps_its_workload(cli: Command) -> None:
     assert cli("check", shutil.make_archive("packed", "zip", ".", "store")).exit_code == 0
 
 
-def test_transactions_are_judged_at_the_levels_that_the_store_names(cli: Command) -> None:
+def test_transactions_are_checked_at_the_levels_that_the_store_names(cli: Command) -> None:
     def stale(models: str) -> Path:
         return store("txn-rw-register", "[[:r 1 nil]]", f":consistency-models {models}")
 
@@ -172,7 +172,7 @@ def test_a_word_means_the_same_in_both_files_of_jepsen(change: str, word: str, c
         assert cli("check", "h.edn").exit_code == cli("check", "h.txt").exit_code
 
 
-def test_the_exception_of_a_client_does_not_change_how_answers_are_read(cli: Command) -> None:
+def test_the_exception_of_a_client_does_not_change_how_responses_are_read(cli: Command) -> None:
     file = store("pn-counter", '"2"') / "history.edn"
     trace = ':type :info, :exception {:trace [[clojure.lang.AFn invoke "AFn.java" 1]]}'
     file.write_text(file.read_text().replace(":type :info", trace))

@@ -104,7 +104,7 @@ def kill(on: str, at: int, lasts: int, unit: int = 0) -> Fault:
     return Fault(unit=unit, family="kill", on=on, at=at, lasts=lasts)
 
 
-def test_the_counts_are_those_of_the_history_and_are_stored(tmp_path: Path) -> None:
+def test_the_counts_match_the_history_and_are_stored(tmp_path: Path) -> None:
     plan = [kill("leader", SECOND, SECOND), kill("followers", 2500 * MILLISECOND, 100 * MILLISECOND, unit=1)]
     result = run(Test(system="raft", seed=1, servers=3, workload="read_write", schedule=plan), tmp_path / "run")
     record, tested = result.record, result.record.tested
@@ -143,21 +143,21 @@ def test_no_failover_is_expected_of_a_system_that_promises_none() -> None:
     assert "no failover" not in record.sentence
 
 
-def test_a_store_in_which_no_write_succeeds_is_vacuous() -> None:
+def test_a_store_in_which_no_write_succeeds_is_inconclusive() -> None:
     record = run(Test(system=f"{__name__}:read_only", seed=1, faults="none", operations=10)).record
     assert record.grade == "vacuous"
     assert record.reason_code == "no-write"
     assert record.sentence.endswith(' × "no response within 1 s"')
 
 
-def test_the_reason_code_is_that_of_the_reason_that_decides() -> None:
+def test_the_reason_code_matches_the_deciding_reason() -> None:
     """No write was acknowledged here either, but the history's own reason comes first."""
     record = run(Test(system=f"{__name__}:read_only", seed=1, faults="none", operations=200, time="100s")).record
     assert record.objection is not None
     assert (record.grade, record.reason_code) == ("vacuous", "operation-never-succeeded")
 
 
-def test_a_run_that_is_too_short_for_a_write_is_vacuous() -> None:
+def test_a_run_that_is_too_short_for_a_write_is_inconclusive() -> None:
     record = run(Test(system="raft", seed=1, time=MILLISECOND, faults="none")).record
     assert record.grade == "vacuous"
     assert record.reason_code == "no-write-before-recovery"
@@ -170,7 +170,7 @@ def test_a_fault_that_meets_no_operation_is_inert() -> None:
     assert record.reason_code == "no-operation-under-faults"
 
 
-def test_a_workload_without_writes_counts_answers() -> None:
+def test_a_workload_without_writes_counts_responses() -> None:
     record = run(Test(system="ping_pong", seed=1, schedule=[kill("one", SECOND, SECOND)])).record
     assert (record.grade, record.tested.writes, record.tested.failovers) == ("valid", None, None)
     assert (record.tested.restarts, record.tested.episodes) == (1, {"kill": 1})
@@ -254,7 +254,7 @@ def test_concurrent_primaries_are_not_failovers(later: list, failovers: int, pri
 
 
 @pytest.mark.parametrize(("cut", "away"), [("ab ac", True), ("ab ba", False), ("bc cb", False)])
-def test_a_partition_takes_the_leader_away_if_it_leaves_it_no_majority(cut: str, away: bool) -> None:
+def test_a_partition_removes_a_leader_without_a_majority(cut: str, away: bool) -> None:
     unit = Unit(fault=Fault(unit=0, family="partition", at=1, lasts=1), grudge=tuple(map(tuple, cut.split())))
     effect = Effect(unit=0, family="partition", started=1, count=1)
     assert Leaders([RoleSpan("a", "leader", 0, 9)], GROUPS).made_unavailable(unit, effect) == away
@@ -265,7 +265,7 @@ def test_counts_add_up_and_unknown_stays_unknown() -> None:
     assert total == RunCounts(writes=2, restarts=1, episodes={"kill": 3, "pause": 1})
 
 
-def test_partitions_during_which_nothing_succeeded_are_no_pass() -> None:
+def test_partitions_during_which_nothing_succeeded_do_not_pass() -> None:
     """The store has a bug that only a read during a partition shows."""
     cuts = [Fault(family="partition", shape="isolate-fully", on="all", at=at, lasts="200ms") for at in ("1s", "2s")]
     record = run("raft", bug="reads-locally", seed=2, faults=cuts, timeout="100ms").record

@@ -25,14 +25,14 @@ STALE = """{"format":"splitbrain","version":1}
 
 
 @pytest.fixture
-def stale(tmp_path: Path) -> str:
+def stale_read_file(tmp_path: Path) -> str:
     path = tmp_path / "stale.jsonl"
     path.write_text(STALE)
     return str(path)
 
 
-def test_each_stage_says_more(stale: str) -> None:
-    decided, shown, graded = check_in_stages(load(stale), (linearizable(by_name("register")),), Budget())
+def test_stages_add_verdict_then_counterexample_then_weaker_levels(stale_read_file: str) -> None:
+    decided, shown, graded = check_in_stages(load(stale_read_file), (linearizable(by_name("register")),), Budget())
     assert [each.verdicts[0].validity for each in (decided, shown, graded)] == [Validity.INVALID] * 3
     assert decided.verdicts[0].reason == "not linearizable"
     assert not decided.verdicts[0].evidence
@@ -42,14 +42,14 @@ def test_each_stage_says_more(stale: str) -> None:
     assert [each.next for each in (decided, shown, graded)][-1] == ""
 
 
-def test_a_valid_history_has_one_stage(stale: str) -> None:
-    history = load(stale)
+def test_a_valid_history_has_one_stage(stale_read_file: str) -> None:
+    history = load(stale_read_file)
     (judged,) = check_in_stages(History(history.operations[:2]), (linearizable(by_name("register")),), Budget())
     assert (judged.verdicts[0].validity, judged.next) == (Validity.VALID, "")
 
 
-def test_the_verdict_is_shown_before_anybody_looks_for_evidence(
-    stale: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+def test_the_verdict_is_shown_before_the_counterexample_search(
+    stale_read_file: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     shown_by_then: list[str] = []
 
@@ -58,21 +58,21 @@ def test_the_verdict_is_shown_before_anybody_looks_for_evidence(
         raise KeyboardInterrupt
 
     monkeypatch.setattr(checker, "_local_counterexamples", interrupted)
-    assert main.run(["check", stale]) == 1
+    assert main.run(["check", stale_read_file]) == 1
     assert shown_by_then[0].startswith("INVALID")
     assert capsys.readouterr().out == "  interrupted; the verdict holds\n"
 
 
-def test_time_between_the_stages_does_not_count(stale: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_time_between_the_stages_does_not_count(stale_read_file: str, monkeypatch: pytest.MonkeyPatch) -> None:
     now = 0.0
     monkeypatch.setattr(remaining_budget, "monotonic", lambda: now)
-    stages = linearizable(by_name("register")).stages(load(stale), Budget(seconds=1))  # type: ignore[attr-defined]
+    stages = linearizable(by_name("register")).stages(load(stale_read_file), Budget(seconds=1))  # type: ignore[attr-defined]
     next(stages)
     now = 100.0
     assert next(stages).evidence
 
 
-def test_a_checker_without_a_verdict_does_not_skip_the_other_checkers(stale: str) -> None:
+def test_a_checker_without_a_verdict_does_not_skip_the_other_checkers(stale_read_file: str) -> None:
     class Silent:
         name = "silent"
 
@@ -82,5 +82,5 @@ def test_a_checker_without_a_verdict_does_not_skip_the_other_checkers(stale: str
         check = stages
 
     checkers = [GuardedChecker(Silent()), GuardedChecker(linearizable(by_name("register")))]
-    checked = next(check_in_stages(load(Path(stale)), checkers, Budget(), requested=True))
+    checked = next(check_in_stages(load(Path(stale_read_file)), checkers, Budget(), requested=True))
     assert [verdict.validity for verdict in checked.verdicts] == [Validity.UNKNOWN, Validity.INVALID]

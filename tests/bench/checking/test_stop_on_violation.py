@@ -30,7 +30,7 @@ def test_a_run_ends_with_the_completion_that_shows_the_violation() -> None:
     assert not stopped.record.liveness.promised
 
 
-def test_it_is_the_first_event_at_which_the_history_is_not_linearizable() -> None:
+def test_a_run_stops_at_the_first_non_linearizable_event() -> None:
     stopped = run(STOPPED)
     (checker,) = (each for each in stopped.verdicts if each.checker == "linearizable")
     assert checker.validity == "invalid"
@@ -46,7 +46,7 @@ def test_a_broken_invariant_ends_a_run_too() -> None:
     assert result.record.sentence.endswith(f"; stopped at the first violation, at {finding.time / SECOND:.3f} s")
 
 
-def test_a_run_in_which_all_is_well_goes_on_to_its_end() -> None:
+def test_a_valid_run_does_not_stop_early() -> None:
     whole = passing("primary_backup", operations=30)
     watched = run(msgspec.structs.replace(whole.test, stop_on_violation=True))
     assert whole.history == watched.history
@@ -59,7 +59,7 @@ def test_the_run_has_a_name_and_a_command_of_its_own() -> None:
     assert command(stopped) == command(whole) + " --stop-on-violation"
 
 
-def test_a_workload_that_is_only_judged_when_it_is_over_is_refused() -> None:
+def test_a_workload_without_a_streaming_checker_is_rejected() -> None:
     with pytest.raises(UsageError, match="these checkers need the whole history: echo"):
         run(Test(system="ping_pong", workload="ping", seed=1, stop_on_violation=True))
 

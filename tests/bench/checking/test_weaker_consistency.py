@@ -28,14 +28,14 @@ def history_files(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> None:
     Path("fresh.jsonl").write_text(STALE.replace('"output":1', '"output":2'))
 
 
-def test_check_says_it_of_an_invalid_history_only(capsys: pytest.CaptureFixture[str]) -> None:
+def test_weaker_levels_are_printed_only_for_invalid_histories(capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run(["check", "stale.jsonl"]) == 1
     assert f"  {SENTENCE}\n  session guarantees: all hold\n" in capsys.readouterr().out
     assert main.run(["check", "fresh.jsonl"]) == 0
     assert "sequential" not in capsys.readouterr().out
 
 
-def test_in_json(capsys: pytest.CaptureFixture[str]) -> None:
+def test_json_includes_weaker_levels(capsys: pytest.CaptureFixture[str]) -> None:
     main.run(["check", "stale.jsonl", "fresh.jsonl", "--json"])
     stale, fresh = map(json.loads, capsys.readouterr().out.splitlines())
     assert fresh["beyond"] is None
@@ -44,7 +44,7 @@ def test_in_json(capsys: pytest.CaptureFixture[str]) -> None:
     assert stale["beyond"]["staleness"]["ages"] == {"1": 1}
 
 
-def test_in_the_report_beside_the_lints() -> None:
+def test_report_shows_weaker_levels_and_lints() -> None:
     Path("stale.jsonl").write_text(
         STALE
         + '{"type":"invoke","operation":3,"process":2,"f":"write","key":"x","input":3,"time":7}\n'
@@ -57,7 +57,7 @@ def test_in_the_report_beside_the_lints() -> None:
 
 
 @pytest.mark.slow
-def test_run_keeps_and_shows_it() -> None:
+def test_run_stores_and_reports_weaker_levels() -> None:
     stale = stored("sequential")
     result = run(stale, Path("kept"))
     assert result.record.beyond[0].startswith("not linearizable, but sequentially consistent; ")

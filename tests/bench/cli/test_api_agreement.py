@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
-from campaign import finding
+from campaign import run_finding_bug
 from cli_runner import Command
 from seed_search import passing
 
@@ -19,10 +19,12 @@ HISTORIES = sorted((Path(__file__).resolve().parents[2] / "findings").iterdir())
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", SYSTEMS)
-def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
+def test_api_and_cli_reproduce_the_verdict_of_a_stored_run(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, cli: Command
+) -> None:
     """Broken invariants and liveness included, which no history shows."""
     monkeypatch.setattr("splitbrain.bench.diagnosis.trace_rerun.TraceRerun._observe", lambda *_: None)  # It takes long.
-    broken = finding(name, next(iter(system(name).bugs))).test
+    broken = run_finding_bug(name, next(iter(system(name).bugs))).test
     for test, expected in ((broken, "invalid"), (passing(name, workload=broken.workload).test, "valid")):
         result = splitbrain.run(test, tmp_path / expected)
         assert result.record.grade == expected
@@ -32,11 +34,11 @@ def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: py
 
 @pytest.mark.parametrize("path", HISTORIES, ids=lambda path: path.name)
 @pytest.mark.slow
-def test_files_are_judged_the_same(path: Path, cli: Command) -> None:
+def test_api_and_cli_agree_on_history_files(path: Path, cli: Command) -> None:
     assert cli("check", str(path), "--time", "20s").exit_code == EXITS[splitbrain.check(path, budget=20).validity]
 
 
-def test_what_a_run_found_beside_its_history_is_told_where_a_model_is_named(tmp_path: Path, cli: Command) -> None:
+def test_check_with_an_explicit_model_notes_other_failures_of_the_run(tmp_path: Path, cli: Command) -> None:
     splitbrain.run(splitbrain.Test(system="raft", seed=1, operations=20, faults="none"), tmp_path / "run")
     results = tmp_path / "run" / "results.json"
     data = json.loads(results.read_text())
@@ -53,7 +55,7 @@ def test_what_a_run_found_beside_its_history_is_told_where_a_model_is_named(tmp_
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_python_takes_every_name(name: str, tmp_path: Path, cli: Command) -> None:
+def test_api_and_cli_agree_on_every_model_name(name: str, tmp_path: Path, cli: Command) -> None:
     """Of checkers of collections, too."""
     records = [{"client": 0, "op": "add", "value": 1, "start": 0, "end": 1}]
     path = tmp_path / "history.json"
@@ -65,7 +67,7 @@ def test_python_takes_every_name(name: str, tmp_path: Path, cli: Command) -> Non
     assert cli("check", str(path), "--model", name).exit_code == found
 
 
-def test_ids_that_are_given_out_twice() -> None:
+def test_duplicate_ids_are_invalid() -> None:
     ids = [{"client": n, "op": "generate", "result": 7, "start": 2 * n, "end": 2 * n + 1} for n in range(2)]
     assert splitbrain.check(ids).validity == "invalid"
     assert splitbrain.check(ids[:1]).validity == "valid"

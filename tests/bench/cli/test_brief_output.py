@@ -90,7 +90,7 @@ def test_the_verdict_names_the_violation_that_is_shown(printed):
 
 
 @pytest.mark.slow
-def test_long_evidence_is_cut_and_every_warning_stays(printed, terminal):
+def test_long_counterexamples_are_truncated_and_all_warnings_are_kept(printed, terminal):
     printed(1, "run", *STALE, "--seed", 4)
     results = read_results(find_run("latest", Path("runs")))
     record = replace(results.record, warnings=("word " * 60,) * 9)
@@ -196,7 +196,7 @@ def test_git_ignores_only_a_folder_of_runs_that_the_command_created(printed):
         ("one-vote: … has voted", "one-vote: … has voted"),
     ],
 )
-def test_causes_are_shown_in_plain_words(cause, shown):
+def test_failure_groups_have_readable_names(cause, shown):
     assert title(cause) == shown
 
 

@@ -40,7 +40,7 @@ def write(path: str, text: str) -> str:
     return path
 
 
-def test_one_line_for_each_of_several(cli: Command) -> None:
+def test_multiple_histories_get_one_line_each(cli: Command) -> None:
     good, bad = write("good.jsonl", OURS), write("bad.jsonl", OURS.replace('"output":1', '"output":7'))
     result = cli("check", good, bad, good)
     assert result.exit_code == 1
@@ -51,7 +51,7 @@ def test_one_line_for_each_of_several(cli: Command) -> None:
     assert len(result.stdout.splitlines()) > 1
 
 
-def test_a_folder_stands_for_the_histories_in_it(cli: Command) -> None:
+def test_a_folder_expands_to_its_histories(cli: Command) -> None:
     for path in ("f/b.edn", "f/runs/one/history.jsonl", "f/deep/er/a.jsonl"):
         write(path, ZERO if path.endswith("edn") else OURS)
     write("f/README.md", "# Histories\n")
@@ -121,7 +121,7 @@ def test_a_level_without_real_time_needs_no_times(cli: Command) -> None:
     assert [cli("check", path, "--level", level).exit_code for level in levels] == [1, 1, 0, 2]
 
 
-def test_files_of_clients_are_no_histories_each(cli: Command) -> None:
+def test_separately_checked_client_files_get_a_warning(cli: Command) -> None:
     alone = '{"client": %d, "op": "cas", "in": [5, 6], "out": false, "start": 1, "end": 2}'
     assert cli("check", *(write(f"g/client-{number}.jsonl", alone % 0) for number in range(2))).exit_code == 2
     assert (
@@ -139,7 +139,7 @@ def test_a_folder_without_a_history_is_an_error(cli: Command) -> None:
     assert result.stderr == "splitbrain: f: a folder without a history\n"
 
 
-def test_a_model_may_be_told_what_it_holds_at_first(cli: Command) -> None:
+def test_a_model_name_may_include_an_initial_value(cli: Command) -> None:
     path = write("h.edn", ZERO)
     result = cli("check", path, "--json")
     assert result.exit_code == 1
@@ -166,13 +166,13 @@ def test_a_model_may_be_told_what_it_holds_at_first(cli: Command) -> None:
         ("counter:1.5", "'counter:1.5': the initial value of a counter or an account must be an integer"),
     ],
 )
-def test_models_that_there_are_not(model: str, message: str, cli: Command) -> None:
+def test_unknown_models_are_rejected(model: str, message: str, cli: Command) -> None:
     result = cli("check", write("h.edn", ZERO), "--model", model)
     assert result.exit_code == BAD_INPUT
     assert result.stderr.startswith(f"splitbrain: {message}")
 
 
-def test_the_last_pattern_that_fits_counts(cli: Command) -> None:
+def test_the_last_matching_pattern_wins(cli: Command) -> None:
     path = write("a/h.edn", ZERO)
     result = cli("check", path, "--model", "register:0", "--model", "a/*=register:1", "--model", "b/*=register")
     assert result.exit_code == 1
@@ -187,19 +187,19 @@ def test_the_last_pattern_that_fits_counts(cli: Command) -> None:
         ("porcupine", "engine porcupine, not native"),
     ],
 )
-def test_an_engine_by_name(engine: str, decided: str, cli: Command) -> None:
+def test_engine_option_selects_the_engine(engine: str, decided: str, cli: Command) -> None:
     result = cli("check", write("h.jsonl", OURS), "--engine", engine)
     assert result.exit_code == 0
     assert result.stdout.endswith(f"({decided})\n".replace("(", "(model register; "))
 
 
-def test_an_engine_that_does_not_apply(cli: Command) -> None:
+def test_inapplicable_engine_is_rejected(cli: Command) -> None:
     result = cli("check", write("h.jsonl", OURS), "--engine", "queues")
     assert result.exit_code == BAD_INPUT
     assert result.stderr.startswith('splitbrain: h.jsonl: engine queues does not apply to key "x": ')
 
 
-def test_a_format_by_name(cli: Command) -> None:
+def test_format_option_selects_the_format(cli: Command) -> None:
     path = write("h", ZERO)
     assert cli("check", path, "--format", "jepsen", "--model", "register:0", expect=0).stderr == ""
     result = cli("check", path, "--format", "elle")
@@ -207,7 +207,7 @@ def test_a_format_by_name(cli: Command) -> None:
     assert result.stderr.startswith("splitbrain: h:1: ")
 
 
-def test_json_tells_the_engine_of_each_key(cli: Command) -> None:
+def test_json_reports_the_engine_of_each_key(cli: Command) -> None:
     result = cli("check", write("h.jsonl", OURS), "--json")
     assert result.exit_code == 0
     found = json.loads(result.stdout)
@@ -235,7 +235,7 @@ def test_help_states_the_default_budgets(cli: Command) -> None:
 @pytest.mark.parametrize(
     ("given", "fine"), [("1.5G", True), ("500MiB", True), ("1024", True), ("0", False), ("x", False)]
 )
-def test_amounts_of_memory(given: str, fine: bool, cli: Command) -> None:
+def test_memory_option_validates_sizes(given: str, fine: bool, cli: Command) -> None:
     result = cli("check", write("h.jsonl", OURS), "--memory", given)
     assert result.exit_code == (0 if fine else BAD_INPUT)
     assert ("is not a memory size" in result.stderr) is not fine
@@ -249,7 +249,7 @@ def test_a_malformed_line_gives_file_line_and_reason_in_one_line(cli: Command) -
     assert line.startswith("splitbrain: h.jsonl:4: field `process`: ")
 
 
-def test_nobody_waits_for_what_a_valid_history_does_not_need() -> None:
+def test_checking_a_valid_history_imports_no_heavy_modules() -> None:
     """Most of the time of a small check goes into loading modules."""
     write("h.jsonl", OURS)
     ended = subprocess.run(
@@ -285,7 +285,7 @@ def test_a_valid_file_of_pairs_loads_no_other_notation() -> None:
     assert not kernel.NATIVE or "parsers.edn" not in loaded
 
 
-def test_answers_of_our_own_runs_are_values_whatever_they_say(cli: Command) -> None:
+def test_outputs_in_the_splitbrain_format_are_always_literal_values(cli: Command) -> None:
     """Other recorders write `timeout` where there was no answer; ours would have said so."""
     assert cli("check", write("h.jsonl", OURS.replace('"output":1', '"output":"timeout"'))).exit_code == 1
 

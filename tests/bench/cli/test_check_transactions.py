@@ -39,7 +39,7 @@ def test_the_manual_shows_the_output_for_its_sql_log(tmp_path: Path, capsys: pyt
     assert capsys.readouterr().out.replace(str(log), log.name) in manual
 
 
-def test_a_level_is_asked_for(skew: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_level_option_selects_the_isolation_level(skew: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["check", skew, "--level", "snapshot-isolation"]) == 0
     assert run(["check", skew, "--level", "Serializable"]) == 1
     assert run(["check", skew, "--level", "repeatable-read"]) == BAD_INPUT
@@ -61,7 +61,7 @@ def test_all_levels_are_in_the_json_and_the_cycle_on_the_page(
     assert "<svg" in page.read_text()
 
 
-def test_python_judges_alike(skew: str) -> None:
+def test_python_api_gives_the_same_verdict(skew: str) -> None:
     verdict = check(skew)
     assert verdict.validity is Validity.INVALID
     assert "T1 read x without 1" in verdict.explain()

@@ -14,7 +14,7 @@ from typing import Any
 import msgspec
 import pytest
 from cli_runner import Command
-from little_room import little_room
+from file_size_limit import file_size_limit
 
 from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.campaign.execution.row import ResultRow
@@ -60,7 +60,7 @@ NATIVE = "native" if kernel.NATIVE else "not native"
 VALID, INVALID = STALE_READ, STALE_READ.replace('"output":1', '"output":null')
 
 
-def test_0_for_a_valid_run(cli: Command) -> None:
+def test_valid_run_exits_0(cli: Command) -> None:
     result = cli("run", "ping-pong", "--seed", 1)
     assert result.exit_code == 0
     out = result.stdout
@@ -68,7 +68,7 @@ def test_0_for_a_valid_run(cli: Command) -> None:
     assert "splitbrain run ping_pong --seed 1\n" in out
 
 
-def test_0_for_a_valid_history(cli: Command) -> None:
+def test_valid_history_exits_0(cli: Command) -> None:
     result = cli("check", history("h.jsonl", VALID))
     assert result.exit_code == 0
     assert result.stdout.splitlines() == [
@@ -90,7 +90,7 @@ def test_check_writes_a_page_on_one_history(cli: Command) -> None:
     assert "--report nowhere/page.html: directory nowhere does not exist" in result.stderr
 
 
-def test_1_for_a_history_that_is_not_linearizable(cli: Command) -> None:
+def test_non_linearizable_history_exits_1(cli: Command) -> None:
     result = cli("check", history("h.jsonl", INVALID))
     assert result.exit_code == 1
     out = result.stdout
@@ -98,7 +98,7 @@ def test_1_for_a_history_that_is_not_linearizable(cli: Command) -> None:
     assert "already acknowledged: write of 1 by process 0" in out
 
 
-def test_1_for_a_planted_bug_and_the_command_shows_it_again(cli: Command) -> None:
+def test_planted_bug_exits_1_and_the_printed_command_reproduces_it(cli: Command) -> None:
     options = ("--bug", "previous-ping", "--faults", "none")
     result = cli("run", "ping_pong", "--seed", 1, *options)
     assert result.exit_code == 1
@@ -109,19 +109,19 @@ def test_1_for_a_planted_bug_and_the_command_shows_it_again(cli: Command) -> Non
     assert result.stdout == out
 
 
-def test_1_for_an_answer_that_is_none(ping: Command) -> None:
+def test_malformed_response_exits_1(ping: Command) -> None:
     result = ping("parrot")
     assert result.exit_code == 1
     assert "the output of a cas must be true or false, not (" in result.stdout
 
 
-def test_1_for_a_broken_invariant(ping: Command) -> None:
+def test_broken_invariant_exits_1(ping: Command) -> None:
     result = ping("broken")
     assert result.exit_code == 1
     assert "invariant never broken at s1: it does not hold" in result.stdout
 
 
-def test_1_for_a_system_that_is_not_live_after_heal(ping: Command) -> None:
+def test_liveness_failure_exits_1(ping: Command) -> None:
     result = ping("tired")
     assert result.exit_code == 1
     liveness = latest_record().liveness
@@ -129,7 +129,7 @@ def test_1_for_a_system_that_is_not_live_after_heal(ping: Command) -> None:
     assert liveness.sentence in result.stdout
 
 
-def test_2_for_a_vacuous_run(ping: Command) -> None:
+def test_vacuous_run_exits_2(ping: Command) -> None:
     result = ping("silent", "--beyond-tolerance")
     assert result.exit_code == 2
     record = latest_record()
@@ -137,7 +137,7 @@ def test_2_for_a_vacuous_run(ping: Command) -> None:
     assert result.stdout.startswith(f"INCONCLUSIVE  {record.sentence}")
 
 
-def test_2_for_an_inert_run(cli: Command) -> None:
+def test_inert_run_exits_2(cli: Command) -> None:
     late = [{"family": "kill", "on": "s1", "at": 10**15, "lasts": "1s"}]
     Path("late.json").write_text(json.dumps(late))
     result = cli("run", "faulty_systems:echo", "--faults", "late.json")
@@ -147,7 +147,7 @@ def test_2_for_an_inert_run(cli: Command) -> None:
     assert result.stdout.startswith(f"INCONCLUSIVE  {record.sentence}")
 
 
-def hard(values: int) -> str:
+def hard_history(values: int) -> str:
     """Concurrent compare-and-sets from every value to every other, all of them done, but three that lead away from one.
 
     An order of them is a trail through a graph that uses each edge once, and there is none. Nothing but a search of
@@ -165,8 +165,8 @@ def hard(values: int) -> str:
     return "".join(['{"format":"splitbrain","version":1}\n', *calls, *returns]).replace("None", "null")
 
 
-def test_2_for_unknown(cli: Command) -> None:
-    result = cli("check", history("h.jsonl", hard(9)), "--time", "1ns")
+def test_unknown_verdict_exits_2(cli: Command) -> None:
+    result = cli("check", history("h.jsonl", hard_history(9)), "--time", "1ns")
     assert result.exit_code == 2
     assert result.stdout.startswith("INCONCLUSIVE")
     result = cli("check", "h.jsonl", "--time", "1ns", "--json")
@@ -175,7 +175,7 @@ def test_2_for_unknown(cli: Command) -> None:
 
 
 @pytest.mark.slow
-def test_2_for_an_interrupted_run_whose_history_can_be_checked(cli: Command) -> None:
+def test_interrupted_run_exits_2_and_its_history_can_be_checked(cli: Command) -> None:
     arguments = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "2h", "--keys", "1000"]
     with start(arguments) as process:
         assert process.stderr is not None
@@ -225,7 +225,7 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked(cli: Command) -> 
         (["list", "planets"], "'planets' is not one of"),
     ],
 )
-def test_254_for_bad_arguments_in_one_line(arguments: Sequence[str], message: str, cli: Command) -> None:
+def test_bad_arguments_exit_254_with_one_line(arguments: Sequence[str], message: str, cli: Command) -> None:
     result = cli(*arguments)
     assert result.exit_code == BAD_INPUT
     assert result.stdout == ""
@@ -242,7 +242,7 @@ def test_254_for_bad_arguments_in_one_line(arguments: Sequence[str], message: st
         (VALID.replace('"operation":1,"process":1,"output"', '"operation":7,"process":1,"output"'), "h.jsonl:5: "),
     ],
 )
-def test_254_for_a_malformed_history(text: str, message: str, cli: Command) -> None:
+def test_malformed_history_exits_254(text: str, message: str, cli: Command) -> None:
     result = cli("check", history("h.jsonl", text))
     assert result.exit_code == BAD_INPUT
     assert (result.stdout, result.stderr.count("\n")) == ("", 1)
@@ -255,7 +255,7 @@ def test_a_torn_last_line_is_noted(cli: Command) -> None:
     assert "note: " in result.stdout
 
 
-def test_254_for_a_place_that_cannot_be_written(cli: Command) -> None:
+def test_unwritable_path_exits_254(cli: Command) -> None:
     Path("runs").mkdir()
     Path("runs/default").write_text("in the way")
     result = cli("run", "ping_pong", "--seed", 1)
@@ -266,8 +266,8 @@ def test_254_for_a_place_that_cannot_be_written(cli: Command) -> None:
 
 
 @pytest.mark.slow
-def test_0_for_a_valid_run_that_a_full_disk_kept_a_part_of(cli: Command) -> None:
-    with start(["run", "primary_backup", "--seed", "1"], before=little_room(5000)) as process:
+def test_valid_run_exits_0_despite_a_full_disk(cli: Command) -> None:
+    with start(["run", "primary_backup", "--seed", "1"], before=file_size_limit(5000)) as process:
         out, err = process.communicate()
     assert process.returncode == 0, err
     assert out.startswith("VALID  ")
@@ -279,10 +279,10 @@ def test_0_for_a_valid_run_that_a_full_disk_kept_a_part_of(cli: Command) -> None
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("room", "lost"), [(6000, "index.html"), (2500, "results.jsonl")])
-def test_a_campaign_tells_what_it_knows_when_the_disk_is_full(room: int, lost: str) -> None:
+def test_a_campaign_reports_its_results_when_the_disk_is_full(room: int, lost: str) -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
     arguments = ["campaign", "ping_pong", "--seeds", "4", "--processes", "1", *bug]
-    with start(arguments, before=little_room(room)) as process:
+    with start(arguments, before=file_size_limit(room)) as process:
         out, err = process.communicate()
     assert process.returncode == 1, err
     assert f"runs/ping_pong/{lost}: cannot be written: File too large" in err
@@ -295,10 +295,10 @@ def test_a_campaign_tells_what_it_knows_when_the_disk_is_full(room: int, lost: s
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("text", "code"), [(VALID, BAD_INPUT), (INVALID, 1)])
-def test_a_report_that_finds_no_room_costs_no_verdict(text: str, code: int) -> None:
+def test_lack_of_space_for_the_report_keeps_the_verdict(text: str, code: int) -> None:
     history("h.jsonl", text)
     history("page.html", "an older one")
-    with start(["check", "h.jsonl", "--report", "page.html"], before=little_room(5000)) as process:
+    with start(["check", "h.jsonl", "--report", "page.html"], before=file_size_limit(5000)) as process:
         out, err = process.communicate()
     assert process.returncode == code
     assert out.startswith("INVALID" if code == 1 else "VALID")
@@ -307,7 +307,7 @@ def test_a_report_that_finds_no_room_costs_no_verdict(text: str, code: int) -> N
     assert sorted(os.listdir()) == ["h.jsonl", "page.html"]
 
 
-def test_an_error_of_our_own_costs_its_seed_only(monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
+def test_an_internal_error_affects_only_its_seed(monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
     def wrong(job: Job, *more: Any) -> ResultRow:
         if job.test.seed == 2:
             raise KeyError("never")
@@ -322,7 +322,7 @@ def test_an_error_of_our_own_costs_its_seed_only(monkeypatch: pytest.MonkeyPatch
 
 
 def test_a_project_is_written_whole_or_not_at_all(cli: Command) -> None:
-    with start(["new", "mine"], before=little_room(1000)) as process:
+    with start(["new", "mine"], before=file_size_limit(1000)) as process:
         _, err = process.communicate()
     assert (process.returncode, err) == (BAD_INPUT, "splitbrain: mine: cannot be written: File too large\n")
     assert not any(Path("mine").iterdir())
@@ -339,7 +339,7 @@ def test_another_folder_is_never_overwritten(cli: Command) -> None:
     assert (place / "mine.json").exists()
 
 
-def test_1_for_a_crash_of_the_system_and_its_line_comes_first(ping: Command) -> None:
+def test_system_crash_exits_1_and_shows_its_line_first(ping: Command) -> None:
     result = ping("faulty")
     assert result.exit_code == 1
     assert re.match(
@@ -351,7 +351,7 @@ def test_1_for_a_crash_of_the_system_and_its_line_comes_first(ping: Command) -> 
 
 
 @pytest.mark.slow
-def test_what_cannot_be_written_as_it_was_said_is_escaped(cli: Command, ping: Command) -> None:
+def test_unencodable_text_is_escaped(cli: Command, ping: Command) -> None:
     result = ping("unwritable", "--clients", 1)
     assert result.exit_code == 1
     assert re.match(r"CRASHED  c0: .*: no file caf\\udce9 \(faulty_systems.py:", result.stdout)
@@ -376,7 +376,7 @@ def test_a_workload_that_raises_is_a_crash(ping: Command) -> None:
 
 
 @pytest.mark.parametrize("options", [(), ("--stop-on-violation",)])
-def test_a_checker_that_raises_is_no_verdict(options: Sequence[str], cli: Command, ping: Command) -> None:
+def test_a_checker_that_raises_gives_no_verdict(options: Sequence[str], cli: Command, ping: Command) -> None:
     result = ping("misjudged", *options)
     assert result.exit_code == 2
     assert latest_record().grade == "unknown"
@@ -397,7 +397,7 @@ def test_a_crash_ends_no_series_of_seeds(ping: Command) -> None:
     assert len(list(Path("runs/default").iterdir())) == len(crashed)
 
 
-def test_a_system_that_fails_to_start_now_and_then_ends_no_series(ping: Command) -> None:
+def test_intermittent_startup_failures_do_not_end_a_series(ping: Command) -> None:
     result = ping("fails_to_start", "--seed", 2, "--seeds", 10)
     assert result.exit_code == BAD_INPUT
     out = result.stdout
@@ -414,7 +414,7 @@ def test_a_system_that_fails_to_start_now_and_then_ends_no_series(ping: Command)
         ("numbers_errors", "the error is a int: pass a string"),
     ],
 )
-def test_1_for_a_system_that_breaks_the_contract(attribute: str, message: str, ping: Command) -> None:
+def test_contract_violation_exits_1(attribute: str, message: str, ping: Command) -> None:
     result = ping(attribute)
     assert result.exit_code == 1
     assert message in result.stdout.splitlines()[0]
@@ -422,7 +422,7 @@ def test_1_for_a_system_that_breaks_the_contract(attribute: str, message: str, p
 
 @pytest.mark.parametrize("attribute", [pytest.param("breathless", marks=pytest.mark.long), "dawdling"])
 @pytest.mark.slow
-def test_what_goes_wrong_after_the_start_is_a_crash_whenever_the_seed_asks_first(attribute: str, ping: Command) -> None:
+def test_an_error_after_startup_is_a_crash_for_every_seed(attribute: str, ping: Command) -> None:
     assert {ping(attribute, "--seed", seed).exit_code for seed in range(10)} == {1}
 
 
@@ -435,7 +435,7 @@ def test_what_goes_wrong_after_the_start_is_a_crash_whenever_the_seed_asks_first
         ("faulty_server", "s1: FaultyServer.start at 0.000 s: ZeroDivisionError"),
     ],
 )
-def test_254_for_a_system_that_does_not_start(attribute: str, message: str, ping: Command) -> None:
+def test_startup_failure_exits_254(attribute: str, message: str, ping: Command) -> None:
     result = ping(attribute)
     assert result.exit_code == BAD_INPUT
     assert result.stdout == ""
@@ -444,7 +444,7 @@ def test_254_for_a_system_that_does_not_start(attribute: str, message: str, ping
     assert message in result.stderr.splitlines()[-1]
 
 
-def test_nothing_that_a_system_says_can_steer_the_terminal(ping: Command) -> None:
+def test_system_output_cannot_inject_terminal_escapes(ping: Command) -> None:
     result = ping("hostile")
     assert result.exit_code == 1
     out = result.stdout
@@ -459,7 +459,7 @@ def test_a_node_may_have_any_name_and_log_any_text(ping: Command) -> None:
     assert "\\ud800\\x1b[2J" in log.read_text()
 
 
-def test_a_history_cannot_steer_the_terminal_through_json(cli: Command) -> None:
+def test_a_history_cannot_inject_terminal_escapes_through_json(cli: Command) -> None:
     path = history("h.jsonl", INVALID.replace('"x"', '"\x9b2J"'))
     result = cli("check", "--json", path)
     assert result.exit_code == 1
@@ -478,7 +478,7 @@ def test_replay_warns_of_fields_that_it_does_not_know(cli: Command) -> None:
     assert cli("replay", "latest", "--exact").exit_code == BAD_INPUT
 
 
-def test_255_for_our_own_error_with_the_way_to_its_traceback(monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
+def test_internal_error_exits_255_and_points_to_its_traceback(monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
     def fail(*arguments: object) -> None:
         raise RuntimeError("two\nlines")
 
@@ -494,7 +494,7 @@ def test_255_for_our_own_error_with_the_way_to_its_traceback(monkeypatch: pytest
     assert "Traceback" in result.stderr
 
 
-def test_of_several_histories_every_line_is_printed_and_the_worst_code_counts(
+def test_multiple_histories_print_all_lines_and_exit_with_the_worst_code(
     cli: Command,
 ) -> None:
     good, bad = history("good.jsonl", VALID), history("bad.jsonl", INVALID)
@@ -505,7 +505,7 @@ def test_of_several_histories_every_line_is_printed_and_the_worst_code_counts(
     assert cli("check", good, "missing.jsonl").exit_code == BAD_INPUT
 
 
-def test_check_answers_in_json(cli: Command) -> None:
+def test_check_prints_json(cli: Command) -> None:
     result = cli("check", "--json", history("a.jsonl", VALID), history("b.jsonl", INVALID))
     assert result.exit_code == 1
     first, second = map(json.loads, result.stdout.splitlines())
@@ -514,7 +514,7 @@ def test_check_answers_in_json(cli: Command) -> None:
 
 
 @pytest.mark.slow
-def test_a_reader_that_goes_away_changes_no_verdict() -> None:
+def test_a_closed_output_pipe_does_not_change_the_verdict() -> None:
     with start(["run", "ping_pong", "--seed", "1", "--seeds", "3"]) as process:
         assert process.stdout is not None
         assert process.stderr is not None
@@ -537,7 +537,7 @@ def test_a_reader_that_goes_away_changes_no_verdict() -> None:
         (["run", "ping_pong", "--seed", "1"], "2>&1 | true", 0),
     ],
 )
-def test_exit_codes_do_not_depend_on_who_reads(arguments: list[str], closed: str, code: int) -> None:
+def test_exit_codes_do_not_depend_on_closed_output_streams(arguments: list[str], closed: str, code: int) -> None:
     history("good.jsonl", VALID)
     history("bad.jsonl", INVALID)
     line = shlex.join([sys.executable, "-m", "splitbrain", *arguments])
@@ -547,7 +547,7 @@ def test_exit_codes_do_not_depend_on_who_reads(arguments: list[str], closed: str
 
 @pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full here")
-def test_254_if_the_output_cannot_be_written() -> None:
+def test_unwritable_output_exits_254() -> None:
     history("good.jsonl", VALID)
     history("bad.jsonl", INVALID)
     command = [sys.executable, "-m", "splitbrain", "list", "systems"]
@@ -593,7 +593,7 @@ def test_the_run_directory_holds_everything(cli: Command) -> None:
 
 
 @pytest.mark.slow
-def test_replay_says_whether_the_same_happened(cli: Command) -> None:
+def test_replay_reports_whether_the_run_was_reproduced(cli: Command) -> None:
     assert cli("run", "primary_backup", "--seed", 3).exit_code == 0
     recorded = Path("runs/latest").resolve()
     before = {path.name: path.read_bytes() for path in recorded.iterdir() if path.is_file()}
@@ -634,7 +634,7 @@ def test_replay_takes_the_plan_that_was_recorded(cli: Command) -> None:
     assert "NOT the same as recorded" in result.stdout
 
 
-def test_an_interrupted_run_is_nothing_to_compare_with(cli: Command) -> None:
+def test_replay_does_not_compare_with_an_interrupted_run(cli: Command) -> None:
     assert cli("run", "faulty_systems:interrupted", "--faults", "none", "--seed", 3).exit_code == 2
     recorded = Path("runs/latest").resolve()
     test = (recorded / "test.json").read_text()
@@ -644,7 +644,7 @@ def test_an_interrupted_run_is_nothing_to_compare_with(cli: Command) -> None:
     assert "one of the two runs was interrupted" in result.stdout
 
 
-def test_254_for_a_recorded_test_without_clients(cli: Command) -> None:
+def test_recorded_test_without_clients_exits_254(cli: Command) -> None:
     assert cli("run", "ping_pong", "--seed", 3).exit_code == 0
     recorded = Path("runs/latest/test.json")
     recorded.write_text(recorded.read_text().replace('"clients": 5', '"clients": 0'))
@@ -695,7 +695,7 @@ def test_a_run_directory_can_be_checked(cli: Command) -> None:
 
 
 @pytest.mark.parametrize("kind", ["systems", "workloads", "faults", "checkers", "bugs"])
-def test_lists(kind: str, cli: Command) -> None:
+def test_list_prints_each_catalogue(kind: str, cli: Command) -> None:
     result = cli("list", kind)
     assert result.exit_code == 0
     out = result.stdout

@@ -39,7 +39,7 @@ def field_names(data: object) -> Iterator[str]:
 
 
 @pytest.fixture
-def ask(cli: Command, in_tmp_path: None) -> Ask:
+def run_json(cli: Command, in_tmp_path: None) -> Ask:
     """Runs a command with --json in an empty folder. Every field of its output must be in the manual."""
     Path("copies.json").write_text(COPIES)
 
@@ -55,10 +55,10 @@ def ask(cli: Command, in_tmp_path: None) -> Ask:
 
 @pytest.mark.slow
 def test_a_failing_run_is_shrunk_and_explained(
-    ask: Ask, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    run_json: Ask, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.delenv("SPLITBRAIN_SHRINK")
-    found = ask(f"run {TWICE}")
+    found = run_json(f"run {TWICE}")
     small = found["explanation"]
     assert found["grade"] == found["verdict"]
     assert (found["verdict"], small["shrunk"], small["run"]) == ("invalid", True, f"{found['run']}/smallest")
@@ -70,12 +70,12 @@ def test_a_failing_run_is_shrunk_and_explained(
     assert re.fullmatch(r"systems/exactly_once/\w+\.py:\d+ on_Request", event["handler"])
     assert any(change["place"].startswith("store.data.") for each in small["events"] for change in each["changed"])
     assert "shrunk run: operations" in Path(found["report"]).read_text()
-    assert ask("explain") == found | {"replay": f"splitbrain replay {found['run']}"}  # The plan's file may change.
+    assert run_json("explain") == found | {"replay": f"splitbrain replay {found['run']}"}  # The plan's file may change.
     assert main.run(["explain", found["run"]]) == 1
     printed = capsys.readouterr().out
     assert event["handler"].split()[0] in printed
     assert re.search(rf"(?s)Original run: {found['operations']} operations.*Shrunk run: .*Counterexample", printed)
-    assert ask(small["replay"])["same"] is True
+    assert run_json(small["replay"])["same"] is True
 
     test = read_recorded(Path(small["run"])).test
     assert len(small["needs_faults"]) == len(test.schedule) == 1
@@ -83,31 +83,31 @@ def test_a_failing_run_is_shrunk_and_explained(
 
 
 @pytest.mark.slow
-def test_without_time_to_shrink_the_command_is_suggested(ask: Ask, capsys: pytest.CaptureFixture[str]) -> None:
+def test_without_time_to_shrink_the_command_is_suggested(run_json: Ask, capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run(f"run {TWICE} --shrink --shrink-time 1ms".split()) == 1
     assert re.search(r"Key events.*splitbrain shrink runs/default/", capsys.readouterr().out, re.DOTALL)
-    shrunk = ask("shrink latest")
+    shrunk = run_json("shrink latest")
     assert shrunk["operations"] <= 2 < shrunk["attempts"]
     assert shrunk["finished"] is True
 
 
 @pytest.mark.slow
 def test_shrinking_that_a_signal_ends_says_that_it_is_unfinished(
-    ask: Ask, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    run_json: Ask, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    recorded = ask(f"run {TWICE} --no-shrink")["run"]
+    recorded = run_json(f"run {TWICE} --no-shrink")["run"]
     monkeypatch.setattr(
         interrupts, "DUPLICATE_WINDOW_SECONDS", -1
     )  # Both signals count, however quickly they follow each other.
     monkeypatch.setattr(workers, "run", lambda test, **_: signal.raise_signal(signal.SIGTERM))
-    assert ask(f"shrink {recorded}")["finished"] is False
+    assert run_json(f"shrink {recorded}")["finished"] is False
     assert main.run(["shrink", recorded]) == 1
     printed = capsys.readouterr().out
     assert f"Not shrunk, after 0 runs\nShrinking stopped early. To finish it: splitbrain shrink {recorded}" in printed
 
 
-def test_filters_narrow_the_events(ask: Ask, capsys: pytest.CaptureFixture[str]) -> None:
-    found = ask(f"run {TWICE}")
+def test_filters_narrow_the_events(run_json: Ask, capsys: pytest.CaptureFixture[str]) -> None:
+    found = run_json(f"run {TWICE}")
     trace = read_trace(Path(found["run"]))
 
     def printed(options: str) -> str:
@@ -129,17 +129,17 @@ def test_filters_narrow_the_events(ask: Ask, capsys: pytest.CaptureFixture[str])
 
 
 def test_a_run_without_a_readable_trace_is_explained_from_its_results(
-    ask: Ask, capsys: pytest.CaptureFixture[str]
+    run_json: Ask, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    found = ask(f"run {TWICE}")
+    found = run_json(f"run {TWICE}")
     Path(found["run"], "trace.json.gz").write_text("damaged")
     assert main.run(["explain"]) == 1
     assert found["explanation"]["events"][-1]["text"] in capsys.readouterr().out
     assert main.run(["explain", "--all"]) == BAD_INPUT
 
 
-def test_a_failure_without_events_says_how_to_record_them(ask: Ask, capsys: pytest.CaptureFixture[str]) -> None:
-    directory = Path(ask(f"run {TWICE} --no-shrink")["run"])
+def test_a_failure_without_events_says_how_to_record_them(run_json: Ask, capsys: pytest.CaptureFixture[str]) -> None:
+    directory = Path(run_json(f"run {TWICE} --no-shrink")["run"])
     (directory / "trace.json.gz").unlink()
     results = json.loads((directory / "results.json").read_text())
     results["record"]["story"] = None
@@ -148,65 +148,65 @@ def test_a_failure_without_events_says_how_to_record_them(ask: Ask, capsys: pyte
     assert "no trace. Record one with: splitbrain replay" in capsys.readouterr().out
 
 
-def test_seeds_are_not_shrunk_until_one_is_explained(ask: Ask) -> None:
-    series = ask("run ping_pong --bug previous-ping --seed 0 --seeds 2 --operations 5 --shrink")
+def test_seeds_are_not_shrunk_until_one_is_explained(run_json: Ask) -> None:
+    series = run_json("run ping_pong --bug previous-ping --seed 0 --seeds 2 --operations 5 --shrink")
     assert (series["verdicts"], series["failure"]) == ({"invalid": 2}, None)
     assert (series["grades"], series["causes"][0]["grade"]) == ({"invalid": 2}, "invalid")
     assert not list(Path("runs").glob("*/*/smallest"))
-    assert ask("explain --shrink")["explanation"]["operations"] == 1
-    assert [each["verdict"] for each in ask("list runs")["items"]] == ["invalid"] * 2
+    assert run_json("explain --shrink")["explanation"]["operations"] == 1
+    assert [each["verdict"] for each in run_json("list runs")["items"]] == ["invalid"] * 2
 
 
 @pytest.mark.parametrize("seeds", [10, pytest.param(200, marks=pytest.mark.slow)])
-def test_a_search_ends_at_the_first_failing_seed(ask: Ask, seeds: int) -> None:
+def test_a_search_ends_at_the_first_failing_seed(run_json: Ask, seeds: int) -> None:
     Path("kill.json").write_text('[{"family": "kill", "at": {"moment": "sync_done", "n": 9}, "lasts": "10ms"}]')
     options = "--bug volatile-table --faults kill.json --operations 20"
-    series = ask(f"run exactly_once {options} --seed 0 --seeds {seeds} --until-failure")
+    series = run_json(f"run exactly_once {options} --seed 0 --seeds {seeds} --until-failure")
     assert (series["verdicts"], series["failure"]["seed"], series["exit_code"]) == ({"valid": 2, "invalid": 1}, 2, 1)
-    assert ask("explain")["seed"] == 2
+    assert run_json("explain")["seed"] == 2
 
 
-def test_a_valid_run_has_nothing_to_explain(ask: Ask) -> None:
-    assert ask("run ping_pong --seed 1 --seeds 2 --until-failure")["exit_code"] == 0
-    found = ask("run ping_pong --seed 1")
+def test_a_valid_run_has_nothing_to_explain(run_json: Ask) -> None:
+    assert run_json("run ping_pong --seed 1 --seeds 2 --until-failure")["exit_code"] == 0
+    found = run_json("run ping_pong --seed 1")
     assert (found["exit_code"], found["violation"], found["explanation"]) == (0, None, None)
-    assert ask("explain") == found
+    assert run_json("explain") == found
 
 
-def test_results_of_format_1_are_explained(ask: Ask) -> None:
-    found = ask(f"run {TWICE}")
+def test_results_of_format_1_are_explained(run_json: Ask) -> None:
+    found = run_json(f"run {TWICE}")
     path = Path(found["run"]) / "results.json"
     data = json.loads(path.read_text())
     data["record"]["story"] = {"sentences": [{"time": 1, "node": "s1", "text": "s1 is killed"}]}
     path.write_text(json.dumps({name: data[name] for name in ("record", "verdicts", "beyond")}))
-    old = ask("explain")
+    old = run_json("explain")
     assert all(old[name] == found[name] for name in ("violation", "cause", "operations"))
     path.write_text("{")
     assert main.run(["explain"]) == BAD_INPUT
 
 
 @pytest.mark.slow
-def test_a_campaign_names_the_examples_of_each_cause(ask: Ask) -> None:
-    found = ask("campaign ping_pong --bug previous-ping --seeds 3 --processes 1")
+def test_a_campaign_names_the_examples_of_each_failure_group(run_json: Ask) -> None:
+    found = run_json("campaign ping_pong --bug previous-ping --seeds 3 --processes 1")
     (cause,) = found["causes"]
     assert (found["tests"], cause["count"]) == (3, 3)
-    assert ask(f"explain {cause['examples'][0]['run']}")["cause"] == cause["cause"]
+    assert run_json(f"explain {cause['examples'][0]['run']}")["cause"] == cause["cause"]
 
 
 @pytest.mark.slow
-def test_real_processes_record_who_answered_and_who_led(ask: Ask) -> None:
-    found = ask("run raft --world local --servers 3 --faults none --operations 20 --seed 1")
+def test_real_processes_record_the_responding_server_and_the_leader(run_json: Ask) -> None:
+    found = run_json("run raft --world local --servers 3 --faults none --operations 20 --seed 1")
     servers = json.loads((Path(found["run"]) / "servers.json").read_text())
     assert servers["asked"]
     assert set(servers["asked"].values()) <= {each["server"] for each in servers["roles"] if each["role"] == "leader"}
 
 
 @pytest.mark.parametrize("kind", [kind for kind in KINDS if kind != "runs"])
-def test_every_list_has_names(ask: Ask, kind: str) -> None:
-    assert ask(f"list {kind} {'etcd' if kind == 'options' else ''}")["items"][0]["name"]
+def test_every_list_has_names(run_json: Ask, kind: str) -> None:
+    assert run_json(f"list {kind} {'etcd' if kind == 'options' else ''}")["items"][0]["name"]
 
 
-@pytest.mark.usefixtures("ask")
+@pytest.mark.usefixtures("run_json")
 def test_the_guide_has_real_options_and_replaces_nothing(capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run(["skill", "skills/splitbrain"]) == 0
     guide = Path("skills/splitbrain/SKILL.md")

@@ -21,7 +21,7 @@ print(hash("a"), os.environ.get("PYTHONHASHSEED"))
 """
 
 
-def shown(folder: Path, **variables: str) -> str:
+def environment_seen_by_system(folder: Path, **variables: str) -> str:
     """What a system sees that the command loads; there is none in it, which ends the command."""
     (folder / "shows.py").write_text(SHOWS)
     clean = {name: value for name, value in os.environ.items() if name != "PYTHONHASHSEED"}
@@ -32,13 +32,13 @@ def shown(folder: Path, **variables: str) -> str:
 
 
 @pytest.mark.slow
-def test_hashes_are_the_same_each_time_and_the_environment_is_the_users(tmp_path: Path) -> None:
-    number, variable = shown(tmp_path).split()
+def test_hashes_are_deterministic_and_the_environment_is_preserved(tmp_path: Path) -> None:
+    number, variable = environment_seen_by_system(tmp_path).split()
     assert variable == "None"
-    assert shown(tmp_path, PYTHONHASHSEED="7").split() == [number, "7"]
+    assert environment_seen_by_system(tmp_path, PYTHONHASHSEED="7").split() == [number, "7"]
 
 
-def test_ctrl_c_while_python_starts_again_waits_for_it(tmp_path: Path) -> None:
+def test_ctrl_c_is_deferred_while_python_restarts(tmp_path: Path) -> None:
     def press() -> None:
         signal.signal(signal.SIGINT, signal.SIG_DFL)
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
@@ -49,7 +49,7 @@ def test_ctrl_c_while_python_starts_again_waits_for_it(tmp_path: Path) -> None:
     assert (done.returncode, done.stdout, done.stderr) == (2, "", "splitbrain: interrupted\n")
 
 
-def test_only_what_is_exact_is_called_so(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_exact_replay_is_promised_only_without_hash_randomization(monkeypatch: pytest.MonkeyPatch) -> None:
     class Flags:
         hash_randomization = 1
 

@@ -59,7 +59,7 @@ def test_the_list_of_faults_begins_with_the_seven_kinds(cli):
     assert names == ["partition", "kill", "power", "pause", "clock", "disk", "network"]
 
 
-def test_a_run_that_proves_nothing_says_what_to_do(cli):
+def test_an_inconclusive_run_gets_advice(cli):
     Path("late.json").write_text('[{"family": "kill", "on": "s1", "at": "9s", "lasts": "1s"}]')
     text = cli("run raft --faults late.json --operations 5 --seed 1", expect=2).output
     assert "INCONCLUSIVE" in text
@@ -89,7 +89,7 @@ def test_names_are_completed(line, found):
     assert [each.value for each in ShellComplete(cli, {}, "splitbrain", "").get_completions(words, begun)] == found
 
 
-def test_lists_by_system(cli):
+def test_list_filters_by_system(cli):
     assert {each["system"] for each in json.loads(cli("list bugs raft --json", expect=0).output)["items"]} == {"raft"}
     assert [each["name"] for each in json.loads(cli("list workloads ping-pong --json", expect=0).output)["items"]] == [
         "ping"
@@ -186,7 +186,7 @@ def test_a_wrong_default_gets_one_line(cli, text, problem):
     ("file", "variable", "name"),
     [("here_a.py", "system", "here_a:system"), ("my folder/below_a.py", "mine", "my folder/below_a.py:mine")],
 )
-def test_a_file_stands_for_its_system(cli, file, variable, name):
+def test_a_file_path_resolves_to_its_system(cli, file, variable, name):
     Path(file).parent.mkdir(exist_ok=True)
     Path(file).write_text(PING.format(variable))
     cli(f"run '{file}' --seed 1 --bug previous-ping --faults none --operations 5", expect=1)

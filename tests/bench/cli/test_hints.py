@@ -64,7 +64,7 @@ SHORT = "ping_pong --faults none --operations 5 --seed 1 -j 1"
         ("run maelstrom --workload cas-register", "mean lin_kv?"),
     ],
 )
-def test_hint(cli, line, hint):
+def test_usage_errors_include_a_hint(cli, line, hint):
     assert hint in cli(line, expect=BAD_INPUT).error
 
 
@@ -137,7 +137,7 @@ def test_former_flags_work_but_are_not_in_the_help(cli):
 
 
 @pytest.mark.parametrize("function", [splitbrain.run, splitbrain.verify])
-def test_python_keywords(function):
+def test_python_api_accepts_mode_and_fail_on(function):
     test = function("ping_pong", faults="none", operations=5, mode="simulated", fail_on="linearizable").test
     assert (test.world, test.goal) == ("simulated", "linearizable")
     with pytest.raises(splitbrain.UsageError, match="mode"):

@@ -35,7 +35,7 @@ def test_lack_of_memory_is_one_line(limit, field, tmp_path):
     assert line.startswith("splitbrain: history.jsonl: not enough memory")
 
 
-def test_a_reading_that_lacks_memory_is_not_taken_for_an_impossible_one(monkeypatch):
+def test_out_of_memory_is_not_mistaken_for_an_invalid_field_mapping(monkeypatch):
     enqueue = {"client": 0, "op": "enqueue", "in": 1, "call": 0, "return": 1}
     dequeues = [
         {"client": 0, "op": "dequeue", "out": out, "call": at, "return": at + 1} for at, out in ((2, 1), (4, -1))

@@ -14,11 +14,11 @@ from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runtimes.capabilities import CONTAINER_COMMAND
 from splitbrain.support import shell
 
-HELPER = Path(__file__).parents[2] / "helpers" / "elsewhere.py"
+HELPER = Path(__file__).parents[2] / "helpers" / "fake_windows.py"
 SERVICE = "from splitbrain import service\nsystem = service('mine', print, object)\n"
 
 
-def elsewhere(folder: Path, *commands: str) -> tuple[list[int], str]:
+def run_on_fake_windows(folder: Path, *commands: str) -> tuple[list[int], str]:
     """The exit codes of the commands on such a system, and all that was printed."""
     options = {"cwd": folder, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True, "timeout": 280}
     if sys.platform != "linux":
@@ -46,7 +46,7 @@ def test_arrows_are_readable_in_a_windows_encoding(tmp_path: Path, monkeypatch: 
 @pytest.mark.slow
 def test_simulations_and_checks_run_on_any_system(tmp_path: Path) -> None:
     seed = passing("primary_backup", operations=20).test.seed
-    codes, text = elsewhere(
+    codes, text = run_on_fake_windows(
         tmp_path,
         f"run primary_backup --seed {seed} --operations 20",
         "replay latest",
@@ -62,7 +62,7 @@ def test_simulations_and_checks_run_on_any_system(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_failures_are_found_explored_and_explained_on_any_system(tmp_path: Path) -> None:
     campaign = "campaign ping_pong --bug previous-ping --seeds 4 --operations 10 --faults none"
-    codes, text = elsewhere(
+    codes, text = run_on_fake_windows(
         tmp_path, campaign, f"{campaign} --resume", "explore ping_pong --bug previous-ping", "shrink latest", "demo"
     )
     assert codes == [1, 1, 1, 1, 0], text
@@ -73,7 +73,7 @@ def test_failures_are_found_explored_and_explained_on_any_system(tmp_path: Path)
 def test_anything_that_needs_linux_is_refused_in_one_line(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(SERVICE)
     commands = ("run raft --world local --seed 1", "run etcd --seeds 3", "campaign etcd --seeds 5", "run mine:system")
-    codes, text = elsewhere(tmp_path, *commands)
+    codes, text = run_on_fake_windows(tmp_path, *commands)
     assert codes == [BAD_INPUT] * 4, text
     lines = [line for line in text.splitlines() if not line.startswith(("exit ", "running "))]
     assert ["needs Linux, but this is" in line for line in lines] == [True] * 4, text

@@ -28,7 +28,7 @@ def project(tmp_path, monkeypatch, brief):
     return folder
 
 
-def pasted(command, code=1, folder="."):
+def run_shell(command, code=1, folder="."):
     done = subprocess.run(command, shell=True, cwd=folder, capture_output=True, text=True)
     assert done.returncode == code, done.stdout + done.stderr
     return done.stdout + done.stderr
@@ -44,52 +44,54 @@ def change(file):
     Path(file).write_text(Path(file).read_text().replace("HEALTHY = 8", "HEALTHY = 9"))
 
 
-def test_paths_with_blanks():
-    printed = pasted(f"{RUN} --runs-dir 'my runs'") + pasted("splitbrain shrink --runs-dir 'my runs'")
-    printed += pasted(f"{RUN} --seeds 2 --runs-dir 'my runs'")
+def test_printed_commands_quote_paths_with_spaces():
+    printed = run_shell(f"{RUN} --runs-dir 'my runs'") + run_shell("splitbrain shrink --runs-dir 'my runs'")
+    printed += run_shell(f"{RUN} --seeds 2 --runs-dir 'my runs'")
     for command in set(commands_in(printed)):
-        pasted(command)
+        run_shell(command)
 
 
-def test_a_run_that_was_copied():
-    assert re.search(r"splitbrain show (\S+)\nReproduce:  splitbrain replay \1/smallest\n", pasted(f"{RUN} --shrink"))
+def test_printed_commands_work_for_a_copied_run():
+    assert re.search(
+        r"splitbrain show (\S+)\nReproduce:  splitbrain replay \1/smallest\n", run_shell(f"{RUN} --shrink")
+    )
     shutil.copytree("runs/latest", "from CI")
     shutil.rmtree("runs")
     for folder, run in ((".", "'from CI'"), ("below", "'../from CI'"), ("..", "'my project/from CI'")):
-        (command,) = commands_in(pasted(f"splitbrain explain {run}", folder=folder))
-        assert "the event logs are equal" in pasted(command, folder=folder)
-    explanation = json.loads(pasted("splitbrain explain 'from CI' --json"))["explanation"]
+        (command,) = commands_in(run_shell(f"splitbrain explain {run}", folder=folder))
+        assert "the event logs are equal" in run_shell(command, folder=folder)
+    explanation = json.loads(run_shell("splitbrain explain 'from CI' --json"))["explanation"]
     assert explanation["replay"] == "splitbrain replay 'from CI/smallest'"
 
 
-def test_defaults_that_came_later():
-    first = json.loads(pasted(f"{RUN} --json -q"))
+def test_printed_commands_ignore_defaults_added_later():
+    first = json.loads(run_shell(f"{RUN} --json -q"))
     Path("pyproject.toml").write_text("[tool.splitbrain]\noperations = 4\n")
-    (command,) = commands_in(pasted("splitbrain explain"))
-    assert json.loads(pasted(f"{command} --json -q"))["violation"] == first["violation"]
+    (command,) = commands_in(run_shell("splitbrain explain"))
+    assert json.loads(run_shell(f"{command} --json -q"))["violation"] == first["violation"]
 
 
-def test_a_changed_file_promises_nothing():
-    pasted(RUN)
-    assert "Reproduce:" in pasted("splitbrain explain")
+def test_exact_replay_is_not_promised_after_a_file_changes():
+    run_shell(RUN)
+    assert "Reproduce:" in run_shell("splitbrain explain")
     change("store.py")
-    assert "perhaps not exactly, because store.py has changed" in pasted("splitbrain explain")
-    assert "store.py has changed" in pasted("splitbrain replay --exact", BAD_INPUT)
+    assert "perhaps not exactly, because store.py has changed" in run_shell("splitbrain explain")
+    assert "store.py has changed" in run_shell("splitbrain replay --exact", BAD_INPUT)
     Path("store.py").unlink()
-    assert "store.py is missing" in pasted("splitbrain explain")
+    assert "store.py is missing" in run_shell("splitbrain explain")
 
 
 def test_a_campaign_is_not_resumed_with_a_changed_import():
     Path("main.py").write_text("from store import system\n")
     campaign = "splitbrain campaign main.py --bug forgets --faults kill --processes 1 --keep 0"
-    pasted(f"{campaign} --seeds 1")
-    pasted(f"{campaign} --seeds 2 --resume")
+    run_shell(f"{campaign} --seeds 1")
+    run_shell(f"{campaign} --seeds 2 --resume")
     change("store.py")
-    assert "store.py has changed" in pasted(f"{campaign} --seeds 3 --resume", BAD_INPUT)
+    assert "store.py has changed" in run_shell(f"{campaign} --seeds 3 --resume", BAD_INPUT)
 
 
 @pytest.mark.parametrize("module", ["store", "package.store"])
-def test_a_system_that_only_pytest_can_import(module):
+def test_printed_commands_find_a_system_that_only_pytest_imports(module):
     file = Path("tests", *module.split(".")).with_suffix(".py")
     file.parent.mkdir(parents=True)
     Path("store.py").rename(file)
@@ -97,7 +99,7 @@ def test_a_system_that_only_pytest_can_import(module):
         f"import splitbrain\nfrom {module} import system\n"
         "def test():\n    splitbrain.verify(system, bug='forgets', faults='kill', seed=1)\n"
     )
-    commands = set(commands_in(pasted("pytest -q -p no:cacheprovider")))
+    commands = set(commands_in(run_shell("pytest -q -p no:cacheprovider")))
     assert len(commands) == 3  # replay, shrink and run
     for command in commands:
-        assert "INVALID" in pasted(command)
+        assert "INVALID" in run_shell(command)

@@ -16,7 +16,7 @@ FAILED, PASSED = RUNS / "default/abc111111111", RUNS / "default/abc222222222"
 
 
 @pytest.fixture(autouse=True)
-def opened(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> list[str]:
+def opened_urls(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> list[str]:
     """Saves a failure and then a pass. Returns the URLs that the browser is asked to open."""
     for directory, bug in ((FAILED, "previous-ping"), (PASSED, None)):
         run(Test(system="ping_pong", bug=bug, seed=0, operations=3, faults="none"), directory)
@@ -41,11 +41,11 @@ def test_explain_advises_on_an_inconclusive_run(capsys: pytest.CaptureFixture[st
     assert "even without faults. Read the messages with `splitbrain explain runs/unserved --all`" in printed
 
 
-def test_show_opens_a_passing_run_if_it_is_named_or_none_failed(opened: list[str]) -> None:
+def test_show_opens_a_passing_run_if_it_is_named_or_none_failed(opened_urls: list[str]) -> None:
     assert main.run(["show", "latest"]) == main.run(["show", "abc2"]) == 0
     shutil.rmtree(FAILED)
     assert main.run(["show"]) == 0
-    assert opened == [(PASSED / "report.html").resolve().as_uri()] * 3
+    assert opened_urls == [(PASSED / "report.html").resolve().as_uri()] * 3
     (PASSED / "report.html").unlink()
     assert main.run(["show"]) == main.run(["show", "--runs-dir", "missing"]) == BAD_INPUT
 

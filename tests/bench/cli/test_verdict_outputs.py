@@ -45,7 +45,7 @@ class Label(str):
     """A verdict as people read it. One label stands for the three grades that decide nothing."""
 
 
-class Places:
+class Outputs:
     """Collects the grade that each place shows. A place that only passes or fails shows True or False."""
 
     def __init__(self, capsys):
@@ -93,12 +93,12 @@ class Places:
 
 
 @pytest.fixture
-def places(monkeypatch, capsys, brief, in_tmp_path):
+def outputs(monkeypatch, capsys, brief, in_tmp_path):
     monkeypatch.setattr("splitbrain.bench.diagnosis.trace_rerun.TraceRerun._observe", lambda *_: None)  # It takes long.
-    return Places(capsys)
+    return Outputs(capsys)
 
 
-def described(case):
+def arguments_for(case):
     """The system, its options for Python, and the same as words of a command."""
     options = {"system": "graded_register:system", "faults": "kill", "seed": 1} | case
     system = options.pop("system")
@@ -107,44 +107,44 @@ def described(case):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("grade", "case"), RUNS, ids=str)
-def test_a_run(places, grade, case):
-    system, options, words = described(case)
+def test_all_outputs_agree_on_a_run(outputs, grade, case):
+    system, options, words = arguments_for(case)
     for flags in (["-q"], ["--json"], ["--junit", "run.xml", "--json"], []):
-        places.command("run", *words, *flags)
-    places.junit("run.xml")
-    places.kept(Path("runs/latest"))
-    places.checks("runs/latest")
+        outputs.command("run", *words, *flags)
+    outputs.junit("run.xml")
+    outputs.kept(Path("runs/latest"))
+    outputs.checks("runs/latest")
     result = splitbrain.run(system, **options)
-    places.shown |= {"run()": result.grade, "bool(run())": bool(result), "run().exit_code": result.exit_code}
-    places.all_show(grade)
+    outputs.shown |= {"run()": result.grade, "bool(run())": bool(result), "run().exit_code": result.exit_code}
+    outputs.all_show(grade)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("grade", "case"), RUNS, ids=str)
-def test_a_campaign_and_a_test_suite(places, grade, case):
-    system, options, words = described(case)
+def test_all_outputs_agree_on_a_campaign_and_a_test_suite(outputs, grade, case):
+    system, options, words = arguments_for(case)
     files = ["--junit", "all.xml", "--markdown", "all.md"]
-    places.command("campaign", *words, "--seeds", 1, "--name", "all", *files, "--json")
-    places.junit("all.xml")
+    outputs.command("campaign", *words, "--seeds", 1, "--name", "all", *files, "--json")
+    outputs.junit("all.xml")
     head, _, row = (line.strip("| ").split(" | ") for line in re.findall(r"(?m)^\|.*", Path("all.md").read_text()))
-    places.shown["all.md"] = Label(head[row.index("1")])
-    places.shown["page"] = Label(re.search(rf"\b1 ({GRADES})", Path("runs/all/index.html").read_text())[1])
-    places.shown["data frame"] = str(splitbrain.campaign_results("runs/all")["grade"][0])
+    outputs.shown["all.md"] = Label(head[row.index("1")])
+    outputs.shown["page"] = Label(re.search(rf"\b1 ({GRADES})", Path("runs/all/index.html").read_text())[1])
+    outputs.shown["data frame"] = str(splitbrain.campaign_results("runs/all")["grade"][0])
     try:
-        places.shown["verify()"] = bool(splitbrain.verify(system, **options))
+        outputs.shown["verify()"] = bool(splitbrain.verify(system, **options))
     except (AssertionError, SkipTest):
-        places.shown["verify()"] = False
-    places.all_show(grade)
+        outputs.shown["verify()"] = False
+    outputs.all_show(grade)
 
 
 @pytest.mark.parametrize(("grade", "records"), FILES, ids=[grade for grade, _ in FILES])
-def test_a_file(places, grade, records):
+def test_all_outputs_agree_on_a_history_file(outputs, grade, records):
     Path("history.json").write_text(json.dumps(records))
-    places.checks("history.json")
-    places.all_show(grade)
+    outputs.checks("history.json")
+    outputs.all_show(grade)
 
 
-def test_an_interrupted_run(places, monkeypatch):
+def test_all_outputs_agree_on_an_interrupted_run(outputs, monkeypatch):
     write = EventRecorder.write
 
     def interrupting(self, event):
@@ -153,31 +153,31 @@ def test_an_interrupted_run(places, monkeypatch):
             raise KeyboardInterrupt
 
     monkeypatch.setattr(EventRecorder, "write", interrupting)
-    places.command("run", *described({})[2], "--json")
-    places.kept(Path("runs/latest"))
-    places.checks("runs/latest")
+    outputs.command("run", *arguments_for({})[2], "--json")
+    outputs.kept(Path("runs/latest"))
+    outputs.checks("runs/latest")
     Path("runs/latest/results.json").unlink()  # as after kill -9
-    places.command("check", "runs/latest")
-    places.all_show("interrupted")
+    outputs.command("check", "runs/latest")
+    outputs.all_show("interrupted")
 
 
 @pytest.mark.parametrize(("later", "case"), [RUNS[0]], ids=str)
-def test_a_run_without_time_for_its_check_gets_its_grade_later(places, later, case):
-    places.command("run", *described(case)[2], "--check-time", "1ns")
-    places.kept(Path("runs/latest"))
-    places.all_show("unknown")
-    places.shown.clear()
-    places.checks("runs/latest")
-    places.all_show(later)
+def test_a_run_without_time_for_its_check_gets_its_grade_later(outputs, later, case):
+    outputs.command("run", *arguments_for(case)[2], "--check-time", "1ns")
+    outputs.kept(Path("runs/latest"))
+    outputs.all_show("unknown")
+    outputs.shown.clear()
+    outputs.checks("runs/latest")
+    outputs.all_show(later)
 
 
-def test_a_guessed_model_does_not_overrule_the_checkers_of_a_run(places):
+def test_a_guessed_model_does_not_overrule_the_checkers_of_a_run(outputs):
     """By this workload's model a read may return anything, so the bug is none."""
-    places.command("run", *described({"bug": "forgets", "workload": "graded_register:lenient"})[2])
-    places.checks("runs/latest")
-    places.all_show("valid")
+    outputs.command("run", *arguments_for({"bug": "forgets", "workload": "graded_register:lenient"})[2])
+    outputs.checks("runs/latest")
+    outputs.all_show("valid")
 
 
-def test_a_mistake_in_the_users_workload_is_bad_input(places, capsys):
+def test_a_mistake_in_the_users_workload_is_bad_input(outputs, capsys):
     assert main.run(["run", "graded_register:system", "--workload", "graded_register:mistyped"]) == BAD_INPUT
     assert re.search(r"raised AttributeError: .*cliens.* \(graded_register.py:\d+\)", capsys.readouterr().err)

@@ -23,7 +23,7 @@ def test_more_versions_need_more_evidence() -> None:
     assert next(comparisons([old, new, VersionTally("next", 0, 4)])).startswith("These runs do not show")
 
 
-def test_a_run_that_proves_nothing_is_no_pass() -> None:
+def test_an_inconclusive_run_does_not_count_as_a_pass() -> None:
     tally = VersionTally("3.5.1")
     for grade, found_by in (("invalid", ["watch"]), ("valid", []), ("vacuous", []), ("crashed", ["crash"])):
         tally.add(grade, found_by, ["watch"], None)

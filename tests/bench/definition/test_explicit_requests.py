@@ -20,13 +20,13 @@ REQUESTS = (
 )
 
 
-def chosen(*requests: Request, **changes: object) -> Test:
+def with_requests(*requests: Request, **changes: object) -> Test:
     given = {"system": "primary_backup", "seed": 7, "clients": 2, "time": SECOND, "schedule": [CUT], **changes}
     return Test(**given, requests=requests)  # type: ignore[arg-type]
 
 
-def test_clients_ask_what_was_chosen_and_nothing_else() -> None:
-    result = run(chosen(*REQUESTS))
+def test_clients_send_only_the_explicit_requests() -> None:
+    result = run(with_requests(*REQUESTS))
     assert result.record.grade == "valid"
     asked = [(each.f, each.key, each.input, each.node, each.invoked) for each in result.history]
     assert asked[:2] == [("read", "x", None, "c1", 150 * MILLISECOND), ("write", "x", 1, "c0", 200 * MILLISECOND)]
@@ -38,8 +38,8 @@ def test_clients_ask_what_was_chosen_and_nothing_else() -> None:
     assert result.record.liveness.met
 
 
-def test_without_a_request_for_the_end_liveness_is_not_judged() -> None:
-    result = run(chosen(*REQUESTS[:2]))
+def test_liveness_is_not_checked_without_a_final_request() -> None:
+    result = run(with_requests(*REQUESTS[:2]))
     assert not result.record.liveness.promised
     assert result.record.ended_at == SECOND
 
@@ -48,13 +48,13 @@ def test_a_run_is_replayed_from_its_directory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    result = run(chosen(*REQUESTS), "mine")
+    result = run(with_requests(*REQUESTS), "mine")
     assert read_recorded(tmp_path / "mine").test == result.test
     assert main.run(["replay", "mine"]) == 0
     assert "Same as recorded: the event logs are equal." in capsys.readouterr().out
 
 
-def test_tests_without_them_keep_their_names_and_files(tmp_path: Path) -> None:
+def test_tests_without_explicit_requests_keep_their_ids_and_files(tmp_path: Path) -> None:
     test = Test(system="raft", seed=3, operations=20)
     assert run_id(test) == "81e5e734efbd"
     run(test, tmp_path / "mine")
@@ -62,8 +62,8 @@ def test_tests_without_them_keep_their_names_and_files(tmp_path: Path) -> None:
     assert list(stored["test"])[-4:] == ["remote", "task_order", "planner", "open_ended"]
 
 
-def test_values_are_those_of_histories() -> None:
-    test = chosen(Request("txn", ["a", 1], [["read", "x", None]]))  # type: ignore[arg-type]
+def test_request_values_are_normalized_like_history_values() -> None:
+    test = with_requests(Request("txn", ["a", 1], [["read", "x", None]]))  # type: ignore[arg-type]
     assert test.requests == (Request("txn", ("a", 1), (("read", "x", None),)),)
     assert msgspec.convert(msgspec.to_builtins(test), Test) == test
 
@@ -81,7 +81,7 @@ def test_values_are_those_of_histories() -> None:
         ("read", "requests must be a list of splitbrain.Request"),
     ],
 )
-def test_requests_that_cannot_be_meant(request_: Request, message: str) -> None:
+def test_invalid_requests_are_rejected(request_: Request, message: str) -> None:
     with pytest.raises(UsageError) as raised:
-        chosen(request_)
+        with_requests(request_)
     assert str(raised.value).startswith(message)

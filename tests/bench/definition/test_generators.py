@@ -35,17 +35,17 @@ Client = Callable[[Invocation], tuple[int, Outcome, Value]]
 """Answers an operation: after how long (nanoseconds), how, and with what."""
 
 
-def perfect(op: Invocation) -> tuple[int, Outcome, Value]:
+def always_ok(op: Invocation) -> tuple[int, Outcome, Value]:
     return 10, "ok", None
 
 
-def imperfect(op: Invocation) -> tuple[int, Outcome, Value]:
+def rotating_outcomes(op: Invocation) -> tuple[int, Outcome, Value]:
     """Answers ok, fail and info in turn."""
     outcomes: tuple[Outcome, ...] = ("ok", "fail", "info")
     return 10, outcomes[op.operation % 3], None
 
 
-def dry_run(generator: Generator, client: Client = perfect, threads: int = 3, end: int = 10**12) -> list[Update]:
+def dry_run(generator: Generator, client: Client = always_ok, threads: int = 3, end: int = 10**12) -> list[Update]:
     """Everything that is invoked and completed, in order."""
     now, free = 0, list(range(threads))
     updates: list[Update] = []
@@ -102,7 +102,7 @@ def test_each_invokes_its_requests_in_order() -> None:
     assert names(dry_run(letters("abcde"))) == "abcde"
 
 
-def test_limit() -> None:
+def test_limit_caps_the_number_of_requests() -> None:
     assert names(dry_run(Limit(4, forever("a")))) == "aaaa"
 
 
@@ -159,7 +159,7 @@ def test_reserve_with_fewer_threads_than_groups() -> None:
     assert names(dry_run(Reserve((1, letters("aa")), (2, letters("bb")), rest=letters("c")), threads=1)) == "aa"
 
 
-@pytest.mark.parametrize("client", [perfect, imperfect])
+@pytest.mark.parametrize("client", [always_ok, rotating_outcomes])
 @pytest.mark.parametrize("workload", [register.WORKLOAD, kv.WORKLOAD])
 def test_workloads_write_unique_values_to_few_keys(workload: Workload, client: Client) -> None:
     calls = workload.calls(Test(system="", workload="", seed=1), Random(1))
@@ -196,7 +196,7 @@ def test_compare_and_set_expects_the_value_seen_last() -> None:
 def test_equal_seeds_give_equal_requests() -> None:
     def run(seed: int) -> list[Update]:
         calls = kv.WORKLOAD.calls(Test(system="", workload="", seed=seed), Random(seed))
-        return dry_run(Limit(50, calls.faults), imperfect)
+        return dry_run(Limit(50, calls.faults), rotating_outcomes)
 
     assert run(1) == run(1) != run(2)
 

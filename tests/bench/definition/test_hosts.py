@@ -23,12 +23,12 @@ from splitbrain.errors import UsageError
         ("a@b@c", Host("a@b", "c", 22)),
     ],
 )
-def test_a_host_is_named_as_ssh_does(text: str, host: Host) -> None:
+def test_hosts_use_ssh_syntax(text: str, host: Host) -> None:
     assert parse_host(text) == host
 
 
 @pytest.mark.parametrize("text", ["", "@one", "one:", "one:x", "one:0", "one:65536", "::1", "[::1]:22", "a b", "a,b"])
-def test_what_is_no_host_is_an_error(text: str) -> None:
+def test_malformed_host_is_rejected(text: str) -> None:
     with pytest.raises(UsageError, match="is not a valid host"):
         parse_host(text)
 

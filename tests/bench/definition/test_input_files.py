@@ -146,7 +146,7 @@ def test_a_secret_is_bundled_only_on_request(project, name):
     assert set(bundle_of([Test("raft", seed=1, include=name)]).manifest.files) == {name}
 
 
-def test_code_and_the_name_of_the_project_are_no_secrets(tmp_path, monkeypatch):
+def test_code_and_the_name_of_the_project_are_not_secrets(tmp_path, monkeypatch):
     names = ("kv.conf", "tokenizer.json", "token/Token.class", "node_modules/.pnpm/js-tokens/package.json")
     files = dict.fromkeys(names, "") | {".build/token-ring": "#!/bin/sh"}
     write(tmp_path / ".cache/token-service", files)

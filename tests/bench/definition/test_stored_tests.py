@@ -32,7 +32,7 @@ COPIES = {
 
 
 @pytest.fixture
-def stored(tmp_path, monkeypatch):
+def stored_test(tmp_path, monkeypatch):
     """A test from before its system had a default rate and date."""
     test = Test(f"{MODULE}:system", workload="read_write", mode="simulated")
     (tmp_path / f"{MODULE}.py").write_text(SOURCE)
@@ -44,20 +44,20 @@ def stored(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("method", COPIES)
-def test_a_copy_is_equal_and_imports_nothing(stored, method):
-    assert asdict(COPIES[method](stored)) == asdict(stored)
+def test_a_copy_is_equal_and_imports_nothing(stored_test, method):
+    assert asdict(COPIES[method](stored_test)) == asdict(stored_test)
     assert MODULE not in sys.modules
 
 
 @pytest.mark.parametrize(("field", "default"), [("rate", 7), ("date", "2029-01-01"), ("keys", 3)])
-def test_the_constructor_fills_in_a_single_omitted_field(stored, field, default):
-    keywords = asdict(stored)
+def test_the_constructor_fills_in_a_single_omitted_field(stored_test, field, default):
+    keywords = asdict(stored_test)
     del keywords[field]
     assert getattr(Test(**keywords), field) == default
 
 
-def test_a_campaign_from_before_planner_versions_keeps_the_first_planner(stored):
-    data = as_data(stored)
+def test_a_campaign_from_before_planner_versions_keeps_the_first_planner(stored_test):
+    data = as_data(stored_test)
     del data["planner"]
     assert msgspec.convert({"test": data}, Job).test.planner == 1
-    assert Test(**data).planner == stored.planner
+    assert Test(**data).planner == stored_test.planner

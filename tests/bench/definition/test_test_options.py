@@ -9,7 +9,7 @@ from splitbrain.bench.definition.catalogue import BUNDLED, system
 
 
 @pytest.mark.parametrize("name", ["raft", "ping_pong", "transactions", "pysyncobj"])
-def test_what_is_left_out_comes_from_the_system(name: str) -> None:
+def test_omitted_options_default_to_the_systems_values(name: str) -> None:
     tested, test = system(name), Test(system=name, seed=1)
     assert (test.workload, test.servers) == (tested.workloads[0], tested.servers)
     assert {field: getattr(test, field) for field in tested.defaults} == dict(tested.defaults)
@@ -22,7 +22,7 @@ def test_every_system_has_a_test_by_default() -> None:
         assert Test(system=name, seed=0).workload in system(name).workloads
 
 
-def test_what_is_chosen_stays() -> None:
+def test_explicit_options_are_preserved() -> None:
     test = Test(system="raft", workload="kv", seed=1, servers=3, operations=7)
     assert (test.workload, test.servers, test.operations) == ("kv", 3, 7)
     assert msgspec.convert(msgspec.to_builtins(test), Test) == test
@@ -38,13 +38,13 @@ def test_what_is_chosen_stays() -> None:
         ({"seed": -1}, "seed is -1: expected at least 0"),
     ],
 )
-def test_numbers_that_cannot_be_meant(given: dict[str, object], message: str) -> None:
+def test_invalid_numbers_are_rejected(given: dict[str, object], message: str) -> None:
     with pytest.raises(UsageError) as raised:
         Test(**{"system": "raft", "seed": 1, **given})  # type: ignore[arg-type]
     assert str(raised.value).startswith(message)
 
 
-def test_numbers_of_numpy_are_numbers() -> None:
+def test_numpy_numbers_are_accepted() -> None:
     test = Test(system="raft", seed=np.int64(3), operations=np.int32(50))  # type: ignore[arg-type]
     assert test == Test(system="raft", seed=3, operations=50)
     assert type(test.seed) is int

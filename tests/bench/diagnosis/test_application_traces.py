@@ -2,7 +2,7 @@
 
 import pytest
 from samples.handmade import MS
-from samples.made_runs import MadeRun
+from samples.made_runs import RunBuilder
 
 from splitbrain.reports.model.record import Finding
 from splitbrain.reports.traffic.accesses import accesses_of
@@ -10,7 +10,7 @@ from splitbrain.reports.traffic.observations import FileCall
 from splitbrain.reports.traffic.protocols.messages import Request
 
 
-class Shop(MadeRun):
+class Shop(RunBuilder):
     def __init__(self) -> None:
         super().__init__("api", "db")
 
@@ -75,7 +75,7 @@ def test_a_wrong_total_leads_to_the_writes_that_overlap() -> None:
     ]
 
 
-def test_a_wrong_total_leads_to_the_operation_that_was_done_by_half() -> None:
+def test_a_wrong_total_leads_to_the_partially_applied_operation() -> None:
     shop = Shop()
     for number in (1, 2, 4):
         shop.order(number, 100 * number, "DECR stock => 0", "INCR sold => 0")
@@ -99,6 +99,6 @@ def test_a_wrong_total_leads_to_the_operation_that_was_done_by_half() -> None:
         ("SELECT n FROM t", "UPDATE (((", False),
     ],
 )
-def test_statements_on_the_same_rows(one: str, other: str, conflicts: bool) -> None:
+def test_statements_conflict_if_they_access_the_same_rows(one: str, other: str, conflicts: bool) -> None:
     first, second = (accesses_of(Request("sql", sql, ("7",))) for sql in (one, other))
     assert any(a.conflicts_with(b) for a in first for b in second) == conflicts

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
-from samples.handmade import MS, judge
-from samples.made_runs import MadeRun
+from samples.handmade import MS, invalid_verdict
+from samples.made_runs import RunBuilder
 from traced import needs_tracer
 
 import splitbrain
@@ -16,9 +16,9 @@ from splitbrain.reports.traffic.transfer import Disconnect
 from splitbrain.systems.stores.exchange import Exchange
 
 
-def appended(result: str) -> MadeRun:
+def run_with_append(result: str) -> RunBuilder:
     """c0 appends 17 from 100 to 900 ms, without any traffic so far. Eight other appends and a read follow."""
-    run = MadeRun("n1", "n2", "n3")
+    run = RunBuilder("n1", "n2", "n3")
     run.operation("c0", "n1", "append", "17 ", 100, 900)
     run.transfers.clear()
     for number in range(20, 28):
@@ -28,23 +28,23 @@ def appended(result: str) -> MadeRun:
     return run
 
 
-def exchange(run: MadeRun, server: str, time: int, request: str, response: str, takes: int = 1) -> None:
+def exchange(run: RunBuilder, server: str, time: int, request: str, response: str, takes: int = 1) -> None:
     run.send("c0", server, time, request.encode(), connection=time)
     run.send(server, "c0", time + takes, response.encode(), connection=time)
 
 
-def drop_last(run: MadeRun) -> None:
+def drop_last(run: RunBuilder) -> None:
     run.undelivered.append(run.transfers.pop())
 
 
-def table(run: MadeRun, *kinds: str) -> list[str]:
+def table(run: RunBuilder, *kinds: str) -> list[str]:
     run.rows()
     kinds = kinds or ("send", "deliver", "drop", "disconnect")
     return [row.cells.as_row.line for row in run.story.main_rows if row.kind in kinds]
 
 
 def test_a_duplicate_shows_both_deliveries_and_the_reset_between_them() -> None:
-    run = appended("17 17 ")
+    run = run_with_append("17 17 ")
     exchange(run, "n1", 100, "add 17_", "OK")
     drop_last(run)
     exchange(run, "n1", 800, "add 17_", "OK")
@@ -62,15 +62,15 @@ def test_a_duplicate_shows_both_deliveries_and_the_reset_between_them() -> None:
 
 
 @pytest.mark.parametrize(("retried", "note"), [(100, ""), (300, " (after 200 ms without a response)")])
-def test_a_timeout_is_told_from_a_broadcast(retried: int, note: str) -> None:
-    run = appended("17 17 ")
+def test_a_timeout_is_distinguished_from_a_broadcast(retried: int, note: str) -> None:
+    run = run_with_append("17 17 ")
     run.send("c0", "n2", 100, b"add 17_", takes=0.05)
     exchange(run, "n1", retried, "add 17_", "OK")
     assert table(run) == ["c0 → n2: add 17_", f"c0 → n1: add 17_{note}", "n1 → c0: OK"]
 
 
 def test_many_redirects_hide_neither_an_unusual_response_nor_the_fault() -> None:
-    run = appended("17 17 ")
+    run = run_with_append("17 17 ")
     for time in range(100, 800, 10):
         response = "ErrVersion" if time == 400 else "ErrWrongLeader"
         exchange(run, f"n{time % 3 + 1}", time, f"add 17_ id={time}", response)
@@ -83,7 +83,7 @@ def test_many_redirects_hide_neither_an_unusual_response_nor_the_fault() -> None
 
 
 def test_a_lost_append_shows_its_own_response_and_its_undelivered_copies() -> None:
-    run = appended("")
+    run = run_with_append("")
     exchange(run, "n1", 100, "add 17_", "Server.java:88 Reply\trO0AB" + "x" * 900, takes=700)
     for time in (110, 120, 130):
         run.send("n1", "n2", time, b"forward 17_")
@@ -99,7 +99,7 @@ def test_a_lost_append_shows_its_own_response_and_its_undelivered_copies() -> No
 
 
 def test_a_lost_append_shows_the_failed_connection_to_a_replica() -> None:
-    run = appended("")
+    run = run_with_append("")
     exchange(run, "n1", 100, "add 17_", "OK", takes=700)
     run.disconnects += (Disconnect(time, "n1", "n2", time * MS, "refused") for time in (50, 200, 300))
     assert table(run) == ["n1: connection to n2 refused"]
@@ -107,7 +107,7 @@ def test_a_lost_append_shows_the_failed_connection_to_a_replica() -> None:
 
 @pytest.mark.parametrize("outcome", ["ok", "info"])
 def test_a_lost_append_shows_the_snapshot_that_lacked_it(outcome: str) -> None:
-    run = MadeRun("n1", "n2")
+    run = RunBuilder("n1", "n2")
     run.operation("c2", "n1", "append", "11 ", 10, 20, outcome=outcome)
     run.operation("c0", "n1", "append", "23 ", 100, 200)
     run.operation("c1", "n2", "read", "11 ", 5000, 5010)
@@ -117,7 +117,7 @@ def test_a_lost_append_shows_the_snapshot_that_lacked_it(outcome: str) -> None:
 
 
 def test_a_value_that_the_search_cannot_recognize_is_not_called_absent() -> None:
-    run = MadeRun("n1", "n2")
+    run = RunBuilder("n1", "n2")
     run.operation("c0", "n1", "write", "old", 10, 20)
     run.operation("c0", "n1", "write", "7", 100, 200)
     run.operation("c1", "n2", "read", "old", 5000, 5010)
@@ -126,7 +126,7 @@ def test_a_value_that_the_search_cannot_recognize_is_not_called_absent() -> None
 
 
 def test_only_the_lost_append_is_followed() -> None:
-    run = appended("")
+    run = run_with_append("")
     for number in (17, *range(20, 28)):
         run.send("c0" if number == 17 else "c1", "n1", number * 100, b"add %d_" % number)
         run.send("n1", "n2", number * 100 + 2, b"forward %d_" % number)
@@ -136,7 +136,7 @@ def test_only_the_lost_append_is_followed() -> None:
 
 
 def test_a_lost_append_shows_the_messages_between_serving_groups() -> None:
-    run = appended("")
+    run = run_with_append("")
     run.send("n1", "n2", 4000, b"shard {}")
     run.send("n3", "n2", 4100, b"configuration")
     trace = replace_data(run.failed(), groups={"n1": "a", "n2": "b", "n3": "controller"}).build_trace().trace
@@ -144,7 +144,7 @@ def test_a_lost_append_shows_the_messages_between_serving_groups() -> None:
 
 
 def test_a_response_on_an_abandoned_connection_belongs_to_no_attempt() -> None:
-    run = appended("")
+    run = run_with_append("")
     exchange(run, "n1", 10, "add 16_", "OK", takes=500)
     drop_last(run)
     exchange(run, "n1", 100, "add 17_", "stored locally", takes=700)
@@ -152,7 +152,7 @@ def test_a_response_on_an_abandoned_connection_belongs_to_no_attempt() -> None:
 
 
 def test_a_batch_is_shown_from_the_message_with_the_value() -> None:
-    run = appended("")
+    run = run_with_append("")
     exchange(run, "n1", 100, "add 17_", "OK", takes=700)
     lines = (b"Server.java:%d Forward(Append(key=x, value=%d_))\trO0ABxyz\n" % (n, n) for n in range(10, 18))
     run.send("n1", "n2", 110, b"".join(lines))
@@ -161,7 +161,7 @@ def test_a_batch_is_shown_from_the_message_with_the_value() -> None:
 
 
 def test_a_late_response_to_an_earlier_request_is_shown() -> None:
-    run = appended("")
+    run = run_with_append("")
     run.send("c0", "n1", 100, b"add 17_ id=2")
     drop_last(run)
     run.send("n1", "c0", 50, b"OK id=1", takes=850)
@@ -169,7 +169,7 @@ def test_a_late_response_to_an_earlier_request_is_shown() -> None:
 
 
 def test_a_retry_between_servers_is_shown() -> None:
-    run = appended("17 17 ")
+    run = run_with_append("17 17 ")
     exchange(run, "n1", 100, "add 17_", "OK", takes=700)
     for time in (110, 500):
         run.send("n1", "n2", time, b"forward 17_")
@@ -177,7 +177,7 @@ def test_a_retry_between_servers_is_shown() -> None:
 
 
 def test_a_delayed_copy_that_overwrites_a_register_is_shown() -> None:
-    run = MadeRun("n1")
+    run = RunBuilder("n1")
     run.operation("c0", "n1", "write", 17, 100, 400)
     run.send("c0", "n1", 100, b"write 17", takes=2000, connection=1)
     run.transfers[0] = replace(run.transfers[0], sent=398 * MS, arrived=398 * MS)
@@ -187,18 +187,18 @@ def test_a_delayed_copy_that_overwrites_a_register_is_shown() -> None:
 
 
 def test_log_lines_without_words_are_omitted() -> None:
-    run = appended("17 17 ")
+    run = run_with_append("17 17 ")
     run.servers = replace(run.servers, logs=tuple(LogLine("n1", 200 * MS, text) for text in ("reset", "^^^", "---")))
     assert run.rows("log") == ["log reset"]
 
 
 def test_the_conclusions_and_raw_responses_concern_the_expected_value() -> None:
-    run = MadeRun("n1", "n2")
+    run = RunBuilder("n1", "n2")
     run.operation("c0", "n1", "write", 17, 100, 200)
     run.operation("c0", "n1", "write", 28, 300, 400)
     run.operation("c1", "n2", "read", None, 5000, 5010)
     failed = run.failed()
-    verdict = judge(failed.finished.history, "stale read", [0, 2])
+    verdict = invalid_verdict(failed.finished.history, "stale read", [0, 2])
     verdicts = [replace_data(verdict, evidence=(replace_data(verdict.evidence[0], answers=("28",)),))]
     summary = replace_data(failed, verdicts=verdicts).build_trace().summary
     assert list(dict(summary.conclusions)) == ["Value 28 at the acknowledgement"]

@@ -24,7 +24,7 @@ def traced(test):
     return trace, result.history.operations
 
 
-def repeated(test):
+def duplicate_executions(test):
     trace, operations = traced(test)
     return [operation for operation, *_ in executed_twice(Index(trace), operations, trace.events[-1])]
 
@@ -37,19 +37,21 @@ def repeated(test):
         pytest.param("transactions_raft", "transactions", "repeats-transactions", marks=pytest.mark.long),
     ],
 )
-def test_only_the_system_without_deduplication_repeats(name, workload, bug):
-    test = next(filter(repeated, seeds(name, workload=workload, bug=bug)))
-    assert repeated(Test(system=name, workload=workload, seed=test.seed)) == []
+def test_only_the_system_without_deduplication_executes_twice(name, workload, bug):
+    test = next(filter(duplicate_executions, seeds(name, workload=workload, bug=bug)))
+    assert duplicate_executions(Test(system=name, workload=workload, seed=test.seed)) == []
 
 
 @pytest.mark.parametrize(("seed", "operations"), [pytest.param(0, 40, marks=pytest.mark.long), (1, 8)])
-def test_locks_and_the_writes_of_others_are_no_repeats_of_a_swap(seed, operations):
-    assert repeated(Test(system="transactions", seed=seed, operations=operations)) == []
+def test_locks_and_other_writes_are_not_duplicate_executions_of_a_swap(seed, operations):
+    assert duplicate_executions(Test(system="transactions", seed=seed, operations=operations)) == []
 
 
 def test_the_conclusion_names_the_write_that_the_failure_observed_or_else_the_latest():
-    test = next(each for each in seeds("exactly_once", workload="kv", bug="no-table") if len(repeated(each)) > 1)
-    latest, *_, earliest = repeated(test)
+    test = next(
+        each for each in seeds("exactly_once", workload="kv", bug="no-table") if len(duplicate_executions(each)) > 1
+    )
+    latest, *_, earliest = duplicate_executions(test)
     trace, operations = traced(test)
     failure = [each for each in trace.events if each.kind == "complete"][-1]
 
@@ -65,7 +67,7 @@ def test_the_conclusion_names_the_write_that_the_failure_observed_or_else_the_la
 
 
 @pytest.mark.parametrize(("executed", "is_repeated"), [(3, True), (1, False)])
-def test_installing_an_old_snapshot_is_no_second_execution(executed, is_repeated):
+def test_installing_an_old_snapshot_is_not_a_second_execution(executed, is_repeated):
     put = Message("Put", {"key": "x", "value": 7})
 
     def applies(id, before, after, position):

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 from oracles.external_trace import mismatches
-from samples.handmade import MS, judge
-from samples.made_runs import MadeRun
+from samples.handmade import MS, invalid_verdict
+from samples.made_runs import RunBuilder
 from traced import needs_tracer
 
 import splitbrain
@@ -26,9 +26,9 @@ FAULTS = ("fault", "heal")
 ACKNOWLEDGED = "Value 246 at the acknowledgement"
 
 
-def missed(*servers: str) -> MadeRun:
+def run_with_missed_write(*servers: str) -> RunBuilder:
     """n1 acknowledges 246 at 199 ms, and the last server misses it."""
-    run = MadeRun(*servers)
+    run = RunBuilder(*servers)
     run.operation("c0", "n1", "write", 246, 100, 200)
     run.operation("c1", servers[-1], "read", None, 5000, 5010)
     return run
@@ -42,8 +42,8 @@ def synced(path: str, takes: int = 1) -> FileCall:
     return FileCall("n1", 160 * MS, "sync", path, takes=takes * MS)
 
 
-def test_a_paused_server_answers_after_it_continues_and_the_links_that_hold_the_value_are_shown() -> None:
-    run = missed("n1", "n2", "n3")
+def test_trace_shows_a_resumed_server_responding_and_the_links_that_hold_the_value() -> None:
+    run = run_with_missed_write("n1", "n2", "n3")
     run.fault("links.hold", "n1 → n2 n3", 10, 6000, [("n1", "n2"), ("n1", "n3")])
     run.fault("links.hold", "n2 → n1", 20, 6000, [("n2", "n1")])
     run.fault("pause", "n1", 50, 150)
@@ -75,8 +75,8 @@ def test_a_paused_server_answers_after_it_continues_and_the_links_that_hold_the_
         (b"\x08\xf6\x01", 300, "received by no other server"),
     ],
 )
-def test_a_search_in_vain_does_not_show_that_nobody_had_the_value(data: bytes, sent: int, claim: str | None) -> None:
-    run = missed("n1", "n2")
+def test_a_failed_search_does_not_claim_that_the_value_was_absent(data: bytes, sent: int, claim: str | None) -> None:
+    run = run_with_missed_write("n1", "n2")
     run.send("n1", "n2", sent, data)
     run.rows()
     assert run.fields.get(ACKNOWLEDGED) == claim
@@ -92,8 +92,8 @@ def test_a_search_in_vain_does_not_show_that_nobody_had_the_value(data: bytes, s
         ([wrote("log", b"compressed"), synced("log")], None),
     ],
 )
-def test_the_value_on_the_disk(calls: list[FileCall], claim: str | None) -> None:
-    run = missed("n1")
+def test_trace_states_whether_the_value_reached_the_disk(calls: list[FileCall], claim: str | None) -> None:
+    run = run_with_missed_write("n1")
     run.calls += calls
     run.fault("power", "n1", 1000, 2000, stall=1)
     run.rows()
@@ -102,7 +102,7 @@ def test_the_value_on_the_disk(calls: list[FileCall], claim: str | None) -> None
 
 @pytest.mark.parametrize("calls", [[], [wrote("log")]])
 def test_a_kill_loses_only_what_was_not_written(calls: list[FileCall]) -> None:
-    run = missed("n1")
+    run = run_with_missed_write("n1")
     run.calls += calls
     run.fault("kill", "n1", 1000, 2000)
     run.rows()
@@ -118,7 +118,7 @@ def test_a_kill_loses_only_what_was_not_written(calls: list[FileCall]) -> None:
     ],
 )
 def test_a_power_failure_names_the_file_that_lost_the_value(calls: list[FileCall], lost: list[str]) -> None:
-    run = missed("n1")
+    run = run_with_missed_write("n1")
     run.calls += calls
     losses = Loss("n1", "txn/7", "its name", 2000 * MS), Loss("n1", "data", "1 sector", 851 * MS, ext4_keeps=True)
     run.fault("power", "n1", 1000, 2000, stall=1, detail="n1 (unsynced changes of n1/txn/7 lost)", losses=losses)
@@ -135,16 +135,16 @@ def test_a_power_failure_names_the_file_that_lost_the_value(calls: list[FileCall
 def test_a_power_failure_is_shown_when_it_happens_and_not_when_the_disk_stalls(
     stall: int, end: int, told: list
 ) -> None:
-    run = missed("n1")
+    run = run_with_missed_write("n1")
     run.fault("power", "n1", 50, end, stall=stall)
     run.rows()
     assert [each.time // MS for each in run.trace.key_events if each.kind == "fault"] == told
 
 
 @pytest.mark.parametrize("points", [1, 2])
-def test_a_place_is_shown_only_if_it_alone_repeats_the_failure(points: int) -> None:
+def test_a_location_is_shown_only_if_it_alone_reproduces_the_failure(points: int) -> None:
     run, place = (
-        missed("n1"),
+        run_with_missed_write("n1"),
         FaultLocation(server="n1", site="", operation="", words="before a sync", in_recovery=False),
     )
     for number in range(points):
@@ -156,28 +156,28 @@ def test_a_place_is_shown_only_if_it_alone_repeats_the_failure(points: int) -> N
 
 
 def test_a_paused_server_that_is_killed_comes_back_with_its_restart() -> None:
-    run = missed("n1")
+    run = run_with_missed_write("n1")
     run.fault("pause", "n1", 1000, 6000)
     run.fault("kill", "n1", 2000, 3000)
     assert run.rows(*FAULTS) == ["pause n1", "kill n1", "restart n1"]
 
 
 def test_a_paused_server_runs_while_its_disk_stalls() -> None:
-    run = missed("n1")
+    run = run_with_missed_write("n1")
     run.fault("pause", "n1", 10, 3000)
     run.fault("power", "n1", 50, 2000, stall=900)
     assert run.rows()[:3] == ["pause n1", "resume n1", "write x = 246"]
 
 
 def test_a_power_failure_at_the_heal_comes_before_its_restart() -> None:
-    run = missed("n1", "n2")
+    run = run_with_missed_write("n1", "n2")
     run.fault("pause", "n2", 500, 2000)
     run.fault("power", "n1", 1000, 2000, stall=3000)
     assert run.rows(*FAULTS, minimal=True) == ["pause n2", "resume n2", "power failure n1", "restart n1"]
 
 
-def test_a_walk_tells_the_scenes_before_its_evidence() -> None:
-    run = missed("n1", "n2", "n3")
+def test_trace_shows_the_churn_steps_before_the_counterexample() -> None:
+    run = run_with_missed_write("n1", "n2", "n3")
     run.fault("kill", "n2", 1, 2)
     run.fault("pause", "n3", 3, 4)
     run.fault("kill", "n1", 1000, 2000)
@@ -187,7 +187,7 @@ def test_a_walk_tells_the_scenes_before_its_evidence() -> None:
 
 
 def test_a_server_that_is_not_ready_after_the_heal_has_key_events() -> None:
-    run = missed("n1", "n2")
+    run = run_with_missed_write("n1", "n2")
     run.fault("kill", "n1", 1000, 2000)
     run.fault("kill", "n2", 3000, 4000)
     run.calls.append(synced("log"))
@@ -197,13 +197,13 @@ def test_a_server_that_is_not_ready_after_the_heal_has_key_events() -> None:
 
 
 def test_a_fault_after_the_failure_is_not_needed() -> None:
-    run = missed("n1")
+    run = run_with_missed_write("n1")
     run.fault("kill", "n1", 6000, 7000)
     assert (run.rows(*FAULTS, minimal=True), run.story.needs_no_fault) == ([], True)
 
 
 def test_a_new_leader_comes_with_the_fault_that_deposed_the_old_one() -> None:
-    run = missed("n1", "n2", "n3")
+    run = run_with_missed_write("n1", "n2", "n3")
     roles = RoleSpan("n1", "leader", 0, 1000 * MS), RoleSpan("n3", "leader", 1500 * MS, 9000 * MS)
     run.servers = replace(run.servers, roles=roles)
     run.fault("pause", "n1", 1000, 1400)
@@ -213,7 +213,7 @@ def test_a_new_leader_comes_with_the_fault_that_deposed_the_old_one() -> None:
 
 
 def test_a_server_that_does_not_recover_is_quoted() -> None:
-    run = MadeRun("n1")
+    run = RunBuilder("n1")
     run.fault("power", "n1", 100, 200, stall=1, detail="n1 (unsynced changes of n1/zone (1 sector) lost)")
     run.fault("pause", "n1", 300, 400)
     run.operation("c0", "n1", "read", None, 1000, 1010, "fail")
@@ -227,7 +227,7 @@ def test_a_server_that_does_not_recover_is_quoted() -> None:
 
 
 def test_leaders_of_other_groups_are_not_selected() -> None:
-    run = missed("a1", "b1", "b2", "a2")
+    run = run_with_missed_write("a1", "b1", "b2", "a2")
     terms = {"a1": 0, "b1": 10, "a2": 1500, "b2": 2500}
     run.servers = replace(
         run.servers,
@@ -241,21 +241,21 @@ def test_leaders_of_other_groups_are_not_selected() -> None:
 
 @pytest.mark.parametrize(("heard", "is_alone"), [(900, True), (5005, False)])
 def test_a_response_without_a_peer_message_is_a_field(heard: int, is_alone: bool) -> None:
-    run = missed("n1", "n2")
+    run = run_with_missed_write("n1", "n2")
     run.send("n1", "n2", heard, b"heartbeat")
     run.rows()
     assert (run.trace.failure in [field.event for field in run.trace.conclusions.fields]) == is_alone
 
 
 def test_an_acknowledgement_that_leaves_before_the_sync_is_shown_before_it() -> None:
-    run = missed("n1")
+    run = run_with_missed_write("n1")
     run.calls += [wrote("log"), FileCall("n1", 199 * MS, "sync", "log", is_cut_short=True)]
     run.fault("power", "n1", 190, 2000, stall=20)
     assert run.rows("send", "file")[1:] == ["send ok", "interrupted sync log"]
 
 
 def test_a_delayed_message_links_to_its_send_and_a_lost_one_is_dropped() -> None:
-    run = missed("n1", "n2")
+    run = run_with_missed_write("n1", "n2")
     run.send("n1", "n2", 1, b"old", takes=500)
     run.undelivered.append(replace(run.transfers[-1], sent=2 * MS))
     run.rows()
@@ -271,7 +271,7 @@ def test_a_delayed_message_links_to_its_send_and_a_lost_one_is_dropped() -> None
 
 
 def test_the_excerpt_has_a_loop_once_between_faults() -> None:
-    run = missed("n1", "n2")
+    run = run_with_missed_write("n1", "n2")
     run.fault("partition", "n1", 1295, 3000)
     for time in range(1000, 2000, 10):
         run.send("n1", "n2", time, b"ping")
@@ -280,7 +280,7 @@ def test_the_excerpt_has_a_loop_once_between_faults() -> None:
 
 
 def test_a_long_run_keeps_a_window_the_counterexample_and_an_old_vote() -> None:
-    run = missed("n1", "n2")
+    run = run_with_missed_write("n1", "n2")
     for time in range(5000):
         run.send("n1", "n2", time, b"VOTE 3" if time == 1000 else b"APPEND %d" % (10_000 + time))
     run.rows()
@@ -293,7 +293,7 @@ def test_a_long_run_keeps_a_window_the_counterexample_and_an_old_vote() -> None:
 
 
 def test_the_oracle_notices_invented_and_misleading_rows() -> None:
-    run = missed("n1")
+    run = run_with_missed_write("n1")
     run.fault("kill", "n1", 1000, 2000)
     run.rows()
     events, played = run.trace.events, run.failed().finished
@@ -331,7 +331,7 @@ def test_every_row_of_real_servers_is_a_recorded_event(tmp_path: Path, monkeypat
 
 
 def test_traffic_on_other_keys_is_kept_but_not_listed() -> None:
-    run = MadeRun("n1", "n2")
+    run = RunBuilder("n1", "n2")
     run.operation("c0", "n1", "write", 246, 100, 200)
     run.operation("c0", "n1", "write", 357, 300, 400, key="y")
     run.operation("c1", "n2", "read", None, 5000, 5010)
@@ -343,12 +343,12 @@ def test_traffic_on_other_keys_is_kept_but_not_listed() -> None:
 
 
 def test_the_write_of_the_expected_value_is_shown_even_if_the_counterexample_omits_it() -> None:
-    run = MadeRun("n1")
+    run = RunBuilder("n1")
     run.operation("c0", "n1", "write", 246, 100, 200)
     run.operation("c0", "n1", "write", 357, 300, 400)
     run.operation("c1", "n1", "read", None, 5000, 5010)
     failed = run.failed()
-    verdict = judge(failed.finished.history, "stale read", [0, 2])
+    verdict = invalid_verdict(failed.finished.history, "stale read", [0, 2])
     verdict = replace_data(verdict, evidence=(replace_data(verdict.evidence[0], answers=("357",)),))
     trace = replace_data(failed, verdicts=[verdict]).build_trace().trace
     assert [each.operation for each in trace.key_events if each.kind == "complete"] == [0, 1, 2]
@@ -356,7 +356,7 @@ def test_the_write_of_the_expected_value_is_shown_even_if_the_counterexample_omi
 
 @pytest.mark.parametrize("faults", [1, 2])
 def test_several_required_faults_have_a_timing_note(faults: int) -> None:
-    run = missed("n1")
+    run = run_with_missed_write("n1")
     for number in range(faults):
         run.fault("kill", "n1", 1000 + 500 * number, 1100 + 500 * number)
     run.rows(minimal=True)
@@ -372,7 +372,7 @@ def test_several_required_faults_have_a_timing_note(faults: int) -> None:
     ],
 )
 def test_conflicting_reads_show_peer_messages_and_unreached_servers(data: bytes, sent: int, claim: str | None) -> None:
-    run = MadeRun("n1", "n2", "n3")
+    run = RunBuilder("n1", "n2", "n3")
     run.operation("c0", "n1", "write", 246, 100, 6000, "info")
     run.operation("c1", "n1", "read", 246, 1000, 1010)
     run.operation("c2", "n3", "read", None, 5000, 5010)

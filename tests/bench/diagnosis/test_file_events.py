@@ -36,7 +36,7 @@ def disk_lines(trace):
 @pytest.mark.parametrize(
     ("name", "line"), [("truncating", "the truncation"), ("replacing", "the rename"), ("removing", "the removal")]
 )
-def test_the_call_that_erased_a_value(name, line, tmp_path):
+def test_trace_shows_the_call_that_erased_a_value(name, line, tmp_path):
     trace = killed_after_writes(f"erasing_services:{name}", 1, tmp_path)
     erasing = selected(trace, IMPORTANT, changed="disk.log")[-1]
     assert line in [comment_at(trace, file.at) for file in erasing.files]
@@ -54,19 +54,19 @@ def test_the_call_that_erased_a_value(name, line, tmp_path):
         ("late_nodes", {"the deletion", "lost the late snapshot"}),
     ],
 )
-def test_a_mistake_in_a_snapshot_has_its_lines(name, lines, tmp_path):
+def test_trace_shows_the_lines_of_a_snapshot_bug(name, lines, tmp_path):
     assert lines <= disk_lines(killed_after_writes(f"snapshot_stores:{name}", 3, tmp_path))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["unsynced", "threaded"])
-def test_a_write_without_a_sync(name, tmp_path):
+def test_trace_shows_a_lost_unsynced_write(name, tmp_path):
     trace = killed_after_writes(f"explained_services:{name}", 1, tmp_path)
     assert {"the write", "lost the write"} <= disk_lines(trace)
     assert not [event for event in trace.events if "write log" in event.details.get("sync covers", "")]
 
 
-def test_a_rename_without_a_sync_of_the_directory(tmp_path):
+def test_trace_shows_a_lost_unsynced_rename(tmp_path):
     trace = killed_after_writes("explained_services:renamed", 1, tmp_path)
     assert "lost the rename" in disk_lines(trace)
     assert selected(trace, kind="deliver", changed="disk.log")[0].details["sync covers"] == "write log.new"
@@ -96,6 +96,6 @@ def test_the_history_of_files_agrees_with_what_a_restart_finds():
     assert calls == [("write", "log", 0), ("truncate", "log", 2), ("write", "new", 1), ("rename", "log", 0)]
 
 
-def test_a_ready_that_is_cut_off_has_raised_nothing():
+def test_a_slow_ready_hook_is_reported_as_a_timeout():
     with pytest.raises(ContractError, match="`ready` did not return within 1 s"):
         run("erasing_services:slow", seed=1, faults="none")

@@ -83,7 +83,7 @@ def test_a_broken_invariant_follows_its_handler(tmp_path):
     assert trace.conclusions.needs_no_fault
 
 
-def test_a_triggered_fault_stands_between_its_trigger_and_its_effect(tmp_path):
+def test_a_triggered_fault_appears_between_its_trigger_and_its_effect(tmp_path):
     cut = Fault(
         family="partition", shape="isolate", on="s1", at=Trigger(moment="before_send", type="Forward"), lasts="1s"
     )
@@ -127,7 +127,7 @@ def test_a_fault_after_the_failure_is_not_required(tmp_path):
 
 
 @pytest.mark.slow
-def test_of_many_faults_the_one_that_dropped_the_write_is_required(tmp_path):
+def test_only_the_fault_that_dropped_the_write_is_required(tmp_path):
     record = traced_run(stored("unlucky delays"), tmp_path, trials=True).record
     assert [effect.family for effect in record.effects if effect.unit in record.story.needs] == ["messages.loss"]
 
@@ -192,7 +192,7 @@ def test_without_time_the_trace_has_the_operations_and_says_what_it_lacks(tmp_pa
         ("stale read", {"kind": "deliver", "node": "s1", "changed": "store.data.y"}),
     ],
 )
-def test_the_telling_event_of_each_kind_of_mistake(name, wanted, tmp_path):
+def test_the_key_event_of_each_bug_type_is_selected(name, wanted, tmp_path):
     assert selected(trace_of(traced_run(stored(name), tmp_path)), RELEVANT, **wanted)
 
 

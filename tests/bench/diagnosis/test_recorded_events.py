@@ -1,7 +1,7 @@
 """Every row of a trace is a recorded event, and the state that its diffs rebuild is the simulator's."""
 
 import pytest
-from campaign import finding
+from campaign import run_finding_bug
 from failing_runs import EVERY_SYSTEM, LONG, failing_run
 from oracles.trace_reader import assert_recorded, rebuilt_states, stored_trace, unordered
 from seed_search import seeds_and_workloads
@@ -25,7 +25,7 @@ PLANTED = [
 
 
 @pytest.fixture
-def actual(monkeypatch):
+def actual_states(monkeypatch):
     """The whole state of the node after each observed handler, by the position of its event."""
     found, observe = {}, ObservedSimulator._observe
 
@@ -56,10 +56,10 @@ def assert_rebuilt(result, actual):
 
 
 @pytest.mark.parametrize(("name", "bug"), PLANTED)
-def test_each_planted_bug_of_the_three_stores(name, bug, actual, tmp_path):
-    result = traced_run(finding(name, bug).test, tmp_path)
+def test_traces_of_planted_bugs_match_the_recorded_events_and_states(name, bug, actual_states, tmp_path):
+    result = traced_run(run_finding_bug(name, bug).test, tmp_path)
     assert_recorded(result)
-    assert_rebuilt(result, actual)
+    assert_rebuilt(result, actual_states)
 
 
 @pytest.mark.parametrize(
@@ -69,7 +69,7 @@ def test_each_planted_bug_of_the_three_stores(name, bug, actual, tmp_path):
         *(pytest.param(name, marks=pytest.mark.slow) for name in ("old token", "service answers_early")),
     ],
 )
-def test_each_window_starts_from_a_snapshot(name, actual, tmp_path, monkeypatch):
+def test_each_window_starts_from_a_snapshot(name, actual_states, tmp_path, monkeypatch):
     monkeypatch.setattr(trace_rerun, "WINDOW_EVENTS", 60)
     monkeypatch.setattr(trace_rerun, "SERVICE_WINDOW_EVENTS", 200)
     result = traced_run(stored(name), tmp_path)
@@ -78,11 +78,11 @@ def test_each_window_starts_from_a_snapshot(name, actual, tmp_path, monkeypatch)
     assert len(trace.events) < trace.total
     assert trace.windows[-1].first <= trace.failure <= trace.windows[-1].last
     assert_recorded(result)
-    assert_rebuilt(result, actual)
+    assert_rebuilt(result, actual_states)
 
 
 @pytest.mark.parametrize("name", EVERY_SYSTEM)
-def test_a_failure_of_each_system(name, tmp_path):
+def test_trace_of_each_system_matches_the_recorded_events(name, tmp_path):
     assert_recorded(failing_run(name, tmp_path))
 
 
@@ -96,7 +96,7 @@ def failures():
 @pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.parametrize("batch", range(BATCHES))
-def test_many_failures_of_bundled_systems(failures, batch, tmp_path):
+def test_traces_of_many_failures_match_the_recorded_events(failures, batch, tmp_path):
     assert len(failures) >= 200
     for number in range(batch, len(failures), BATCHES):
         test, plan = failures[number]

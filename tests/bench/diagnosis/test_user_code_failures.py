@@ -39,7 +39,7 @@ def test_a_typo_in_a_session_gets_its_traceback_and_is_not_shrunk(tmp_path: Path
     assert shrink(result).runs == 0
 
 
-def test_the_events_before_a_crash_are_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_events_before_a_crash_are_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def server(self: Client, ctx: object, request: object) -> str | None:
         names, number = ["s1"], self.view.number
         return names[number]
@@ -56,7 +56,9 @@ def test_the_events_before_a_crash_are_told(tmp_path: Path, monkeypatch: pytest.
     assert calls == [("on_ViewReply", 0), ("ask", 1), ("server", 2)]
 
 
-def test_a_crash_at_an_invocation_is_told_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_crash_during_an_invocation_is_reported_at_that_invocation(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(Client, "ask", lambda self, ctx: self.nothing)
     story = run(Test("primary_backup", seed=1, faults="none"), tmp_path / "run").record.story
     assert story is not None
@@ -76,7 +78,7 @@ def test_a_stall_says_what_ended_a_task_and_where_the_others_wait(tmp_path: Path
 
 
 @pytest.mark.slow
-def test_servers_at_localhost_are_told_why_they_find_nobody() -> None:
+def test_servers_that_use_localhost_get_an_explanation() -> None:
     with pytest.raises(ContractError, match=r"not ready .* at 127.0.0.1:\d+, but each server has its own machine"):
         run(Test(unmapped, seed=1))
 
@@ -99,7 +101,7 @@ def test_fewer_servers_are_named() -> None:
     assert shrinkage(Size(2, 1, 1), Size(9, 4, 5)) == "Shrunk run: operations 9 → 2, faults 4 → 1, 4 servers removed"
 
 
-def test_lost_elements_are_counted_and_their_first_failover_is_told() -> None:
+def test_lost_elements_are_counted_and_their_first_failover_is_reported() -> None:
     def operation(index: int, f: str, given: object, output: object, time: int) -> Operation:
         times = {"call": 2 * index, "return_": 2 * index + 1, "invoked": time, "completed": time + 1}
         return Operation(index=index, process=0, f=f, key=None, input=given, output=output, outcome="ok", **times)  # type: ignore[arg-type]

@@ -54,14 +54,14 @@ def restore_meta_path(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> Non
     monkeypatch.setattr(sys, "meta_path", sys.meta_path[:])
 
 
-def pinging(code: str, folder: str = "mine") -> Path:
+def ping_solution(code: str, folder: str = "mine") -> Path:
     """A solution of ping_pong whose server runs this code before it replies."""
     handler = f"def on_Ping(self, ctx, src, msg: Ping):\n{indent(code, ' ')}\n super().on_Ping(ctx, src, msg)"
     more = f"from .ping_pong.nodes import Ping\nSEEN = set()\nclass Server(Server):\n{indent(handler, ' ')}"
     return write_solution("ping_pong", Path(folder), more)
 
 
-def marked(folder: Path, number: int = 1) -> CaseResult:
+def score_solution(folder: Path, number: int = 1) -> CaseResult:
     return score_case_with_report(Exam(handouts.lab_of(folder), [1]), number, folder, Path("runs"))
 
 
@@ -70,7 +70,7 @@ def test_a_node_reaches_no_file_no_listener_and_no_reference(tmp_path: Path, mon
     monkeypatch.setenv("LAB_TEST_VARIABLE", "1")
     Path("secret.py").write_text("SEEDS = [1]")
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        folder = pinging(f"""
+        folder = ping_solution(f"""
 import errno, gc, os, socket, sys
 for attempt in (
     lambda: open({str(tmp_path / "secret.py")!r}),
@@ -90,7 +90,7 @@ for kind in kinds:
     kinds += kind.__subclasses__()
 assert [each.__name__ for each in kinds if each.__module__.startswith("splitbrain.")] == ["Node", "ClientNode"]
 import splitbrain.systems.ping_pong""")
-        assert "a solution cannot import splitbrain.systems" in marked(folder).reason
+        assert "a solution cannot import splitbrain.systems" in score_solution(folder).reason
         listener.setblocking(False)
         with pytest.raises(BlockingIOError):
             listener.accept()
@@ -99,13 +99,13 @@ import splitbrain.systems.ping_pong""")
 
 @pytest.mark.slow
 def test_nodes_share_no_memory_and_a_kill_takes_all_of_it() -> None:
-    assert marked(pinging("SEEN.add((ctx.id, ctx.epoch))\nassert len(SEEN) == 1"), 5).reason == ""
+    assert score_solution(ping_solution("SEEN.add((ctx.id, ctx.epoch))\nassert len(SEEN) == 1"), 5).reason == ""
 
 
 def test_a_link_in_a_solution_is_not_followed() -> None:
     Path("secret.py").write_text("SEEDS = [1]")
-    (pinging("pass") / "seeds.py").symlink_to(Path("secret.py").resolve())
-    assert "not a regular file" in marked(Path("mine")).reason
+    (ping_solution("pass") / "seeds.py").symlink_to(Path("secret.py").resolve())
+    assert "not a regular file" in score_solution(Path("mine")).reason
 
 
 @pytest.mark.slow
@@ -127,14 +127,14 @@ def test_a_link_in_a_solution_is_not_followed() -> None:
     ],
 )
 def test_a_broken_solution_loses_the_case_with_a_reason(code: str, words: str) -> None:
-    failed = marked(pinging(code))
+    failed = score_solution(ping_solution(code))
     assert words in failed.reason
     assert failed.points == 0
 
 
 @pytest.mark.slow
 def test_a_failure_costs_one_case_and_its_command_shows_it_again(capsys: pytest.CaptureFixture[str]) -> None:
-    pinging("print('hello', src)\nassert src != 'c7'")
+    ping_solution("print('hello', src)\nassert src != 'c7'")
     assert main.run(["lab", "check", "mine", "--case", "2", "--case", "no_network", "--seed", "8"]) == 1
     head, reason, command, passed, total, page = capsys.readouterr().out.splitlines()
     assert (head[:4], head[-6:], passed[:4], total) == ("FAIL", "seed 8", "PASS", "4 of 6 points")
@@ -149,17 +149,17 @@ def test_a_failure_costs_one_case_and_its_command_shows_it_again(capsys: pytest.
 def test_the_skeleton_starts_and_the_reference_passes_in_the_sandbox(lab: str) -> None:
     assert main.run(["lab", "start", lab, "skeleton"]) == 0
     assert main.run(["lab", "start", lab, "skeleton"]) == BAD_INPUT
-    assert marked(Path("skeleton")).page
+    assert score_solution(Path("skeleton")).page
     folder = write_solution(lab, Path("reference"))
     for number, case in enumerate(cases_of(lab), 1):
         if number == 1 or case.name in ("restarts_before_replies", "quick_restarts"):
-            assert marked(folder, number).reason == ""
+            assert score_solution(folder, number).reason == ""
 
 
 @pytest.mark.slow
-def test_grades() -> None:
-    pinging("pass", "all/ada")
-    pinging("assert msg.number >= 0", "all/=bob")
+def test_grade_command_scores_a_class() -> None:
+    ping_solution("pass", "all/ada")
+    ping_solution("assert msg.number >= 0", "all/=bob")
     Path("all/empty").mkdir()
     Path("secret.py").write_text("""
 from splitbrain.bench.labs.cases.ping_pong import PING_PONG
@@ -181,10 +181,10 @@ def negative(run):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
-def test_a_solution_in_utf_16_is_told_to_use_utf_8(encoding: str) -> None:
-    solution = pinging("pass") / "solution.py"
+def test_a_utf_16_solution_gets_an_encoding_hint(encoding: str) -> None:
+    solution = ping_solution("pass") / "solution.py"
     solution.write_text(solution.read_text(), encoding)
-    assert "solution.py is saved as UTF-16: save it as UTF-8" in marked(solution.parent).reason
+    assert "solution.py is saved as UTF-16: save it as UTF-8" in score_solution(solution.parent).reason
 
 
 @pytest.mark.parametrize(
@@ -197,7 +197,7 @@ def test_a_solution_in_utf_16_is_told_to_use_utf_8(encoding: str) -> None:
         ("class", ["Lab 1/anna.py", "Lab 1/ben.tar.gz"], "ben.tar.gz"),
     ],
 )
-def test_a_class_is_not_taken_for_one_student(
+def test_a_class_is_not_mistaken_for_one_student(
     given: str, files: list[str], lost: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [1]')
@@ -225,13 +225,13 @@ def test_a_warning_names_each_file_that_is_not_graded(capsys: pytest.CaptureFixt
 
 @pytest.mark.slow
 def test_each_entry_gets_a_row(capsys: pytest.CaptureFixture[str]) -> None:
-    pinging("pass", os.fsdecode(b"all/m\xfcller"))
+    ping_solution("pass", os.fsdecode(b"all/m\xfcller"))
     for name in ("_late", ".hidden", "\x1b[31mred", os.fsdecode(b"j\xf6rg")):
         Path("all", name).mkdir()
         Path("all", name, "solution.py").write_text("x =")
     for name in ("__MACOSX", os.fsdecode(b"\xe9mpty")):
         Path("all", name).mkdir()
-    shutil.make_archive("all/zip", "zip", pinging("pass", "all/nested/lab1/mine").parent)
+    shutil.make_archive("all/zip", "zip", ping_solution("pass", "all/nested/lab1/mine").parent)
     Path("all/zoe.zip").touch()
     Path("all/secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
     assert main.run(["lab", "grade", "all", "--secret", "all/secret.py", "--workers", "2"]) == 0
@@ -249,7 +249,7 @@ def test_each_entry_gets_a_row(capsys: pytest.CaptureFixture[str]) -> None:
 
 @pytest.mark.slow
 def test_one_submission_gets_feedback_without_the_seed() -> None:
-    pinging("assert src != 'c7', '<c7> & \\x1b'")
+    ping_solution("assert src != 'c7', '<c7> & \\x1b'")
     Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
     assert main.run(["lab", "grade", "mine", "--secret", "secret.py", "--workers", "1"]) == 0
     files = {file.name: file.read_text() for file in Path("grades/feedback/mine").iterdir()}
@@ -266,7 +266,7 @@ def test_one_submission_gets_feedback_without_the_seed() -> None:
 @pytest.mark.slow
 def test_a_grading_that_is_interrupted_leaves_the_earlier_grades() -> None:
     Path("all/ada").mkdir(parents=True)
-    pinging("pass", "all/bob")
+    ping_solution("pass", "all/bob")
     Path("grades").mkdir()
     Path("grades/grades.csv").write_text("earlier")
     Path("secret.py").write_text("""
@@ -284,7 +284,7 @@ def pressed(run):
 
 @pytest.mark.slow
 def test_the_verdicts_come_before_any_page(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    pinging("1 / 0")
+    ping_solution("1 / 0")
     monkeypatch.setattr(grading, "with_report", lambda _, mark, *__: sys.stdout.write("explaining\n") and mark)
     assert main.run(["lab", "check", "mine", "--case", "1", "--case", "2", "--workers", "1"]) == 1
     assert capsys.readouterr().out.splitlines()[-3:] == ["0 of 4 points", "explaining", "explaining"]
@@ -298,7 +298,7 @@ def test_a_failure_with_the_first_seed_is_shown_before_other_seeds_run(
         sys.stderr.write(f"tried {case} {test.seed}\n")
         return "wrong" if (case, test.seed) in ((1, 3), (2, 1), (2, 2)) else ""
 
-    pinging("pass")
+    ping_solution("pass")
     numbers = {case.place: number for number, case in enumerate(cases_of("ping_pong"), 1)}
     monkeypatch.setattr(grading, "_attempt", attempt)
     monkeypatch.setattr(grading, "with_report", lambda _, mark, *__: mark)
@@ -314,7 +314,7 @@ def test_a_failure_with_the_first_seed_is_shown_before_other_seeds_run(
 
 @pytest.mark.slow
 def test_workers_that_share_the_seeds_report_the_first_that_fails(capsys: pytest.CaptureFixture[str]) -> None:
-    pinging("assert msg.number % 16")
+    ping_solution("assert msg.number % 16")
     outputs = []
     for options in (["--workers", "1"], ["--workers", "3"]):
         assert main.run(["lab", "check", "mine", "--case", "1", "--seeds", "30", *options]) == 1
@@ -340,7 +340,7 @@ def test_a_trusted_solution_has_the_same_run_as_in_the_sandbox(lab: str, name: s
 
 
 def test_a_trusted_solution_prints_to_its_log_and_may_not_send_a_list(capsys: pytest.CaptureFixture[str]) -> None:
-    pinging("print('hello', src)\nctx.send(src, Ping([1], 2))")
+    ping_solution("print('hello', src)\nctx.send(src, Ping([1], 2))")
     assert main.run(["lab", "check", "mine", "--case", "1", "--trusted", "--workers", "1"]) == 1
     output = capsys.readouterr().out
     assert ("a field of Ping is a list" in output, "--seed 1 --trusted" in output, "hello" in output) == (1, 1, 0)
@@ -390,7 +390,7 @@ def test_the_lab_of_the_manual_can_be_started_checked_and_graded(capsys: pytest.
 
 @pytest.mark.slow
 def test_no_process_outlives_a_grading_that_is_killed() -> None:
-    pinging("while True: pass", "all/ada")
+    ping_solution("while True: pass", "all/ada")
     Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
     command = [sys.executable, "-m", "splitbrain", "lab", "grade", "all", "--secret", "secret.py", "--workers", "2"]
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as grading:
@@ -429,7 +429,7 @@ def test_a_server_that_never_syncs_gets_no_points_for_kills_during_syncs() -> No
 @pytest.mark.slow
 def test_the_page_of_an_unanswered_operation_shows_the_lost_message() -> None:
     folder = write_solution("ping_pong", Path("mine"), "Client.on_timer_retry = lambda *_: None")
-    failed = next(each for number in range(1, 7) if (each := marked(folder, number)).reason)
+    failed = next(each for number in range(1, 7) if (each := score_solution(folder, number)).reason)
     page = Path(failed.page).read_text()
     (data,) = runs_in(page)
     assert any(event.kind == "drop" and event.key for event, _ in data.rows)

@@ -11,7 +11,7 @@ from splitbrain.errors import UsageError
 RAFT = 'lab = "raft"'
 
 
-def handed_in(path: Path, files: dict[str, str]) -> Path:
+def write_submission(path: Path, files: dict[str, str]) -> Path:
     if path.suffix == ".zip":
         with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
             for name, text in files.items():
@@ -34,7 +34,7 @@ def handed_in(path: Path, files: dict[str, str]) -> Path:
     ],
 )
 def test_the_solution_is_found(tmp_path: Path, name: str, files: dict[str, str]) -> None:
-    folder = solution_in(handed_in(tmp_path / name, files), "raft", tmp_path / "out" / name)
+    folder = solution_in(write_submission(tmp_path / name, files), "raft", tmp_path / "out" / name)
     assert (folder / "solution.py").read_text() == "right"
 
 
@@ -47,18 +47,24 @@ def test_the_solution_is_found(tmp_path: Path, name: str, files: dict[str, str])
         ({"report.pdf": ""}, "no solution.py"),
     ],
 )
-def test_a_doubt_is_a_reason(tmp_path: Path, name: str, files: dict[str, str], words: str) -> None:
+def test_an_unclear_submission_is_rejected_with_a_reason(
+    tmp_path: Path, name: str, files: dict[str, str], words: str
+) -> None:
     with pytest.raises(UsageError, match=words):
-        solution_in(handed_in(tmp_path / name, files), "raft", tmp_path / "out" / name)
+        solution_in(write_submission(tmp_path / name, files), "raft", tmp_path / "out" / name)
 
 
 def test_only_the_modules_of_a_zip_file_are_unpacked(tmp_path: Path) -> None:
     (tmp_path / "ada").mkdir()
-    handed_in(tmp_path / "ada/lab.zip", {"m/solution.py": "", "m/log.py": "", "m/a.txt": "", "m/../../up.py": ""})
+    write_submission(
+        tmp_path / "ada/lab.zip", {"m/solution.py": "", "m/log.py": "", "m/a.txt": "", "m/../../up.py": ""}
+    )
     solution_in(tmp_path / "ada", "raft", tmp_path / "out/ada")
     assert sorted(each.name for each in tmp_path.rglob("*.*")) == ["lab.zip", "log.py", "solution.py"]
     with pytest.raises(UsageError, match="exceed 1 MB"):
-        solution_in(handed_in(tmp_path / "big.zip", {"solution.py": " " * (2 << 20)}), "raft", tmp_path / "out/big")
+        solution_in(
+            write_submission(tmp_path / "big.zip", {"solution.py": " " * (2 << 20)}), "raft", tmp_path / "out/big"
+        )
 
 
 def test_a_loose_file_counts_but_a_link_does_not(tmp_path: Path) -> None:
@@ -70,8 +76,8 @@ def test_a_loose_file_counts_but_a_link_does_not(tmp_path: Path) -> None:
 
 
 def test_a_stray_solution_does_not_hide_a_class(tmp_path: Path) -> None:
-    assert is_single_submission(handed_in(tmp_path / "one", {"solution.py": "", "log.py": ""}))
-    assert not is_single_submission(handed_in(tmp_path / "class", {"solution.py": "", "ada/solution.py": ""}))
+    assert is_single_submission(write_submission(tmp_path / "one", {"solution.py": "", "log.py": ""}))
+    assert not is_single_submission(write_submission(tmp_path / "class", {"solution.py": "", "ada/solution.py": ""}))
 
 
 @pytest.mark.parametrize("name", ["ada", "ada.zip"])
@@ -85,12 +91,12 @@ def test_a_stray_solution_does_not_hide_a_class(tmp_path: Path) -> None:
         ({"mine.py": ""}, []),
     ],
 )
-def test_files_that_could_be_other_solutions(
+def test_other_candidate_solutions_are_listed_as_ungraded(
     tmp_path: Path, name: str, files: dict[str, str], ungraded: list[str]
 ) -> None:
-    assert [*map(str, ungraded_files(handed_in(tmp_path / name, files), "raft"))] == ungraded
+    assert [*map(str, ungraded_files(write_submission(tmp_path / name, files), "raft"))] == ungraded
 
 
-def test_other_solutions_in_the_only_zip_file_of_a_folder(tmp_path: Path) -> None:
-    handed_in(tmp_path / "all.zip", {"ada/solution.py": "", "bob/1/solution.py": ""})
+def test_other_solutions_in_a_zip_file_are_listed_as_ungraded(tmp_path: Path) -> None:
+    write_submission(tmp_path / "all.zip", {"ada/solution.py": "", "bob/1/solution.py": ""})
     assert [*map(str, ungraded_files(tmp_path, "raft"))] == ["all.zip/bob/1/solution.py"]

@@ -29,7 +29,7 @@ def problem(system: str, bug: str | None = None, servers: int | None = None, cli
     return Problem(Test(system=system, bug=bug, seed=0, servers=servers, clients=clients, keys=1))
 
 
-def breadth(given: Problem, bounds: Bounds, **more: Any) -> ExplorationResult:
+def explore_breadth_first(given: Problem, bounds: Bounds, **more: Any) -> ExplorationResult:
     return explore(given, Strategy(bounds, walks=0, seconds=600, **more))
 
 
@@ -49,7 +49,9 @@ def breadth(given: Problem, bounds: Bounds, **more: Any) -> ExplorationResult:
 )
 def test_both_searches_give_the_same_counts_and_traces(system: str, bug: str, servers: int, bounds: Bounds) -> None:
     given = problem(system, bug, servers, clients=2)
-    native, twin = (breadth(given, bounds, native=each).searches[0][1]._replace(size=0) for each in (True, False))
+    native, twin = (
+        explore_breadth_first(given, bounds, native=each).searches[0][1]._replace(size=0) for each in (True, False)
+    )
     assert native == twin
     assert native.states > 20
 
@@ -69,7 +71,7 @@ def reachable(given: Problem, *counters: int, lasting: bool = False, reduced: bo
 
 
 @pytest.mark.slow
-def test_the_search_meets_the_node_states_that_plain_enumeration_meets() -> None:
+def test_search_reaches_the_same_node_states_as_enumeration() -> None:
     given = Problem(Test(system="exactly_once", bug="small-table", seed=0, clients=1, keys=1), kinds=["append", "get"])
 
     def enumerated(steps: list[Step]) -> Iterator[tuple[bytes, ...]]:
@@ -107,7 +109,7 @@ def test_covered_states_hide_no_states_of_nodes(system: str, counters: tuple[int
 
 
 def test_a_large_search_is_proved_with_any_number_of_duplicates() -> None:
-    explored = breadth(problem("exactly_once", clients=2), Bounds(2, 2, 1), widen_after_states=1)
+    explored = explore_breadth_first(problem("exactly_once", clients=2), Bounds(2, 2, 1), widen_after_states=1)
     assert (explored.verdict, explored.searches[0][0]) == ("exhausted", Bounds(2, 2, 1, None))
 
 
@@ -115,7 +117,9 @@ def test_a_large_search_is_proved_with_any_number_of_duplicates() -> None:
 @pytest.mark.parametrize("native", [False, NATIVE])
 def test_a_violation_that_needs_more_duplicates_does_not_count(bounds: Bounds, verdict: str, native: bool) -> None:
     given = problem("exactly_once", "no-table")
-    plain, widened = (breadth(given, bounds, widen_after_states=many, native=native) for many in (10**9, 1))
+    plain, widened = (
+        explore_breadth_first(given, bounds, widen_after_states=many, native=native) for many in (10**9, 1)
+    )
     assert widened.verdict == verdict
     assert widened.searches == plain.searches
 
@@ -180,8 +184,8 @@ def test_fingerprints_keep_every_difference_that_a_node_can_see() -> None:
         ("nonces", Bounds(3), None),
     ],
 )
-def test_links_draws_and_clocks(name: str, bounds: Bounds, failure: str | None) -> None:
-    explored = breadth(problem(f"explored_systems:{name}"), bounds)
+def test_search_explores_link_faults_randomness_and_clocks(name: str, bounds: Bounds, failure: str | None) -> None:
+    explored = explore_breadth_first(problem(f"explored_systems:{name}"), bounds)
     assert (explored.failed and explored.failed.failure) == failure
     assert run(as_test(explored.failed)).found_by if explored.failed else explored.verdict == "exhausted"
 
@@ -206,13 +210,15 @@ def test_a_walk_fails_as_a_run_and_passes_without_the_bug(system: str, bug: str)
 
 def test_a_staged_goal_does_not_use_up_the_bounds() -> None:
     raft = problem("raft", servers=2)
-    assert breadth(raft, Bounds(timers=0)).verdict == "vacuous"
-    assert breadth(raft, Bounds(timers=0), first=["leader"]).verdict == "exhausted"
-    staged = breadth(problem("explored_systems:ordered"), Bounds(), first=["explored_systems:contacted", "answered=2"])
+    assert explore_breadth_first(raft, Bounds(timers=0)).verdict == "vacuous"
+    assert explore_breadth_first(raft, Bounds(timers=0), first=["leader"]).verdict == "exhausted"
+    staged = explore_breadth_first(
+        problem("explored_systems:ordered"), Bounds(), first=["explored_systems:contacted", "answered=2"]
+    )
     assert (staged.staged, staged.searches[0][1].succeeded) == (8, 3)
 
 
-def test_moves_are_read_as_they_are_written() -> None:
+def test_moves_round_trip_through_text() -> None:
     moves = (
         Move("s1", "receives", "A", "c0", 3, 1, 0, 7, (0, 2), True),
         Move("s1", "restarts", keeps=2),
@@ -238,7 +244,7 @@ def test_moves_are_read_as_they_are_written() -> None:
         ("etcd", BAD_INPUT, "splitbrain run"),
     ],
 )
-def test_the_command_tells_its_results_apart(
+def test_the_command_distinguishes_its_outcomes(
     arguments: str, code: int, words: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main.run(["explore", *arguments.split()]) == code

@@ -34,7 +34,7 @@ def seed_with(**wanted):
     return next(seed for seed, each in outlines if all(getattr(each, name) == wanted[name] for name in wanted))
 
 
-def test_faults_come_at_the_moments_of_an_outage():
+def test_faults_are_triggered_by_outage_events():
     faults = restart("outage", "follower", "5ms"), restart("failover", "leader"), restart("return", "unit:0", "7ms")
     (away, follower, successor, returned), _ = effects_of(outage(), *faults)
     assert follower.started == away.started + 5 * MILLISECOND
@@ -70,7 +70,7 @@ def test_a_run_with_combined_faults_has_the_same_times_as_a_plain_plan():
         (Fault(family="kill", at=0, lasts="1s", until=Trigger(moment="return", follows=0)), "cannot end at"),
     ],
 )
-def test_mistakes_with_the_moments_of_an_outage_are_named(fault, complaint):
+def test_invalid_outage_triggers_are_reported(fault, complaint):
     plain = Fault(family="kill", at=0, lasts="1s")
     with pytest.raises(UsageError, match=complaint):
         run(Test("raft", faults=[outage(), plain, fault]))

@@ -40,16 +40,16 @@ class Clients:
         return done
 
 
-def written(operations):
+def written_keys(operations):
     return [key for _, f, key in operations if f == "write" and key != "x"]
 
 
 @pytest.mark.parametrize("seed", range(5))
 def test_a_key_of_a_fault_is_read_at_each_server_before_its_next_write(seed):
     clients = Clients(seed)
-    last = written(clients.work(50))[-1]
+    last = written_keys(clients.work(50))[-1]
     clients.guard.began(CUT)
-    during = [last, *written(clients.work(200))]
+    during = [last, *written_keys(clients.work(200))]
     assert sorted(during) == ["k3", "k4", "y", "z"]
     clients.guard.ended(0, clients.now)
     after = clients.work(30, refusing="n3") + clients.work(300)
@@ -58,13 +58,13 @@ def test_a_key_of_a_fault_is_read_at_each_server_before_its_next_write(seed):
         assert {server for server, _, read in after[:first_write] if read == key} == {*SERVERS}
 
 
-def test_a_server_that_never_answers_does_not_hold_the_keys_for_ever():
+def test_an_unresponsive_server_does_not_block_keys_forever():
     clients = Clients(0)
     clients.guard.began(CUT)
     clients.work(200)
     clients.guard.ended(0, clients.now)
-    assert not written(clients.work(100, refusing="n3"))
-    assert len({*written(clients.work(400, refusing="n3"))}) == 4
+    assert not written_keys(clients.work(100, refusing="n3"))
+    assert len({*written_keys(clients.work(400, refusing="n3"))}) == 4
 
 
 def test_servers_that_differ_are_read_until_the_history_shows_it_and_no_longer():

@@ -30,7 +30,7 @@ with_seeds = pytest.mark.parametrize(
 )
 
 
-def before(result, time):
+def operations_before(result, time):
     ended = (each for each in result.history.operations if each.completed is not None and each.completed < time)
     return [(each.f, each.input, each.output, each.invoked, each.completed) for each in ended]
 
@@ -52,7 +52,7 @@ def assert_repeat_and_take_a_further_fault(tests, directory):
         first = run(test)
         further, time = with_pause(first)
         second = run(further)
-        assert before(second, time) == before(first, time), test
+        assert operations_before(second, time) == operations_before(first, time), test
         assert [each.started for each in second.record.effects if each.unit in further.plan.added] == [time], test
         for again, result in ((replace(test, plan=first.plan), first), (further, second)):
             jobs.append(Job(number=len(jobs), test=again, directory=str(directory / str(len(jobs))), keep_valid=True))
@@ -65,14 +65,14 @@ def assert_repeat_and_take_a_further_fault(tests, directory):
 @pytest.mark.slow
 @pytest.mark.parametrize("system", ["raft", "slow_raft:system", SERVICE], ids=["nodes", "slow nodes", "service"])
 @with_seeds
-def test_a_plan_repeats_its_run_and_takes_a_further_fault(system, seeds, tmp_path):
+def test_a_plan_reproduces_its_run_and_accepts_an_extra_fault(system, seeds, tmp_path):
     assert_repeat_and_take_a_further_fault((Test(system, seed=seed, operations=50) for seed in seeds), tmp_path)
 
 
 @pytest.mark.slow
 @needs_tracer
 @with_seeds
-def test_so_does_the_plan_of_a_maelstrom_program(seeds, tmp_path):
+def test_a_maelstrom_plan_reproduces_its_run_and_accepts_an_extra_fault(seeds, tmp_path):
     options = {
         "workload": "lin_kv",
         "world": "simulated",
@@ -86,7 +86,7 @@ def test_so_does_the_plan_of_a_maelstrom_program(seeds, tmp_path):
 @pytest.mark.slow
 @needs_tracer
 @with_seeds
-def test_so_does_the_plan_of_etcd(installed, seeds, tmp_path):
+def test_an_etcd_plan_reproduces_its_run_and_accepts_an_extra_fault(installed, seeds, tmp_path):
     installed("etcd")
     tests = (Test("etcd", world="simulated", seed=seed, operations=60) for seed in seeds)
     assert_repeat_and_take_a_further_fault(tests, tmp_path)
@@ -111,7 +111,7 @@ def test_a_run_with_a_plan_is_kept_and_replays(tmp_path, monkeypatch, capsys):
     assert "the event logs are equal" in capsys.readouterr().out
 
 
-def test_the_python_for_a_run_with_a_plan_makes_its_test_again():
+def test_generated_python_recreates_a_test_with_a_plan():
     further, _ = with_pause(run(Test("raft", seed=0, operations=30)))
     further = replace(further, plan=further.plan.with_fault(Fault(unit=0, family="pause", at=SECOND, lasts=1)))
     written = {}
@@ -128,7 +128,7 @@ def test_a_plan_of_a_later_format_is_refused(tmp_path):
         read_plan(tmp_path)
 
 
-def test_a_further_fault_must_make_sense():
+def test_an_extra_fault_is_validated():
     plan = plan_of(Test("raft"))
     with pytest.raises(UsageError, match="no node 's9'"):
         run("raft", plan=plan.with_fault(Fault(family="kill", on="s9", at="1s", lasts="1s")))

@@ -37,7 +37,7 @@ def op(f):
         (set.WORKLOAD.checkers, "read", True),
     ],
 )
-def test_the_checkers_decide_and_not_the_name(checkers, f, is_read):
+def test_checkers_determine_which_operations_are_read_only(checkers, f, is_read):
     assert replace(register.WORKLOAD, checkers=checkers).changes_nothing(op(f)) is is_read
 
 
@@ -49,7 +49,7 @@ def test_the_reads_of_bundled_workloads_are_known(name, f):
 
 
 @pytest.mark.slow
-def test_a_counter_that_loses_answers_is_correct_although_its_operation_is_named_get():
+def test_a_counter_that_loses_responses_is_correct_although_its_operation_is_named_get():
     options = {"seed": 1, "faults": "none", "network": "loopback", "operations": 40, "clients": 1}
     result = run("adapters:of_Tickets", workload="adapters:tickets", **options)
     assert result, result.record.sentence

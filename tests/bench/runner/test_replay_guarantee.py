@@ -41,7 +41,7 @@ def test_a_run_that_was_not_repeated_promises_only_the_seed(tmp_path: Path) -> N
 
 
 @pytest.mark.slow
-def test_a_repeat_that_differs_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_rerun_that_differs_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "numbers", count(), raising=False)
     record = run(Test(system=f"{__name__}:UNSTEADY", seed=1, faults="none", operations=10), tmp_path).record
     assert record.grade == "invalid"

@@ -105,7 +105,7 @@ SYSTEM = System(
 )
 
 
-def ones(f: str = "one", final: tuple[Request, ...] = ()) -> Workload:
+def constant_workload(f: str = "one", final: tuple[Request, ...] = ()) -> Workload:
     def request() -> Request:
         return Request(f)
 
@@ -126,7 +126,7 @@ def drive(
 ) -> tuple[Runner, list[Event]]:
     journal = MemoryJournal()
     test = test or example()
-    runner = Runner(test, system, workload or ones(), Plan(tuple(plan), Outline(test.time)), journal)
+    runner = Runner(test, system, workload or constant_workload(), Plan(tuple(plan), Outline(test.time)), journal)
     while not runner.done:
         for action in runner.next(world.now):
             world.perform(action)
@@ -140,7 +140,7 @@ def performed(world: ScriptedWorld, kind: type[Action]) -> list[tuple[int, Actio
     return [(time, action) for time, action in world.actions if isinstance(action, kind)]
 
 
-def test_a_quiet_run_invokes_what_was_asked_then_heals_and_probes_every_thread() -> None:
+def test_a_fault_free_run_invokes_the_workload_then_heals_and_probes_every_thread() -> None:
     world = ScriptedWorld()
     runner, events = drive(world)
     assert runner.phase == "done"
@@ -172,7 +172,7 @@ def test_a_chosen_request_without_a_time_comes_after_heal_and_must_succeed() -> 
 )
 def test_with_planner_6_each_client_retries_a_final_read_at_most_once(final: Request, tries: int) -> None:
     world = ScriptedWorld(lambda op: (1, Completed(op.operation, "fail", None)) if op.f == "txn" else ok(op))
-    _, events = drive(world, example(planner=6), workload=ones(final=(final,)))
+    _, events = drive(world, example(planner=6), workload=constant_workload(final=(final,)))
     assert sum(isinstance(event, Invocation) and event.f == "txn" for event in events) == tries
 
 
@@ -187,14 +187,14 @@ def test_with_planner_6_each_client_retries_a_final_read_at_most_once(final: Req
 )
 def test_a_refused_final_read_is_retried_until_the_liveness_bound(final: Request, clients: int, seconds: int) -> None:
     world = ScriptedWorld(lambda op: (1, Completed(op.operation, "fail", None)) if op.f == final.f else ok(op))
-    _, events = drive(world, workload=ones(final=(final,)))
+    _, events = drive(world, workload=constant_workload(final=(final,)))
     attempts = [event for event in events if isinstance(event, Invocation) and event.f == final.f]
     assert len({each.node for each in attempts}) == clients
     assert (attempts[-1].time - attempts[0].time) / SECOND == pytest.approx(seconds, abs=0.05)
 
 
 def test_the_time_of_a_crash_counts_from_the_start_of_the_run() -> None:
-    runner = Runner(example(), SYSTEM, ones(), Plan((), Outline(example().time)), MemoryJournal())
+    runner = Runner(example(), SYSTEM, constant_workload(), Plan((), Outline(example().time)), MemoryJournal())
     runner.begin(4 * SECOND)
     runner.handle(Crashed("s0", "s0", details=": KeyError"), 5 * SECOND)
     assert [crash.sentence for crash in runner.summary.crashes] == ["s0 at 1.000 s: KeyError"]
@@ -202,13 +202,13 @@ def test_the_time_of_a_crash_counts_from_the_start_of_the_run() -> None:
 
 def test_invocations_are_in_the_journal_before_they_are_performed() -> None:
     journal = MemoryJournal()
-    runner = Runner(example(), SYSTEM, ones(), Plan((), Outline(example().time)), journal)
+    runner = Runner(example(), SYSTEM, constant_workload(), Plan((), Outline(example().time)), journal)
     runner.next(0)
     actions = runner.next(runner.wake or 0)
     assert [action.op for action in actions if isinstance(action, Invoke)] == journal.events != []
 
 
-def test_without_an_answer_an_operation_is_info_at_its_deadline_and_its_process_ends() -> None:
+def test_without_a_response_an_operation_is_info_at_its_deadline_and_its_process_ends() -> None:
     world = ScriptedWorld(silence)
     runner, events = drive(world, example(timeout=SECOND, operations=4))
     first = next(event for event in events if isinstance(event, Invocation))
@@ -221,7 +221,7 @@ def test_without_an_answer_an_operation_is_info_at_its_deadline_and_its_process_
     assert not runner.summary.liveness.met
 
 
-def test_a_late_answer_is_dropped() -> None:
+def test_a_late_response_is_dropped() -> None:
     world = ScriptedWorld(lambda op: (2 * SECOND, Completed(op.operation, "ok", 7)))
     _, events = drive(world, example(operations=3))
     outcomes = {event.operation: event.outcome for event in events if isinstance(event, Completion)}
@@ -287,7 +287,7 @@ def test_a_trigger_is_armed_once_it_counts_and_undone_after_it_fired() -> None:
     assert performed(world, Undo) == [(53 * MILLISECOND, Undo(0))]
 
 
-def test_a_fault_is_over_by_its_last_time_whenever_its_trigger_fired() -> None:
+def test_a_triggered_fault_ends_by_its_deadline() -> None:
     trigger = Trigger(moment="deliver")
     fault = Fault(unit=0, family="kill", at=trigger, lasts=20 * MILLISECOND, by=40 * MILLISECOND)
     world = ScriptedWorld(fires=[(33 * MILLISECOND, Injected(Unit(fault=fault, nodes=("s0",))))])
@@ -296,7 +296,7 @@ def test_a_fault_is_over_by_its_last_time_whenever_its_trigger_fired() -> None:
     assert runner.summary.unreached_faults == set()
 
 
-def test_a_trigger_that_has_not_come_by_its_last_time_no_longer_counts() -> None:
+def test_a_trigger_expires_at_its_deadline() -> None:
     fault = Fault(unit=0, family="kill", at=Trigger(moment="deliver"), lasts=SECOND, by=40 * MILLISECOND)
     world = ScriptedWorld()
     runner, _ = drive(world, plan=[fault])
@@ -360,7 +360,7 @@ def test_the_commonest_error_of_the_missed_probes_is_quoted() -> None:
     assert runner.summary.liveness.sentence.endswith("within 3 s; most common client error: closed")
 
 
-def test_a_last_try_without_an_answer_does_not_hide_the_refusals_before_it() -> None:
+def test_a_last_try_without_a_response_does_not_hide_the_refusals_before_it() -> None:
     def refused_then_silent(op: Invocation) -> tuple[int, Completed] | None:
         if op.operation < 10 or op.node != "c1":
             return ok(op)
@@ -370,21 +370,21 @@ def test_a_last_try_without_an_answer_does_not_hide_the_refusals_before_it() -> 
     assert runner.summary.liveness.sentence.endswith("; most common client error: no leader")
 
 
-def test_an_operation_that_nobody_ever_got_is_named_once() -> None:
+def test_an_operation_type_that_never_succeeded_is_reported_once() -> None:
     def only_one(op: Invocation) -> tuple[int, Completed]:
         return ok(op) if op.f == "one" else (MILLISECOND, Completed(op.operation, "fail", error="unknown command"))
 
     def calls(test: Test, random: object) -> Calls:
-        return replace(ones().calls(test, random), probes=(lambda: Request("two"),))
+        return replace(constant_workload().calls(test, random), probes=(lambda: Request("two"),))
 
-    runner, _ = drive(ScriptedWorld(only_one), workload=replace(ones(), calls=calls))
+    runner, _ = drive(ScriptedWorld(only_one), workload=replace(constant_workload(), calls=calls))
     assert runner.summary.liveness.sentence == (
         "client c0: no two succeeded within 3 s: unknown command (same for c1); "
         "no two ever succeeded (if that is unsupported, choose another --workload)"
     )
 
 
-def test_it_is_said_once_that_nobody_was_ever_served() -> None:
+def test_a_run_without_any_success_is_reported_once() -> None:
     def refused(op: Invocation) -> tuple[int, Completed]:
         return MILLISECOND, Completed(op.operation, "fail", error="unknown command")
 
@@ -394,20 +394,20 @@ def test_it_is_said_once_that_nobody_was_ever_served() -> None:
     )
 
 
-def test_liveness_is_not_judged_beyond_tolerance() -> None:
+def test_liveness_is_not_checked_beyond_tolerance() -> None:
     runner, _ = drive(ScriptedWorld(silence), example(beyond_tolerance=True, operations=2))
     assert not runner.summary.liveness.promised
 
 
-def test_liveness_is_not_judged_before_it_was_tried() -> None:
-    runner = Runner(example(), SYSTEM, ones(), Plan((), Outline(example().time)), MemoryJournal())
+def test_liveness_is_not_checked_before_it_was_tried() -> None:
+    runner = Runner(example(), SYSTEM, constant_workload(), Plan((), Outline(example().time)), MemoryJournal())
     runner.next(0)
     liveness = runner.summary.liveness
     assert (liveness.promised, liveness.sentence) == (False, "the run ended before liveness was checked")
 
 
 def test_final_operations_come_last() -> None:
-    _, events = drive(ScriptedWorld(), workload=ones(final=(Request("last", "x"), Request("last", "y"))))
+    _, events = drive(ScriptedWorld(), workload=constant_workload(final=(Request("last", "x"), Request("last", "y"))))
     assert [event.f for event in events if isinstance(event, Invocation)][-3:] == ["one", "last", "last"]
 
 
@@ -418,7 +418,7 @@ def test_a_broken_invariant_is_noted_with_its_time() -> None:
     assert (finding.monitor, finding.sentence, finding.node, finding.time) == ("views", "two primaries", "s0", 5)
 
 
-def test_an_answer_that_is_no_value_is_the_clients_fault() -> None:
+def test_an_invalid_response_value_is_a_client_error() -> None:
     strange: Answer = lambda op: (1, Completed(op.operation, "ok", {"a": 1}))  # type: ignore[arg-type]  # noqa: E731
     with pytest.raises(ContractError, match=r"client c0 answered one of operation 0: a value is an object"):
         drive(ScriptedWorld(strange))

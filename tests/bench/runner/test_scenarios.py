@@ -33,7 +33,7 @@ def seeds_with_scenarios(system, count):
     return [seed for seed in range(10 * count) if plan_of(Test(system, seed=seed)).outline.scenarios][:count]
 
 
-def ask(generator, now, outcome=None, free=(0, 1, 2)):
+def next_step(generator, now, outcome=None, free=(0, 1, 2)):
     """The generator's next step. A request is invoked, and completed at once if there is an outcome."""
     step = generator.next(Context(now, free, (0, 1, 2)))
     if isinstance(step, Request):
@@ -50,7 +50,7 @@ def ask(generator, now, outcome=None, free=(0, 1, 2)):
     "tolerance",
     [Tolerance(), Tolerance(pause=1), Tolerance(kill=1), Tolerance(kill=3, crash=1, torn=True, drift=0.1, jump=SECOND)],
 )
-def test_scenarios_make_sense_and_have_only_families_that_the_system_tolerates(tolerance, failover):
+def test_scenarios_are_valid_and_use_only_tolerated_faults(tolerance, failover):
     model = FaultModel({"server": tolerance}, liveness=None, note="", failover=failover, leaders=True)
     model = model.among(dict.fromkeys(SERVERS, "server"))
     for seed in range(8):
@@ -94,27 +94,27 @@ def test_a_key_is_read_before_it_is_overwritten_and_by_others_afterwards():
     read, write = Request("read", "x"), Request("write", "x", 1)
     rounds = Rounds(Each(()), [read], [lambda: write], pace=10, max_gap=100, random=Random(0))
     rounds.write(0)
-    assert ask(rounds, 0, "ok") == write
+    assert next_step(rounds, 0, "ok") == write
     rounds.round(1, witnesses=2)
-    assert [ask(rounds, now, "fail") for now in (1, 2, 11, 12)] == [read, Wait(11), read, Wait(51)]
-    assert ask(rounds, 51, "ok", free=(2,)) == read
+    assert [next_step(rounds, now, "fail") for now in (1, 2, 11, 12)] == [read, Wait(11), read, Wait(51)]
+    assert next_step(rounds, 51, "ok", free=(2,)) == read
     assert not rounds.is_done
-    assert ask(rounds, 51, "ok") == Request("write", "x", 1, thread=2)
+    assert next_step(rounds, 51, "ok") == Request("write", "x", 1, thread=2)
     assert rounds.is_done
-    assert [ask(rounds, 51) for _ in range(3)] == [read, read, Wait()]
+    assert [next_step(rounds, 51) for _ in range(3)] == [read, read, Wait()]
 
 
 def test_a_workload_without_reads_of_keys_gives_its_own_requests():
     adds = [Request("add", input=number) for number in range(3)]
     rounds = Rounds(Each(adds), [], [], pace=10, max_gap=100, random=Random(0))
     rounds.round(0, witnesses=1)
-    assert [ask(rounds, 0, "ok") for _ in range(3)] == [*adds[:2], Wait()]
+    assert [next_step(rounds, 0, "ok") for _ in range(3)] == [*adds[:2], Wait()]
 
 
 def test_probes_that_back_off_are_few_and_still_try_just_before_the_bound():
     probes, now, tries = Probes({0: [lambda: Request("read")], 1: [], 2: []}, 20 * SECOND, backs_off=True), 0, []
     while not probes.missed:
-        step = ask(probes, now, "fail")
+        step = next_step(probes, now, "fail")
         tries += [now] * isinstance(step, Request)
         now = step.until if isinstance(step, Wait) else now
     assert len(tries) < 40
@@ -134,7 +134,7 @@ def test_an_unknown_direction_is_refused():
 
 
 @pytest.fixture
-def planted(tmp_path, monkeypatch):
+def plant_bug(tmp_path, monkeypatch):
     """Gives the file of a service of the benchmark, with the bug of this name."""
     monkeypatch.syspath_prepend(BENCHMARKS)
     from planted_bugs import planted_bugs
@@ -163,7 +163,7 @@ def test_no_further_outage_repairs_a_system_that_is_stuck():
 
 
 @pytest.mark.slow
-def test_a_handwritten_plan_shows_the_planted_bug_that_scenarios_seldom_find(planted):
+def test_a_handwritten_plan_shows_the_planted_bug_that_scenarios_seldom_find(plant_bug):
     """s2 forgets its promise to s3, and accepts a write of s1 under a lower ballot. The retry of s3 replaces it."""
     faults = [
         Fault(family="partition", on="s1 > s3", at=0, lasts="3s"),
@@ -172,7 +172,7 @@ def test_a_handwritten_plan_shows_the_planted_bug_that_scenarios_seldom_find(pla
     ]
     requests = [Request("read", "x", None, 2, "100ms"), Request("write", "x", 1, 0, "400ms")]
     options = {"seed": 1, "time": "3s", "faults": faults, "requests": [*requests, Request("read", "x", None, 2, "2s")]}
-    assert run(planted("promises-in-memory"), **options).found_by == ("linearizable",)
+    assert run(plant_bug("promises-in-memory"), **options).found_by == ("linearizable",)
     assert run(str(BENCHMARKS / "correct_services" / "caspaxos.py"), **options).grade == "valid"
 
 

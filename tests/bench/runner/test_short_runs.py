@@ -13,7 +13,7 @@ from splitbrain.support.units import SECOND
 LONG = {"seed": 1, "operations": 1000, "time": 1000 * SECOND}
 
 
-def interrupted(after: int, directory: Path, **options: object) -> RunResult:
+def interrupted_run(after: int, directory: Path, **options: object) -> RunResult:
     def press(progress: Progress) -> None:
         if progress.phase == "faults" and progress.operations >= after:
             raise KeyboardInterrupt
@@ -21,19 +21,19 @@ def interrupted(after: int, directory: Path, **options: object) -> RunResult:
     return run(Test(system="primary_backup", **{**LONG, **options}), directory, press)
 
 
-def kept(directory: Path) -> list[int]:
+def stored_fault_ids(directory: Path) -> list[int]:
     return [json.loads(line)["fault"]["unit"] for line in (directory / "faults.jsonl").read_text().splitlines()]
 
 
 @pytest.mark.parametrize("after", [0, 100])
 def test_ctrl_c_keeps_the_faults_that_began(after: int, tmp_path: Path) -> None:
-    result = interrupted(after, tmp_path)
+    result = interrupted_run(after, tmp_path)
     record = result.record
     events = map(json.loads, (tmp_path / "history.jsonl").read_text().splitlines())
     begun = [event["unit"] for event in events if event.get("what") == "start"]
     assert record.grade == "interrupted"
     assert bool(after) <= len(begun) < len(result.plan.faults), "a fault may begin before the first operation"
-    assert sorted(kept(tmp_path)) == sorted(effect.unit for effect in record.effects) == sorted(begun)
+    assert sorted(stored_fault_ids(tmp_path)) == sorted(effect.unit for effect in record.effects) == sorted(begun)
 
 
 @pytest.mark.slow
@@ -49,8 +49,8 @@ def test_a_run_that_stops_at_a_violation_keeps_no_later_faults(tmp_path: Path) -
 
 
 def test_the_replay_of_an_interrupted_run_has_all_faults(tmp_path: Path) -> None:
-    short = interrupted(10, tmp_path / "short", operations=100)
+    short = interrupted_run(10, tmp_path / "short", operations=100)
     whole = run(short.test).record
     main.run(["replay", str(tmp_path / "short"), "--runs-dir", str(tmp_path / "again")])
     [again] = (tmp_path / "again").glob("replay/*")
-    assert len(short.record.effects) < len(kept(again)) == len(whole.effects)
+    assert len(short.record.effects) < len(stored_fault_ids(again)) == len(whole.effects)

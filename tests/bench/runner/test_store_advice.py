@@ -12,7 +12,7 @@ HTTP = Http(write="PUT /{key} {value}", read="GET /{key}")
 LINES = Lines(write="set {key} {value}", read="get {key}", keep_alive=False)
 
 
-def failed(kind, meaning="unknown", is_of_missing_key=False, **response):
+def failed_request(kind, meaning="unknown", is_of_missing_key=False, **response):
     exchange = Exchange(operation=0, kind=kind, key="x", server="n1", request="", text="", meaning=meaning, **response)
     return FailedRequest(exchange, is_of_missing_key)
 
@@ -20,13 +20,13 @@ def failed(kind, meaning="unknown", is_of_missing_key=False, **response):
 @pytest.mark.parametrize(
     ("client", "failure", "remedies"),
     [
-        (HTTP, failed("write", status=421), ["not_leader"]),
-        (HTTP, failed("read", "value", status=200), ["value"]),
-        (HTTP, failed("read", status=500, is_of_missing_key=True), ["missing", "not_leader"]),
-        (HTTP, failed("write", has_response=False), ["--timeout", "keep_alive", "writes_to"]),
+        (HTTP, failed_request("write", status=421), ["not_leader"]),
+        (HTTP, failed_request("read", "value", status=200), ["value"]),
+        (HTTP, failed_request("read", status=500, is_of_missing_key=True), ["missing", "not_leader"]),
+        (HTTP, failed_request("write", has_response=False), ["--timeout", "keep_alive", "writes_to"]),
         (HTTP, FailedRequest(None), []),
-        (LINES, failed("write"), ["ok", "not_leader"]),
-        (LINES, failed("read", has_response=False), ["--timeout", "until"]),
+        (LINES, failed_request("write"), ["ok", "not_leader"]),
+        (LINES, failed_request("read", has_response=False), ["--timeout", "until"]),
         (object, FailedRequest(None), ["read", "Refused", "--timeout"]),
     ],
 )

@@ -43,7 +43,7 @@ class Store:
         return None
 
 
-def failing(when, error=Refused("no")):  # noqa: B008
+def failing_store(when, error=Refused("no")):  # noqa: B008
     """A store that raises for the operations that `when` chooses."""
     store = Store()
 
@@ -56,8 +56,8 @@ def failing(when, error=Refused("no")):  # noqa: B008
 
 
 @pytest.fixture
-def warmed(monkeypatch):
-    """Runs the warm-up. Returns its history; `warmed.now` is the time at which it ended."""
+def run_warm_up(monkeypatch):
+    """Runs the warm-up. Returns its history; `run_warm_up.now` is the time at which it ended."""
     module = ModuleType("warming")
     monkeypatch.setitem(sys.modules, "warming", module)
 
@@ -89,58 +89,58 @@ def succeeded(history):
     return [each.f for each in history.operations if each.outcome == "ok"]
 
 
-def test_each_client_writes_and_one_tries_each_other_kind(warmed):
-    history = warmed(Store())
+def test_each_client_writes_and_one_tries_each_other_kind(run_warm_up):
+    history = run_warm_up(Store())
     assert succeeded(history) == ["write", "write", "write", "read", "cas"]
     assert history.operations[-1].output is True
 
 
 @pytest.mark.parametrize("workload", ["register", "readers"])
-def test_an_adapter_that_takes_a_cas_for_a_read_is_refused_at_once(warmed, workload):
+def test_an_adapter_that_takes_a_cas_for_a_read_is_refused_at_once(run_warm_up, workload):
     store = Store()
     said = f"the output of a cas must be true or false, not 3. The workload {workload} sends cas"
     with pytest.raises(UsageError, match=said):
-        warmed(lambda op: store(op) if op.f == "write" else store.values.get(op.key), workload)
-    assert warmed.now < SECOND
+        run_warm_up(lambda op: store(op) if op.f == "write" else store.values.get(op.key), workload)
+    assert run_warm_up.now < SECOND
 
 
 @pytest.mark.parametrize("error", [Refused("unknown command"), Unknown("unknown command")])
 @pytest.mark.parametrize("f", ["read", "cas"])
-def test_a_kind_that_fails_while_writes_succeed_is_refused(warmed, f, error):
+def test_a_kind_that_fails_while_writes_succeed_is_refused(run_warm_up, f, error):
     with pytest.raises(UsageError, match=f"no {f} succeeded within 10 s, although each write did: unknown command"):
-        warmed(failing(lambda op: op.f == f, error))
-    assert warmed.now < 11 * SECOND
+        run_warm_up(failing_store(lambda op: op.f == f, error))
+    assert run_warm_up.now < 11 * SECOND
 
 
-def test_a_system_that_never_serves_is_refused_with_its_error(warmed):
+def test_a_system_that_never_serves_is_refused_with_its_error(run_warm_up):
     with pytest.raises(UsageError, match="no write succeeded within 30 s; the last write of c0 ended with: no"):
-        warmed(failing(lambda op: True))
+        run_warm_up(failing_store(lambda op: True))
 
 
-def test_a_client_that_is_never_served_is_refused_only_if_each_is_promised_service(warmed):
+def test_a_client_that_is_never_served_is_refused_only_if_each_is_promised_service(run_warm_up):
     with pytest.raises(UsageError, match="no write from c1, c2 succeeded within 30 s, although one from c0 did"):
-        warmed(failing(lambda op: op.node != "c0"))
-    assert succeeded(warmed(failing(lambda op: op.node != "c1"), liveness=None)) == ["write", "read", "cas"]
-    assert warmed.now < 3 * SECOND
+        run_warm_up(failing_store(lambda op: op.node != "c0"))
+    assert succeeded(run_warm_up(failing_store(lambda op: op.node != "c1"), liveness=None)) == ["write", "read", "cas"]
+    assert run_warm_up.now < 3 * SECOND
 
 
 @pytest.mark.parametrize(
     ("seconds", "declared"),
     [(25, {}), (25, {"liveness": None}), (25, {"liveness": "2s"}), (80, {"starts_within": "90s"})],
 )
-def test_a_slow_start_is_waited_for(warmed, seconds, declared):
-    assert "cas" in succeeded(warmed(failing(lambda op: op.time < seconds * SECOND), **declared))
+def test_a_slow_start_is_waited_for(run_warm_up, seconds, declared):
+    assert "cas" in succeeded(run_warm_up(failing_store(lambda op: op.time < seconds * SECOND), **declared))
 
 
-def test_an_election_after_the_first_writes_is_waited_for(warmed):
-    assert "cas" in succeeded(warmed(failing(lambda op: op.operation > 2 and op.time < 20 * SECOND)))
+def test_an_election_after_the_first_writes_is_waited_for(run_warm_up):
+    assert "cas" in succeeded(run_warm_up(failing_store(lambda op: op.operation > 2 and op.time < 20 * SECOND)))
 
 
-def test_a_system_that_stops_for_good_is_left_to_the_run(warmed):
-    assert succeeded(warmed(failing(lambda op: op.operation > 2))) == ["write"] * 3
+def test_a_system_that_stops_permanently_is_left_to_the_run(run_warm_up):
+    assert succeeded(run_warm_up(failing_store(lambda op: op.operation > 2))) == ["write"] * 3
 
 
-def test_a_mismatch_a_missing_key_and_an_empty_queue_may_be_refusals(warmed):
+def test_a_mismatch_a_missing_key_and_an_empty_queue_may_be_refusals(run_warm_up):
     store = Store()
 
     def strict(op):
@@ -148,17 +148,17 @@ def test_a_mismatch_a_missing_key_and_an_empty_queue_may_be_refusals(warmed):
             raise Refused("no such value")
         return answer
 
-    assert succeeded(warmed(strict))[3:] == ["read", "cas"]
-    assert succeeded(warmed(failing(lambda op: op.f == "dequeue"), "queue")) == ["enqueue"] * 3
+    assert succeeded(run_warm_up(strict))[3:] == ["read", "cas"]
+    assert succeeded(run_warm_up(failing_store(lambda op: op.f == "dequeue"), "queue")) == ["enqueue"] * 3
 
 
-def test_nothing_is_added_to_a_workload_of_a_user(warmed):
+def test_warm_up_adds_no_requests_to_a_custom_workload(run_warm_up):
     def calls(test, random):
         requests = (Request("write", "x", value) for value in range(10_000))
         return Calls(faults=Each(requests), probes=(lambda: Request("write", "probe", -1),))
 
     own = Workload("own", "", calls, (linearizable(register()),))
-    history = warmed(failing(lambda op: op.input < 2), own)
+    history = run_warm_up(failing_store(lambda op: op.input < 2), own)
     assert [(each.input, each.outcome) for each in history.operations] == [(0, "fail"), (1, "fail"), (2, "ok")]
     with pytest.raises(UsageError, match="no operation succeeded within 30 s"):
-        warmed(failing(lambda op: True), own)
+        run_warm_up(failing_store(lambda op: True), own)

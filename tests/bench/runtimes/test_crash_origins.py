@@ -77,7 +77,9 @@ HELPER = 'raise Bug(f"broken: {why}")'
         ((1, ASAN.format(10)), (1, ASAN.format(12)), False),
     ],
 )
-def test_exits(one: tuple[int, str], other: tuple[int, str], is_same: bool, tmp_path: Path) -> None:
+def test_exit_origins_depend_on_code_and_log(
+    one: tuple[int, str], other: tuple[int, str], is_same: bool, tmp_path: Path
+) -> None:
     def origin(code: int, text: str) -> Origin:
         (tmp_path / "log").write_text(text)
         return origin_of_exit(code, tmp_path / "log")

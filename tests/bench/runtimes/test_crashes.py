@@ -29,7 +29,7 @@ for line in sys.stdin:
 """
 
 
-def ran(tmp_path: Path) -> RunResult:
+def run_exiting_node(tmp_path: Path) -> RunResult:
     program = tmp_path / "mortal.py"
     program.write_text(MORTAL)
     test = Test(
@@ -51,7 +51,7 @@ def ran(tmp_path: Path) -> RunResult:
 
 @pytest.mark.slow
 def test_a_program_that_ends_by_itself_is_a_crash(tmp_path: Path) -> None:
-    result = ran(tmp_path)
+    result = run_exiting_node(tmp_path)
     assert (result.record.grade, result.exit_code) == ("crashed", 1)
     crash = result.record.crashes[0]
     assert (crash.node, crash.origin.error) == ("n0", "exit code 1")
@@ -59,11 +59,11 @@ def test_a_program_that_ends_by_itself_is_a_crash(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_where_a_fault_excuses_it_that_is_a_note_and_it_is_started_again(
+def test_an_exit_explained_by_a_fault_is_noted_and_the_program_restarts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(FaultInjector, "exit_ignore_reason", lambda self, name: "files.full")
-    result = ran(tmp_path)
+    result = run_exiting_node(tmp_path)
     assert result.record.grade == "valid", result.record.sentence
     (crash,) = result.record.crashes
     (note,) = result.record.ignored

@@ -42,7 +42,7 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return temporary.root()
 
 
-def once(action):
+def once_during_run(action):
     """A `progress` that acts when the run is under way."""
     left = [action]
 
@@ -54,13 +54,13 @@ def once(action):
 
 
 @pytest.mark.slow
-def test_the_directories_of_a_service_are_removed(root: Path) -> None:
+def test_removed_service_directory_is_an_error(root: Path) -> None:
     test = Test(system=f"{__name__}:DIARIST", seed=1, faults="none", operations=30)
     with pytest.raises(BenchError, match=r"not checked, because its temporary directory .* was removed"):
-        run(test, progress=once(lambda: shutil.rmtree(root)))
+        run(test, progress=once_during_run(lambda: shutil.rmtree(root)))
 
 
-def test_the_directories_of_a_service_cannot_be_made(root: Path) -> None:
+def test_uncreatable_service_directory_is_an_error(root: Path) -> None:
     root.rmdir()
     root.touch()
     with pytest.raises(RunDirectoryError, match="cannot be created"):
@@ -68,21 +68,21 @@ def test_the_directories_of_a_service_cannot_be_made(root: Path) -> None:
 
 
 @pytest.mark.slow
-def test_the_workspace_of_processes_is_removed(root: Path) -> None:
+def test_removed_process_workspace_is_an_error(root: Path) -> None:
     kill = Fault(unit=0, family="kill", at=SECOND // 2, lasts=SECOND // 4, on="s1")
     test = Test(system="exactly_once", world="local", seed=1, schedule=[kill], time=2 * SECOND, rate=50)
     with pytest.raises(BenchError, match="was removed or emptied"):
-        run(test, root.parent / "run", progress=once(lambda: shutil.rmtree(root)))
+        run(test, root.parent / "run", progress=once_during_run(lambda: shutil.rmtree(root)))
 
 
 @pytest.mark.slow
-def test_the_disk_of_a_process_cannot_grow(root: Path) -> None:
+def test_unwritable_disk_file_interrupts_the_run(root: Path) -> None:
     def limit() -> None:
         [record] = root.glob(f"*/{PROCESS_LIST_FILE}")
         for pid in {int(line.split()[0]) for line in record.read_text().splitlines()} - {os.getpid()}:
             resource.prlimit(pid, resource.RLIMIT_FSIZE, (1, 1))
 
     test = Test(system="exactly_once", world="local", seed=1, faults="none", time=2 * SECOND, rate=50)
-    record = run(test, progress=once(limit)).record
+    record = run(test, progress=once_during_run(limit)).record
     assert record.grade == "interrupted"
     assert ".disk: cannot be written: File too large" in record.sentence

@@ -211,7 +211,7 @@ def plan_with_all(case: Case) -> list[Fault]:
     return plan
 
 
-def ran(case: Case, faults: str | list[Fault], *more: str) -> int:
+def run_case(case: Case, faults: str | list[Fault], *more: str) -> int:
     if not isinstance(faults, str):
         Path("plan.json").write_bytes(msgspec.json.encode(faults))
         faults = "plan.json"
@@ -235,7 +235,7 @@ def test_the_other_families_are_refused_by_name_and_in_a_plan(case: Case, capsys
     for family in (family for family in FAMILIES if family not in case.able | with_threads):
         plans = [] if family in NOT_OF_WORLDS else [[fault(family, 0, case.lasts)]]
         for faults in (family, *plans):
-            assert ran(case, faults) == BAD_INPUT, faults
+            assert run_case(case, faults) == BAD_INPUT, faults
             lines = capsys.readouterr().err.splitlines()
             (line,) = (line for line in lines if not line.startswith(("running ", "note: ")))
             assert line.startswith("splitbrain: faults: ")
@@ -251,7 +251,7 @@ def test_each_family_that_is_not_refused_has_an_effect(case: Case, start: str) -
         until(listens)
     plan = plan_with_all(case)
     time = (len(plan) + 2) * case.lasts * 3 // 2 + 2 * SECOND
-    ran(case, plan, *f"--time {time}ns --operations 100000 --rate 50 --timeout 200ms --check-time 1s".split())
+    run_case(case, plan, *f"--time {time}ns --operations 100000 --rate 50 --timeout 200ms --check-time 1s".split())
     record = read_record(Path("runs/latest"))
     assert record is not None
     assert [effect.family for effect in record.effects if effect.count] == [each.family for each in plan], (

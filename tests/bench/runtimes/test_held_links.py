@@ -31,7 +31,7 @@ def frame(port: int, sequence: int, data: bytes) -> bytes:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["namespaces", "proxies"])
-def test_held_data_arrives_whole_and_the_other_direction_goes_on(name: str) -> None:
+def test_held_data_arrives_whole_and_the_other_direction_continues(name: str) -> None:
     if reason := missing(name):
         pytest.skip(reason)
     data = Random(0).randbytes(200_000)
@@ -91,7 +91,7 @@ def test_a_share_of_the_connections_is_held_for_the_whole_fault() -> None:
         ("ab ac ba ca", Fault(unit=0, family="packets.delay", at=0, lasts=1, delay=30, jitter=10), 110, 150, False),
     ],
 )
-def test_a_read_before_any_round_trip(
+def test_a_read_before_any_round_trip_is_flagged(
     links: str, fault: Fault | None, invoked: int, answered: int, early: bool
 ) -> None:
     trips = RoundTrips("abc")

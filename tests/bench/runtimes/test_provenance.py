@@ -18,34 +18,34 @@ RECORDED = Provenance(
 )
 
 
-def changed(**fields: object) -> Provenance:
+def provenance_with(**fields: object) -> Provenance:
     return msgspec.structs.replace(RECORDED, **fields)
 
 
-def test_the_same_code() -> None:
-    assert differences(RECORDED, changed(python="3.11.9")) == ()
+def test_identical_code_has_no_differences() -> None:
+    assert differences(RECORDED, provenance_with(python="3.11.9")) == ()
 
 
 @pytest.mark.parametrize(
     ("current", "difference"),
     [
-        (changed(splitbrain="0.2.0"), "splitbrain 0.1.0, now 0.2.0"),
-        (changed(python="3.12.1"), "Python 3.11, now 3.12"),
-        (changed(commits={"splitbrain": "b" * 40}), "splitbrain at commit aaaaaaaaaa, now bbbbbbbbbb"),
+        (provenance_with(splitbrain="0.2.0"), "splitbrain 0.1.0, now 0.2.0"),
+        (provenance_with(python="3.12.1"), "Python 3.11, now 3.12"),
+        (provenance_with(commits={"splitbrain": "b" * 40}), "splitbrain at commit aaaaaaaaaa, now bbbbbbbbbb"),
         (
-            changed(commits={"splitbrain": "a" * 40 + "-dirty"}),
+            provenance_with(commits={"splitbrain": "a" * 40 + "-dirty"}),
             "splitbrain at commit aaaaaaaaaa, now aaaaaaaaaa with uncommitted changes",
         ),
-        (changed(commits={}), "splitbrain at commit aaaaaaaaaa, now none"),
-        (changed(dependencies={"msgspec": "0.20"}), "msgspec 0.19, now 0.20"),
+        (provenance_with(commits={}), "splitbrain at commit aaaaaaaaaa, now none"),
+        (provenance_with(dependencies={"msgspec": "0.20"}), "msgspec 0.19, now 0.20"),
     ],
 )
-def test_other_code(current: Provenance, difference: str) -> None:
+def test_changed_code_is_reported_as_a_difference(current: Provenance, difference: str) -> None:
     assert differences(RECORDED, current) == (difference,)
 
 
-def test_uncommitted_changes_are_never_surely_the_same() -> None:
-    dirty = changed(commits={"system": "c" * 40 + "-dirty"})
+def test_uncommitted_changes_never_count_as_identical() -> None:
+    dirty = provenance_with(commits={"system": "c" * 40 + "-dirty"})
     assert differences(dirty, dirty) == ("system at commit cccccccccc with uncommitted changes, which may differ",)
 
 
@@ -124,5 +124,5 @@ def test_own_files_are_found_through_imports_and_names(tmp_path: Path, monkeypat
     }
     assert named_paths(test) == (str(Path("shop/main.py")), str(Path("nodes/node.py")))
     (tmp_path / "nodes/wire.py").write_text("VERSION = 2")
-    assert differences(changed(files=found), changed(files=hashes(test))) == ("wire.py has changed",)
-    assert differences(RECORDED, changed(files=found)) == ()
+    assert differences(provenance_with(files=found), provenance_with(files=hashes(test))) == ("wire.py has changed",)
+    assert differences(RECORDED, provenance_with(files=found)) == ()

@@ -42,7 +42,7 @@ def until_heal(family: Any, on: str) -> dict[str, Any]:
 @pytest.mark.parametrize(
     "world", ["simulated", *(pytest.param(name, marks=[linux, pytest.mark.slow]) for name in [*ONE_SERVER][1:])]
 )
-def test_a_killed_server_answers_after_heal_and_a_crashed_one_does_not(world: str, family: str) -> None:
+def test_a_killed_server_responds_after_heal_and_a_crashed_one_does_not(world: str, family: str) -> None:
     result = run(Test(**ONE_SERVER[world], **SHORT, **until_heal(family, "one"), servers=1, beyond_tolerance=True))
     healed = result.record.healed_at
     assert healed is not None

@@ -29,9 +29,9 @@ def shared(request: pytest.FixtureRequest) -> Iterator[Driver]:
         if reason := missing(request.param):
             pytest.skip(f"no network of {request.param}: {reason}")
     if request.param == "remote":
-        if reason := sshd.missing():
+        if reason := sshd.missing_requirement():
             pytest.skip(f"no hosts to reach over SSH: {reason}")
-        changes["remote"] = sshd.reached(request.getfixturevalue("hosts"))
+        changes["remote"] = sshd.remote_for(request.getfixturevalue("hosts"))
     test = example(**changes)
     with kind_of(system, test).open(RuntimeConfig(test, system, deploy(2, None))) as world:
         yield Driver(world)
@@ -44,7 +44,7 @@ def hosts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sshd.Hosts]:
 
 
 @pytest.fixture
-def on_the_wire(request: pytest.FixtureRequest) -> bool:
+def drops_packets(request: pytest.FixtureRequest) -> bool:
     """Whether partitions drop packets, not messages."""
     return bool(request.node.callspec.params["shared"] in NETWORKS)
 
@@ -79,7 +79,7 @@ def test_a_killed_server_keeps_what_it_synced_and_starts_again_in_its_next_epoch
 
 
 @pytest.mark.slow
-def test_disk_faults_take_what_was_not_synced_or_all(driver: Driver) -> None:
+def test_disk_faults_lose_unsynced_or_all_data(driver: Driver) -> None:
     driver.told("note-synced", "s1", "synced")
     driver.told("note", "s1", "+")
     driver.told("note-synced", "s2", "synced")
@@ -93,7 +93,7 @@ def test_disk_faults_take_what_was_not_synced_or_all(driver: Driver) -> None:
     assert driver.notes("s2") == (lost[0] + 1, "")
 
 
-def test_a_paused_server_answers_when_it_goes_on(driver: Driver) -> None:
+def test_a_paused_server_responds_after_resuming(driver: Driver) -> None:
     unit = driver.begin("pause", "s1")
     number = driver.ask("look", "s1")
     assert driver.silence()
@@ -103,15 +103,13 @@ def test_a_paused_server_answers_when_it_goes_on(driver: Driver) -> None:
 
 
 @pytest.mark.parametrize(("shape", "server"), [("isolate", "s1"), ("mute", "s2"), ("deaf", "s2")])
-def test_a_partition_drops_what_is_sent_over_it_and_counts_that(
-    driver: Driver, shape: str, server: str, on_the_wire: bool
-) -> None:
+def test_a_partition_drops_and_counts_messages(driver: Driver, shape: str, server: str, drops_packets: bool) -> None:
     unit = driver.begin("partition", server, shape=shape)
     number = driver.ask("pass", "s1", "s2")
     assert driver.silence()
     driver.heal()
     assert driver.count(unit) > 0
-    if on_the_wire:
+    if drops_packets:
         driver.answered(number)  # since TCP sends again what was dropped
     assert driver.told("pass", "s1", "s2") == "passed by s1"
 
@@ -131,7 +129,7 @@ def test_faults_of_messages_have_effects_that_are_counted(driver: Driver, family
 
 @pytest.mark.slow
 @pytest.mark.parametrize("moment", MOMENTS)
-def test_a_trigger_strikes_the_server_at_which_its_moment_comes(driver: Driver, moment: TriggerEvent) -> None:
+def test_a_trigger_hits_the_server_where_its_event_occurs(driver: Driver, moment: TriggerEvent) -> None:
     epochs = driver.notes("s1")[0], driver.notes("s2")[0]
     driver.arm("kill", Trigger(moment=moment, node="s1,s2"))
     driver.ask("note-synced", "s2", "a")
@@ -148,7 +146,7 @@ def test_a_trigger_waits_for_a_role(driver: Driver) -> None:
     assert driver.injected().nodes == ("s2",)
 
 
-def test_a_trigger_counts_moments_at_all_nodes(driver: Driver) -> None:
+def test_a_trigger_counts_events_at_all_nodes(driver: Driver) -> None:
     driver.arm("pause", Trigger(moment="deliver", type="Look", n=3))
     driver.told("look", "s1")
     driver.told("look", "s2")
@@ -156,13 +154,13 @@ def test_a_trigger_counts_moments_at_all_nodes(driver: Driver) -> None:
     assert driver.injected().nodes == ("s1",)
 
 
-def test_late_answers_to_a_discarded_client_are_dropped(driver: Driver) -> None:
+def test_late_responses_to_a_discarded_client_are_dropped(driver: Driver) -> None:
     driver.ask("late", "s1", 20 * MILLISECOND)
     driver.world.perform(Discard(0))
     assert driver.silence()
 
 
-def test_clocks_go_wrong_and_timers_with_them(driver: Driver) -> None:
+def test_clock_faults_affect_clocks_and_timers(driver: Driver) -> None:
     drift = driver.begin("clock.drift", "s1", rate=0.5)
     jump = driver.begin("clock.jump", "s2", delay=30 * MILLISECOND)
     assert (driver.count(drift), driver.count(jump)) == (1, 1)

@@ -75,7 +75,7 @@ def test_three_triggers_produce_figure_8_in_a_c_server(tmp_path):
         (lambda: run(walk("none", Scene(hides=True))), "external programs do not support `hides`"),
     ],
 )
-def test_a_walk_without_sense_is_refused(make, message):
+def test_invalid_churn_is_rejected(make, message):
     with pytest.raises(UsageError, match=message):
         make()
 
@@ -98,7 +98,7 @@ def test_a_correct_server_passes_and_fixed_faults_and_requests_give_the_same_run
 
 @needs_tracer
 @pytest.mark.slow
-def test_a_failure_is_blamed_on_its_scenes_kept_and_written_as_a_test(tmp_path, monkeypatch):
+def test_a_churn_failure_is_localized_saved_and_emitted_as_a_test(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     test, results = walk("forgets", *[WHOLE] * 3, replace(WHOLE, restarts="survivor"), keys=16), []
     row = run_job(
@@ -120,7 +120,7 @@ def test_a_failure_is_blamed_on_its_scenes_kept_and_written_as_a_test(tmp_path, 
     ("flaw", "name", "size"),
     [("three-servers", "servers", 5), pytest.param("five-keys", "keys", 16, marks=pytest.mark.long)],
 )
-def test_a_size_that_the_system_does_not_take_is_given_up(flaw, name, size):
+def test_an_unsupported_size_is_abandoned(flaw, name, size):
     test = walk(flaw, WHOLE, WHOLE, WHOLE, **{name: size})
     row = run_job(Job(test=test, localizes=True, effort=SearchCost("walk", ((name, size),))))
     assert (row.grade, row.effort.sizes, row.sites.avoided) == ("valid", (), (name,))

@@ -17,11 +17,11 @@ def row_of(monkeypatch, server, large=False):
 
 
 @pytest.mark.parametrize("site", SITES)
-def test_the_flawed_site_is_the_place(site, monkeypatch):
+def test_the_flawed_crash_point_is_located(site, monkeypatch):
     assert row_of(monkeypatch, lambda had: "lost write" if site in had else "valid").crash_points == site
 
 
-def test_a_failure_that_needs_two_sites_has_no_single_place(monkeypatch):
+def test_a_failure_that_needs_two_crash_points_has_no_single_location(monkeypatch):
     row = row_of(monkeypatch, lambda had: "lost write" if {SITES[0], SITES[2]} <= had else "valid")
     assert (row.grade, row.crash_points, row.sites.blamed) == ("invalid", "", (SITES[2],))
 
@@ -32,7 +32,7 @@ def test_a_common_failure_does_not_replace_a_rare_one(monkeypatch):
     assert [each.name for each in row.others] == ["value nobody wrote"]
 
 
-def test_one_lucky_pass_without_skipped_time_excuses_nothing(monkeypatch):
+def test_one_pass_without_skipped_time_does_not_dismiss_a_failure(monkeypatch):
     luck = iter(["valid"])
 
     def server(had):
@@ -51,7 +51,7 @@ def test_one_lucky_pass_without_skipped_time_excuses_nothing(monkeypatch):
         ({"large"}, "crash", "valid"),
     ],
 )
-def test_large_values_excuse_no_wrong_answer(needs, failure, grade, monkeypatch):
+def test_large_values_do_not_dismiss_a_violation(needs, failure, grade, monkeypatch):
     row = row_of(monkeypatch, lambda had: failure if needs <= had else "valid", large=True)
     assert row.grade == grade
     assert anomaly_name(failure) in " ".join((row.sentence, *row.run_warnings))

@@ -62,7 +62,7 @@ def search(flaw, runs, most, **job):
         pytest.param("hasty-recovery", ["new", "snapshot"], marks=pytest.mark.long),
     ],
 )
-def test_a_flaw_is_found_and_placed(flaw, places, tmp_path):
+def test_a_flaw_is_found_and_located(flaw, places, tmp_path):
     *_, last = search(flaw, tmp_path, 6)
     assert last.grade == "invalid"
     assert any(word in last.crash_points for word in places), last.sites.blamed
@@ -70,7 +70,7 @@ def test_a_flaw_is_found_and_placed(flaw, places, tmp_path):
 
 
 @pytest.mark.long
-def test_a_failure_that_any_power_failure_causes_has_no_place(tmp_path):
+def test_a_failure_after_any_power_loss_has_no_crash_point(tmp_path):
     *_, last = search("never-syncs", tmp_path, 4)
     assert (last.grade, last.crash_points, last.sites.masked_by) == ("invalid", "", "power")
 
@@ -90,7 +90,7 @@ def test_the_correct_server_passes_at_all_its_sites(tmp_path):
     assert len(tried) >= 0.7 * len(seen)
 
 
-def test_data_that_expires_in_skipped_time_is_no_failure(tmp_path):
+def test_data_that_expires_in_skipped_time_is_not_a_failure(tmp_path):
     first, second = search("expires", tmp_path, 2)
     assert (first.grade, second.grade) == ("valid", "valid")
     assert first.sites.avoided == ("idle",)
@@ -99,7 +99,7 @@ def test_data_that_expires_in_skipped_time_is_no_failure(tmp_path):
 
 
 @pytest.mark.parametrize(("flaw", "grade"), [("licence", "valid"), ("expires-at-start", "unknown")])
-def test_a_deadline_after_an_aimed_kill_is_no_failure(flaw, grade):
+def test_a_deadline_after_a_crash_point_kill_is_not_a_failure(flaw, grade):
     test = store(flaw, time="12s")
     test = with_aim(with_crash_point_plan(test, first_aim(test), CoverageTable()), moves=("restart", "idle", "restart"))
     row = run_job(Job(test=test, localizes=True))
@@ -118,7 +118,7 @@ def test_a_deliberate_exit_at_a_time_skip_is_inconclusive_even_if_it_needs_a_cra
     assert (row.grade, row.sites.avoided) == (grade, avoided)
 
 
-def test_the_command_names_the_place_and_shrinks_to_that_kill(tmp_path, monkeypatch, capsys):
+def test_the_command_names_the_crash_point_and_shrinks_to_that_kill(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2", "--seed", "1"]
     assert command(["run", STORE, *options, "--until-failure", "--seeds", "5", "--no-shrink"]) == 1
@@ -173,13 +173,13 @@ def test_a_kill_comes_on_time_after_a_trigger_of_the_disk():
     assert late.record.effects[0].started - first.record.effects[0].started == 20_000_000
 
 
-def test_an_aimed_run_keeps_to_the_given_time():
+def test_a_crash_point_run_keeps_to_the_given_time():
     test = store("none", time="2s")
     result = run(with_crash_point_plan(test, first_aim(test), CoverageTable()))
     assert max(effect.started for effect in result.record.effects) < 3e9
 
 
-def test_a_stopped_replay_of_an_aimed_run_has_the_recorded_answers(tmp_path, monkeypatch):
+def test_a_stopped_replay_of_a_crash_point_run_has_the_recorded_responses(tmp_path, monkeypatch):
     """An aimed run asks to be woken at time 0, which once meant "never"."""
     monkeypatch.setattr(snapshot, "_write_cores", lambda *_: ())
     test = store("none", time="3s")
@@ -190,7 +190,7 @@ def test_a_stopped_replay_of_an_aimed_run_has_the_recorded_answers(tmp_path, mon
     assert all(each in stopped.history.operations for each in early)
 
 
-def test_an_interrupted_aimed_run_is_kept(tmp_path):
+def test_an_interrupted_crash_point_run_is_kept(tmp_path):
     def interrupt(progress):
         if progress.phase == "faults" and progress.operations > 10:
             raise KeyboardInterrupt
@@ -206,7 +206,7 @@ def test_an_interrupted_aimed_run_is_kept(tmp_path):
     assert len(load(Path(row.directory) / "history.jsonl")) > 10
 
 
-def test_an_interrupted_placing_is_told_and_is_tried_again(tmp_path, monkeypatch):
+def test_interrupted_localization_is_reported_and_retried(tmp_path, monkeypatch):
     def interrupt(*_):
         raise KeyboardInterrupt
 
@@ -217,7 +217,7 @@ def test_an_interrupted_placing_is_told_and_is_tried_again(tmp_path, monkeypatch
     assert command(["explain", last.directory]) == 1
 
 
-def test_a_campaign_keeps_and_names_the_place(tmp_path, monkeypatch, capsys):
+def test_a_campaign_stores_and_names_the_crash_point(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2"]
     assert command(["campaign", STORE, *options, "--seeds", "1", "--no-shrink", "--name", "night"]) == 1
@@ -229,7 +229,7 @@ def test_a_campaign_keeps_and_names_the_place(tmp_path, monkeypatch, capsys):
     assert f"splitbrain replay {kept.parent}" in printed
 
 
-def enlarged(test):
+def job_with_large_values(test):
     """An aimed job of the test for which the search has chosen large values."""
     tests = (
         with_crash_point_plan(replace(test, seed=seed), first_aim(test), CoverageTable(runs=2)) for seed in count(1)
@@ -238,7 +238,7 @@ def enlarged(test):
 
 
 def test_a_server_that_takes_no_large_values_gets_small_ones():
-    row = run_job(enlarged(store("none", time="2s")))
+    row = run_job(job_with_large_values(store("none", time="2s")))
     assert (row.grade, row.sites.avoided) == ("valid", ("large values",))
     assert re.match("ignored: before any fault, .*JSONDecodeError.* values=large", row.run_warnings[0])
     table = CoverageTable(runs=2)
@@ -252,7 +252,7 @@ def test_a_server_that_takes_no_large_values_gets_small_ones():
 
 def test_a_server_that_refuses_each_large_value_gets_small_ones():
     """No write of the warm-up succeeds, as with OVSDB, whose column holds only numbers."""
-    row = run_job(enlarged(store("refuses-strings", time="2s")))
+    row = run_job(job_with_large_values(store("refuses-strings", time="2s")))
     assert (row.grade, row.sites.avoided) == ("valid", ("large values",))
 
 

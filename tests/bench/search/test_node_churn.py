@@ -26,7 +26,7 @@ def walk(system, *scenes, **options):
     return Test(system, plan=Plan([], Outline("30s"), walk=scenes), servers=3, clients=10, keys=8, seed=1, **options)
 
 
-def planned(test, runs, fixed=()):
+def planned_tests(test, runs, fixed=()):
     scheduler, tests = Scheduler(test, kinds_of(test), CoverageTable(), fixed), []
     for number in range(runs):
         tests.append(scheduler.next_test(number, test).test)
@@ -38,7 +38,7 @@ def planned(test, runs, fixed=()):
     ("ending", "counted"),
     [("packets", [True, True, True]), ("broadcast", [False, True, True]), ("response", [False, False, True])],
 )
-def test_a_scene_ends_by_what_a_handler_sends(ending, counted):
+def test_a_churn_step_ends_on_a_message_from_a_handler(ending, counted):
     count = PacketCount()
     count.servers = dict.fromkeys(["s1", "s2", "s3"])
     for receivers, expected in zip((["s2"], ["s2", "s3"], ["c0"]), counted, strict=True):
@@ -47,22 +47,22 @@ def test_a_scene_ends_by_what_a_handler_sends(ending, counted):
 
 
 @pytest.mark.slow
-def test_a_search_starts_with_plain_seeds_and_then_mixes_in_walks_of_several_sizes():
+def test_a_search_starts_with_plain_seeds_and_then_adds_churn_of_several_sizes():
     test = Test("paxos", seed=1)
-    tests = planned(test, 50)
+    tests = planned_tests(test, 50)
     assert tests[: search_tuning.RANDOM_RUNS_FIRST] == [test] * search_tuning.RANDOM_RUNS_FIRST
     later = tests[search_tuning.RANDOM_RUNS_FIRST :]
     assert {each.servers for each in later if each.plan} == {3, 4, 5}
     assert {each for each in later if not each.plan} == {test}
-    assert {each.servers for each in planned(test, 30, fixed=["servers"])} == {test.servers}
+    assert {each.servers for each in planned_tests(test, 30, fixed=["servers"])} == {test.servers}
 
 
 @pytest.mark.parametrize("options", [{"planner": 5}, {"faults": "kill"}, {"operations": 30}, {"servers": 2}])
-def test_options_that_a_walk_cannot_honor_leave_only_random_faults(options):
+def test_options_incompatible_with_churn_leave_only_random_faults(options):
     assert kinds_of(Test("paxos", **options)) == ("drawn",)
 
 
-def test_a_walk_uses_only_the_requested_faults():
+def test_churn_uses_only_the_requested_faults():
     scenes = with_churn_plan(Test("paxos", faults="partition", seed=1), 300).plan.walk
     used = {(each.by, each.restarts, each.races, each.rule) for each in scenes}
     assert used == {("partition", "nobody", False, "none")}
@@ -70,7 +70,7 @@ def test_a_walk_uses_only_the_requested_faults():
 
 
 @pytest.mark.slow
-def test_walks_reach_every_group_of_a_sharded_store():
+def test_churn_reaches_every_group_of_a_sharded_store():
     groups = {with_churn_plan(Test("sharded", seed=seed), 1).plan.walk[0].group for seed in range(40)}
     assert len(groups) == 4
 

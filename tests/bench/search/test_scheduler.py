@@ -103,7 +103,7 @@ def test_idle_workers_start_independent_runs_and_a_resumed_campaign_fills_the_ga
     assert whole == search(tmp_path / "alone", seeds=60)
 
 
-def test_the_kinds_get_their_shares_and_begin_short(tmp_path):
+def test_strategies_get_their_shares_and_start_with_short_runs(tmp_path):
     jobs = search(tmp_path)
     assert [job.effort.kind for job in jobs[:4]] == ["aimed", "drawn", "walk", "stall"]
     assert shares(jobs) == pytest.approx([2 / 11, 2 / 11, 4 / 11, 3 / 11], abs=0.04)
@@ -111,7 +111,7 @@ def test_the_kinds_get_their_shares_and_begin_short(tmp_path):
     assert [test.operations for test in of_kind(jobs, "drawn")[:4]] == [400, 800, 1200, CLUSTER.test.operations]
 
 
-def test_aimed_runs_without_new_sites_get_less(tmp_path):
+def test_crash_point_runs_without_new_sites_get_a_smaller_share(tmp_path):
     jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(tried=("common",), has_sites=True)))
     assert shares(jobs) == pytest.approx([0.07, 0.21, 0.41, 0.31], abs=0.05)
 
@@ -125,14 +125,14 @@ def test_aimed_runs_without_new_sites_get_less(tmp_path):
         ({"faults": "partition"}, {"walk", "drawn"}),
     ],
 )
-def test_a_kind_that_cannot_apply_is_left_out(tmp_path, given, kinds):
+def test_an_inapplicable_strategy_is_skipped(tmp_path, given, kinds):
     jobs = search(tmp_path, seeds=6, job=Job(test=replace(CLUSTER.test, **given)))
     assert {job.effort.kind for job in jobs} == kinds
     scenes = [scene for test in of_kind(jobs, "walk") for scene in test.plan.walk]
     assert {(scene.by, scene.restarts) for scene in scenes} <= {("partition", "nobody")}
 
 
-def test_a_single_server_with_untried_sites_is_aimed_at_however_small_its_drawn_runs_are(tmp_path, monkeypatch):
+def test_untried_crash_points_of_a_single_server_are_tried_even_if_random_runs_are_small(tmp_path, monkeypatch):
     monkeypatch.setitem(WORK, "drawn", 10)
     jobs = search(
         tmp_path, Workers(sites=lambda _: RunCoverage(untried=6, has_sites=True, avoided=("stall",))), 12, JOB
@@ -141,7 +141,7 @@ def test_a_single_server_with_untried_sites_is_aimed_at_however_small_its_drawn_
     assert jobs[2].test.plan.aim.moves[0] == "blackout"
 
 
-def test_stalls_learn_their_points_end_in_kills_and_ride_along(tmp_path):
+def test_suspensions_track_their_points_end_in_kills_and_join_random_runs(tmp_path):
     def sites(job):
         return RunCoverage(stalled=("stall: in f",) * (job.effort.kind == "stall"), has_sites=True)
 
@@ -155,11 +155,11 @@ def test_stalls_learn_their_points_end_in_kills_and_ride_along(tmp_path):
     assert not later[0].test.plan.aim.tried
 
 
-def test_a_program_without_files_is_not_aimed_at_for_long(tmp_path):
+def test_crash_point_injection_stops_early_for_a_program_without_files(tmp_path):
     assert not of_kind(search(tmp_path, Workers(sites=lambda _: None), 12, JOB)[4:], "aimed")
 
 
-def test_later_walks_have_five_servers_unless_that_is_fixed_or_has_failed(tmp_path):
+def test_later_churn_has_five_servers_unless_that_is_fixed_or_has_failed(tmp_path):
     def sizes(job=CLUSTER, avoided=()):
         jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(avoided=avoided)), 20, job)
         return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "walk")[4:6]]
@@ -171,7 +171,7 @@ def test_later_walks_have_five_servers_unless_that_is_fixed_or_has_failed(tmp_pa
 
 
 @pytest.mark.slow
-def test_later_walks_have_triggers_and_a_longer_timeout_unless_that_is_fixed(tmp_path):
+def test_later_churn_has_triggers_and_a_longer_timeout_unless_that_is_fixed(tmp_path):
     def walks(job):
         tests = of_kind(search(tmp_path, seeds=20, job=job), "walk")[2:4]
         return [(test.plan.walk[0].ends_at, test.timeout // job.test.timeout) for test in tests]
@@ -194,7 +194,7 @@ def test_a_resumed_campaign_makes_the_same_runs_and_counts_no_try_twice(tmp_path
     assert (tmp_path / "sites.json").read_text() == table
 
 
-def test_the_next_search_knows_what_this_one_has_tried(tmp_path):
+def test_search_coverage_persists_across_searches(tmp_path):
     aimed = len(of_kind(search(tmp_path, seeds=6), "aimed"))
     assert dict(search(tmp_path, seeds=1)[0].test.plan.aim.tried)["common"] == aimed > 1
 
@@ -228,11 +228,11 @@ def test_a_table_that_cannot_be_read_says_what_to_do(tmp_path, text):
         Test(STORE, world="simulated", planner=3),
     ],
 )
-def test_these_tests_are_not_aimed(test):
+def test_unsuitable_tests_get_no_crash_point_injection(test):
     assert first_aim(test) is None
 
 
-def test_an_aim_has_only_the_faults_that_were_named():
+def test_crash_point_injection_uses_only_the_requested_faults():
     aim = first_aim(Test(STORE, world="simulated", faults="kill"))
     assert (aim.at_changes, aim.at_syncs, aim.moves) == ("kill", None, ("burst", "restart", "lag"))
 
@@ -245,7 +245,7 @@ def test_the_swarm_can_be_joined_by_power():
     assert families("swarm,power") == families("swarm") | {"power"} != families("swarm")
 
 
-def test_causes_are_grouped_by_their_place():
+def test_failures_are_grouped_by_location():
     tally = Tally()
     for cause, site in (("stale read", "a"), ("value nobody wrote", "a"), ("stale read", "b")):
         row = row_without_result(JOB, "invalid", "")
@@ -264,7 +264,7 @@ def test_a_pass_says_which_operations_were_interrupted():
     assert rows == ["log: interrupted write; not interrupted remove", "new: not interrupted rename to snapshot"]
 
 
-def test_a_cause_without_a_place_is_not_traced_again(tmp_path):
+def test_a_failure_without_a_location_is_not_traced_again(tmp_path):
     plan, jobs = CampaignPlan(tests=(JOB,)), SearchJobs([JOB], tmp_path, only=["aimed"])
     first = jobs.planned(plan.job(0))
     jobs.on_result(
@@ -274,7 +274,7 @@ def test_a_cause_without_a_place_is_not_traced_again(tmp_path):
 
 
 @pytest.mark.parametrize(("family", "move"), [("partition", "depose"), ("power", "blackout")])
-def test_a_family_that_fails_without_a_site_rests_for_three_runs(tmp_path, family, move):
+def test_a_fault_type_that_fails_without_a_site_is_skipped_for_three_runs(tmp_path, family, move):
     plan, jobs, aims = CampaignPlan(tests=(JOB,)), SearchJobs([JOB], tmp_path, only=["aimed"]), []
     for number in range(7):
         job = jobs.planned(plan.job(number))

@@ -90,19 +90,19 @@ def test_a_crash_names_its_stall_and_shrinks_to_a_test_with_that_one(store):
 @pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)
-def test_a_race_that_needs_two_standing_threads_gets_both_places(store):
+def test_a_race_that_needs_two_suspended_threads_gets_both_locations(store):
     needed = {f"stall: in {name}, after pthread_mutex_unlock" for name in ("enter_reader", "enter_writer")}
     stalls = replace(RULES, only=(*sorted(needed), "stall: in serve, after send"))
     test = Test(STORE, options={"code": "twofold"}, seed=1, plan=Plan((), Outline(8 * SECOND), stalls=stalls))
     told = []
-    localize_race(investigating(test), told.append)
+    localize_race(investigation_of(test), told.append)
     assert {*told[-1].plan.blamed} == needed
     assert told[-1].record.place.count("a thread of n1 was suspended") == 2
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)
-def test_a_thread_stands_in_the_program_of_an_image(store, tmp_path, monkeypatch):
+def test_threads_are_suspended_in_the_program_of_an_image(store, tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     (project := tmp_path / "project").mkdir()
     monkeypatch.chdir(project)
@@ -120,15 +120,17 @@ def test_a_thread_stands_in_the_program_of_an_image(store, tmp_path, monkeypatch
 
 @pytest.mark.slow
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)
-def test_the_blame_goes_from_the_holder_of_the_lock_to_the_window(store):
+def test_localization_moves_from_the_lock_holder_to_the_race_window(store):
     stalls = replace(RULES, only=("stall: in swap, after pthread_mutex_lock",))
     told = []
-    localize_race(investigating(Test(STORE, seed=1, plan=Plan((), Outline(10 * SECOND), stalls=stalls))), told.append)
+    localize_race(
+        investigation_of(Test(STORE, seed=1, plan=Plan((), Outline(10 * SECOND), stalls=stalls))), told.append
+    )
     assert re.search(r"store.c:16\), after|store.c:17\), before", told[-1].record.place)
 
 
 @pytest.mark.slow
-def test_drawn_stalls_give_the_same_run_as_faults_of_a_plan(store):
+def test_random_suspensions_replay_as_scheduled_faults(store):
     drawn = run(STORE, faults="stall", options={"code": "mended"}, operations=150, seed=1)
     assert drawn.grade == "valid"
     assert all(each.outcome != "info" for each in drawn.history.operations)
@@ -139,7 +141,7 @@ def test_drawn_stalls_give_the_same_run_as_faults_of_a_plan(store):
 
 
 @pytest.mark.slow
-def test_threads_stand_at_no_more_servers_than_may_be_paused(store):
+def test_suspensions_respect_the_pause_tolerance(store):
     effects = run(STORE, faults="stall,pause", servers=3, operations=300, seed=1).record.effects
     assert len({each.targets for each in effects if each.family == "stall"}) > 1
     for one, other in combinations([each for each in effects if each.count], 2):
@@ -157,7 +159,7 @@ def test_a_visit_elsewhere_does_not_change_the_length_of_a_stall():
     assert len({*lengths()}) > 15
 
 
-def test_the_steps_of_a_thread_that_goes_on_are_not_told_as_those_of_another():
+def test_steps_of_a_resumed_thread_are_not_attributed_to_another():
     inside, other, own = (replace_data(point(name), function=name.__str__) for name in ("put", "get", "save"))
     stall = Fault(unit=0, family="stall", on="trigger", at=Trigger(moment="point", type=inside.site), lasts=SECOND)
     effect = Mock(place=FaultLocation(server="n1", site="", operation="", words="", in_recovery=False))
@@ -194,7 +196,7 @@ def test_a_kill_follows_the_end_of_a_stall_during_which_a_checkpoint_was_made(sy
     assert [call.args[0].at.wait > stands for call in injector.inject.call_args_list] == [True] * kills
 
 
-def test_in_open_phases_threads_stand_all_the_time_but_only_where_others_could_write():
+def test_open_phases_suspend_threads_continuously_but_only_at_unlocked_points():
     draws = StallSampler(replace(RULES, after_checkpoints=True), seed=1)
     draws.mark_open(point("open").site)
     times = range(4 * SECOND, 8 * SECOND, 10 * MILLISECOND)
@@ -206,7 +208,7 @@ def test_in_open_phases_threads_stand_all_the_time_but_only_where_others_could_w
     assert stood["open"] > 4 * SECOND
 
 
-def test_a_point_that_earlier_runs_have_tried_gives_way_to_a_new_one():
+def test_untried_points_are_preferred():
     draws = StallSampler(replace(RULES, tried=((point("old").site, 100),)), seed=1)
     visits = enumerate(["new", "old"] * 20)
     stood = [name for time, name in visits if draws.sample("n1", point(name), time * SECOND, may_suspend=True).duration]
@@ -225,7 +227,7 @@ def test_a_stall_that_cannot_happen_is_refused(system, faults, words):
         run(Test(system, faults=faults))
 
 
-def investigating(test):
+def investigation_of(test):
     investigation = Investigation()
     investigation.subject = run(test)
     return investigation

@@ -53,7 +53,7 @@ def test_a_correct_server_passes(design):
 @pytest.mark.parametrize(
     ("system", "grade", "code"), [("system", "unknown", "disk-stall-exit"), ("without_watchdog", "crashed", "")]
 )
-def test_an_undeclared_exit_in_a_stall_of_the_search_is_no_pass(system, grade, code):
+def test_an_undeclared_exit_in_a_stall_of_the_search_does_not_pass(system, grade, code):
     record = run(crash_point_test("watchdog", system=system, seed=1), trials=False).record
     assert (record.grade, record.reason_code, record.ignored) == (grade, code, ())
     assert "the disk is too slow" in record.sentence

@@ -22,16 +22,16 @@ from splitbrain.systems.store_words import command_in_words
 
 
 @pytest.fixture(scope="module")
-def unseen():
+def invariant_only_failure():
     """A run in which the primary answers too early, and no client notices."""
     tests = seeds("primary_backup", bug="no-backup-ack", faults="kill,partition", operations=40)
     return first(tests, lambda result: result.found_by == ("accepted-first",))
 
 
-def test_the_goal_passes_over_an_invariant_and_says_so(unseen):
-    result = run(replace(unseen.test, goal="linearizable"))
+def test_fail_on_linearizable_ignores_an_invariant_with_a_warning(invariant_only_failure):
+    result = run(replace(invariant_only_failure.test, goal="linearizable"))
     assert not result.found_by
-    assert result.record.event_log == unseen.record.event_log
+    assert result.record.event_log == invariant_only_failure.record.event_log
     assert (
         "ignored: invariant accepted-first broken, which --fail-on linearizable does not count"
         in result.record.warnings
@@ -39,30 +39,32 @@ def test_the_goal_passes_over_an_invariant_and_says_so(unseen):
     assert "--fail-on linearizable" in result.record.command
 
 
-def test_the_goal_keeps_the_invariant_as_the_sign_of_a_wrong_answer():
+def test_fail_on_linearizable_keeps_the_invariant_of_a_visible_violation():
     result = first(seeds("primary_backup", bug="no-backup-ack", goal="linearizable"), lambda each: each.found_by)
     assert {"accepted-first", "linearizable"} <= set(result.found_by)
 
 
 @pytest.mark.parametrize("options", [{"goal": "views"}, {"goal": "linearizable", "stop_on_violation": True}])
-def test_a_goal_without_sense_is_refused(options):
+def test_invalid_fail_on_is_rejected(options):
     with pytest.raises(UsageError, match=r"fail_on|--fail-on"):
         Test("paxos", **options)
 
 
-def test_an_invariant_is_carried_on_with_faults_that_the_correct_system_survives(unseen, monkeypatch):
+def test_a_broken_invariant_is_extended_to_a_violation_with_tolerated_faults(invariant_only_failure, monkeypatch):
     monkeypatch.setattr(client_impact, "MAX_CPU_SECONDS", inf)
-    carried, sentence = find_client_impact(unseen, Investigation())
+    carried, sentence = find_client_impact(invariant_only_failure, Investigation())
     assert failure_of(carried).kind == "answer"
-    assert carried.record.findings[0] == unseen.record.findings[0]
-    assert unseen.found_by[0] in sentence
+    assert carried.record.findings[0] == invariant_only_failure.record.findings[0]
+    assert invariant_only_failure.found_by[0] in sentence
     assert not run(replace(carried.test, bug=None, plan=carried.plan)).found_by
 
 
 @pytest.mark.slow
-def test_an_extended_run_that_stays_large_gives_way_to_the_shrunk_invariant(unseen, monkeypatch, tmp_path):
+def test_an_extended_run_that_stays_large_gives_way_to_the_shrunk_invariant(
+    invariant_only_failure, monkeypatch, tmp_path
+):
     monkeypatch.setattr(client_impact, "MAX_CPU_SECONDS", inf)
-    recorded = run(unseen.test, tmp_path / "run", trials=False)
+    recorded = run(invariant_only_failure.test, tmp_path / "run", trials=False)
     with monkeypatch.context() as short_of_time:
         short_of_time.setattr(stored_run, "EXTENDED_TIME_SHARE", 0)
         short_of_time.setattr(stored_run, "FEW_FAULTS", 0)
@@ -79,7 +81,7 @@ def test_an_extended_run_that_stays_large_gives_way_to_the_shrunk_invariant(unse
     assert (failure_of(small).kind, finished) == ("answer", True)
 
 
-def test_a_search_in_vain_says_how_far_it_went(monkeypatch):
+def test_an_unsuccessful_search_reports_its_effort(monkeypatch):
     monkeypatch.setattr(client_impact, "MAX_TIME_SHARE", 0)
     harmless = first(seeds("sharded", bug="never-deletes"), lambda result: result.found_by == ("deleted",))
     carried, sentence = find_client_impact(harmless, Investigation(TimeBudget(1000)))
@@ -89,7 +91,7 @@ def test_a_search_in_vain_says_how_far_it_went(monkeypatch):
 
 @pytest.mark.parametrize("one", [None, ("c3", 62, "read", "x", None, None)])
 @pytest.mark.parametrize("other", [None, ("c1", 7, "cas", "y", 4, None)])
-def test_an_invariant_in_words_is_still_known_by_its_tuples(one, other):
+def test_a_reworded_invariant_matches_its_released_message(one, other):
     today = f"in slot 5, s3 executes {command_in_words(one)}, but s2 executed {command_in_words(other)}"
     released = f"in slot 5, s3 executes {one}, but another replica executed {other}"
     assert "None" not in today

@@ -40,31 +40,33 @@ class UsedAfter(TimeBudget):
 
 
 @pytest.fixture(autouse=True)
-def costly(monkeypatch: pytest.MonkeyPatch) -> None:
+def expensive_runtime(monkeypatch: pytest.MonkeyPatch) -> None:
     for module in (shrinker, guided_passes):
         monkeypatch.setattr(module, "runtime_kind_for", lambda test: replace(runtime_kind_for(test), is_expensive=True))
 
 
 @pytest.fixture(scope="module")
-def stale() -> RunResult:
+def stale_read_run() -> RunResult:
     return run(stored("stale read"))
 
 
 @pytest.mark.slow
-def test_any_number_of_processes_finds_the_same_small_test(stale: RunResult, monkeypatch: pytest.MonkeyPatch) -> None:
-    alone = shrink(stale)
+def test_any_number_of_processes_finds_the_same_small_test(
+    stale_read_run: RunResult, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    alone = shrink(stale_read_run)
     assert alone.result is not None
-    assert (cause(alone.result), alone.minimal) == (cause(stale), True)
+    assert (cause(alone.result), alone.minimal) == (cause(stale_read_run), True)
     assert len(alone.result.history) <= 10
     here: list[Test] = []
     monkeypatch.setattr(workers, "run", lambda test, **options: here.append(test) or run(test, **options))
-    together = shrink(stale, processes=3)
+    together = shrink(stale_read_run, processes=3)
     assert together.result is not None
     assert (together.result.test, together.runs) == (alone.result.test, alone.runs)
     assert not here
 
 
-def test_ctrl_c_keeps_the_smallest_run_so_far_and_leaves_no_process(stale: RunResult) -> None:
+def test_ctrl_c_keeps_the_smallest_run_so_far_and_leaves_no_process(stale_read_run: RunResult) -> None:
     told: list[RunResult] = []
 
     def tell(result: RunResult) -> None:
@@ -72,22 +74,22 @@ def test_ctrl_c_keeps_the_smallest_run_so_far_and_leaves_no_process(stale: RunRe
         raise KeyboardInterrupt
 
     before = process_tree(os.getpid())
-    shrunk = shrink(stale, on_result=tell, processes=2)
+    shrunk = shrink(stale_read_run, on_result=tell, processes=2)
     assert (shrunk.result, shrunk.interrupted, shrunk.minimal) == (told[0], True, False)
     assert {*process_tree(os.getpid())} <= {*before}
 
 
 def test_ctrl_c_keeps_the_run_while_its_faults_are_renumbered(
-    stale: RunResult, monkeypatch: pytest.MonkeyPatch
+    stale_read_run: RunResult, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def interrupted(*arguments: object) -> bool:
         raise KeyboardInterrupt
 
     monkeypatch.setattr(attempts.ShrinkAttempts, "try_in_order", interrupted)
-    assert renumbered(stale, Investigation()) == replace(stale, interrupted=True)
+    assert renumbered(stale_read_run, Investigation()) == replace(stale_read_run, interrupted=True)
 
 
-def test_trials_run_side_by_side(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_shrink_attempts_run_in_parallel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Opening a named pipe waits for the other side, so neither trial can end alone."""
     os.mkfifo(pipe := tmp_path / "pipe")
 
@@ -101,7 +103,7 @@ def test_trials_run_side_by_side(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     assert [pool.result(first, [second]), pool.result(second, [])] == [0, 1]
 
 
-def test_an_error_in_a_trial_is_raised_in_the_search(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_error_in_a_shrink_attempt_is_raised_in_the_search(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(workers, "run", lambda test, **options: 1 / 0)
     pool = workers.Workers(2)
     with pytest.raises(ZeroDivisionError):
@@ -109,9 +111,9 @@ def test_an_error_in_a_trial_is_raised_in_the_search(monkeypatch: pytest.MonkeyP
     pool.close()
 
 
-def test_an_excerpt_has_the_evidence_and_nothing_after_it(stale: RunResult) -> None:
-    clues, whole = hints_of(stale), next(pinned_tests(stale))
-    evidence = stale.verdicts[0].evidence[0].operations
+def test_an_excerpt_ends_with_the_counterexample(stale_read_run: RunResult) -> None:
+    clues, whole = hints_of(stale_read_run), next(pinned_tests(stale_read_run))
+    evidence = stale_read_run.verdicts[0].evidence[0].operations
     *_, from_start = cuts = [*late_excerpt(clues, whole), *early_excerpt(clues, whole)]
     assert len(from_start.requests) < len(whole.requests)
     for cut in cuts:
@@ -121,29 +123,29 @@ def test_an_excerpt_has_the_evidence_and_nothing_after_it(stale: RunResult) -> N
 
 
 def test_a_failure_that_needs_luck_gets_many_seeds_for_its_excerpt(
-    stale: RunResult, monkeypatch: pytest.MonkeyPatch
+    stale_read_run: RunResult, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def is_lucky(_: Investigation, result: RunResult) -> bool:
         return result.test.seed == 3 * pass_order.FEW_SEEDS
 
-    whole, told = next(pinned_tests(stale)), list[RunResult]()
+    whole, told = next(pinned_tests(stale_read_run)), list[RunResult]()
     excerpt = msgspec.structs.replace(whole, requests=whole.requests[:10])
     monkeypatch.setattr(pass_order, "late_excerpt", lambda clues, test: [excerpt])
     monkeypatch.setattr(Investigation, "is_reproduction", is_lucky)
-    shrink(stale, Investigation(UsedAfter(told, 1.1)), on_result=told.append)
+    shrink(stale_read_run, Investigation(UsedAfter(told, 1.1)), on_result=told.append)
     assert [each.test.requests for each in told] == [excerpt.requests]
 
 
-def test_fewer_clients_ask_the_same_servers(stale: RunResult) -> None:
-    request = next(pinned_tests(stale)).requests[0]
+def test_fewer_clients_ask_the_same_servers(stale_read_run: RunResult) -> None:
+    request = next(pinned_tests(stale_read_run)).requests[0]
     requests = [replace(request, thread=thread) for thread in (4, 9, 13, 4)]
     test = Test("raft", seed=0, servers=3, clients=15, requests=requests)
-    (fewer,) = clients_of_same_servers(hints_of(replace(stale, test=test)))
+    (fewer,) = clients_of_same_servers(hints_of(replace(stale_read_run, test=test)))
     assert ([each.thread for each in fewer.requests], fewer.clients) == ([1, 0, 4, 1], 5)
 
 
-def test_the_first_guess_has_the_evidence_and_each_later_one_has_more(stale: RunResult) -> None:
-    repeat = run(next(pinned_tests(stale)))
+def test_candidates_start_from_the_counterexample_and_grow(stale_read_run: RunResult) -> None:
+    repeat = run(next(pinned_tests(stale_read_run)))
     guesses = [set(each.requests) for each in requests_near_evidence(hints_of(repeat))]
     evidence = {(each.f, each.key, each.input) for each in repeat.verdicts[0].evidence[0].operations}
     assert evidence <= {(each.f, each.key, each.input) for each in guesses[0]}
@@ -151,9 +153,9 @@ def test_the_first_guess_has_the_evidence_and_each_later_one_has_more(stale: Run
     assert guesses[0] < guesses[-1]
 
 
-def test_a_request_that_waited_for_its_client_keeps_the_time_at_which_it_was_made(stale: RunResult) -> None:
+def test_a_request_that_waited_for_its_client_keeps_the_time_at_which_it_was_made(stale_read_run: RunResult) -> None:
     """All requests are planned for the start, so each waits for the one before. Alone, it would come at once."""
-    whole = next(pinned_tests(stale))
+    whole = next(pinned_tests(stale_read_run))
     waited = run(msgspec.structs.replace(whole, requests=[replace(each, at=0) for each in whole.requests]))
     first = next(fewer_requests(hints_of(waited)))
     made = [each.invoked - waited.record.started_at for each in waited.history.operations]
@@ -161,25 +163,27 @@ def test_a_request_that_waited_for_its_client_keeps_the_time_at_which_it_was_mad
     assert sum(each.at in made and each.at > 0 for each in first.requests) > len(made) / 4
 
 
-def test_a_fault_after_the_failure_is_left_out_at_once(stale: RunResult) -> None:
-    whole = next(pinned_tests(stale))
+def test_a_fault_after_the_failure_is_left_out_at_once(stale_read_run: RunResult) -> None:
+    whole = next(pinned_tests(stale_read_run))
     late = Fault(unit=999, family="pause", on="s1", at=whole.time + SECOND, lasts=SECOND)
     repeat = run(msgspec.structs.replace(whole, schedule=(*whole.schedule, late), time=whole.time + 3 * SECOND))
     assert 999 in {each.unit for each in repeat.record.effects if each.started}
     assert late not in next(faults_near_failure(hints_of(repeat))).schedule
 
 
-def test_trials_end_at_the_violation_but_the_smallest_run_is_complete(stale: RunResult) -> None:
+def test_shrink_attempts_end_at_the_violation_but_the_smallest_run_is_complete(stale_read_run: RunResult) -> None:
     told: list[RunResult] = []
-    smallest = shrink(stale, Investigation(UsedAfter(told, 0.9)), on_result=told.append).result
+    smallest = shrink(stale_read_run, Investigation(UsedAfter(told, 0.9)), on_result=told.append).result
     assert "stopped at the first violation" in told[0].record.sentence
     assert smallest is not None
-    assert (smallest.test.stop_on_violation, cause(smallest)) == (False, cause(stale))
+    assert (smallest.test.stop_on_violation, cause(smallest)) == (False, cause(stale_read_run))
     assert smallest.record.healed_at is not None
 
 
 @pytest.mark.parametrize(("later", "anomaly"), [((2, 2), "stale read"), ((1, 1), "stale read or lost write")])
-def test_the_clues_of_a_stale_read_need_no_later_read(stale: RunResult, later: tuple[int, ...], anomaly: str) -> None:
+def test_the_clues_of_a_stale_read_need_no_later_read(
+    stale_read_run: RunResult, later: tuple[int, ...], anomaly: str
+) -> None:
     """Two writes are followed by a read of the first value, and by the `later` reads."""
     steps = [("write", 1), ("write", 2), *(("read", value) for value in (1, *later))]
     events = [
@@ -189,7 +193,7 @@ def test_the_clues_of_a_stale_read_need_no_later_read(stale: RunResult, later: t
     ]
     history = History.from_records(events)
     verdict = check(history, model="register")
-    clues = hints_of(replace(stale, history=history, verdicts=(verdict,)))
+    clues = hints_of(replace(stale_read_run, history=history, verdicts=(verdict,)))
     assert verdict.evidence[0].anomaly == anomaly
     assert {each.index for each in clues.evidence} == {0, 1, 2}
     assert clues.end == history.operations[2].completed

@@ -23,7 +23,7 @@ FIX = [(SAVE, 'fopen("new", "w");'), (SYNC, f'{SYNC} rename("new", "data"); int 
 
 
 @pytest.fixture(scope="module")
-def after(tmp_path_factory):
+def output_after_changes(tmp_path_factory):
     """Gives the output of the tutorial's kept tests after changes to its server."""
     folder = tmp_path_factory.mktemp("kept")
 
@@ -50,15 +50,15 @@ def after(tmp_path_factory):
 @pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.parametrize("change", HARMLESS)
-def test_both_tests_fail_after_a_harmless_change(change, after):
-    assert "2 failed" in after(HARMLESS[change])
+def test_both_tests_fail_after_a_harmless_change(change, output_after_changes):
+    assert "2 failed" in output_after_changes(HARMLESS[change])
 
 
 @needs_tracer
 @pytest.mark.slow
 @pytest.mark.long
-def test_both_tests_pass_after_the_fix_and_say_that_their_site_is_gone(after):
-    printed = after(FIX)
+def test_both_tests_pass_after_the_fix_and_say_that_their_site_is_gone(output_after_changes):
+    printed = output_after_changes(FIX)
     assert ("2 passed" in printed, printed.count("no server reaches")) == (True, 2)
 
 

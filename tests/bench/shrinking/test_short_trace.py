@@ -17,33 +17,33 @@ LATEST = Path("runs/latest")
 
 
 @pytest.fixture(scope="module")
-def full(tmp_path_factory):
+def unshrunk_run(tmp_path_factory):
     tests = seeds("primary_backup", bug="no-dedup")
     failure = first(tests, lambda result: "linearizable" in result.found_by and result.events > 1_500)
     return run(failure.test, tmp_path_factory.mktemp("full") / "run", trials=False)
 
 
 @pytest.fixture
-def arguments(full, in_tmp_path):
-    return ["run", "primary_backup", "--bug=no-dedup", f"--seed={full.test.seed}", "--shrink", "-j1"]
+def arguments(unshrunk_run, in_tmp_path):
+    return ["run", "primary_backup", "--bug=no-dedup", f"--seed={unshrunk_run.test.seed}", "--shrink", "-j1"]
 
 
-def test_a_shrunk_run_leaves_all_files_of_the_original(full, arguments):
+def test_a_shrunk_run_leaves_all_files_of_the_original(unshrunk_run, arguments):
     assert command([*arguments, "--shrink-time=1h"]) == 1
-    assert all((LATEST / path.name).exists() for path in full.directory.iterdir())
+    assert all((LATEST / path.name).exists() for path in unshrunk_run.directory.iterdir())
     short = read_trace(LATEST)
     assert len(short.key_events) > 0
-    assert len(short.events) < len(read_trace(full.directory).events)
+    assert len(short.events) < len(read_trace(unshrunk_run.directory).events)
     assert not read_trace(LATEST / "smallest").is_short
 
 
-def test_without_a_shrunk_run_the_trace_is_completed(full, arguments, capsys):
+def test_without_a_shrunk_run_the_trace_is_completed(unshrunk_run, arguments, capsys):
     assert command([*arguments, "--shrink-time=1ms", "--json"]) == 1
     for name in ("trace.json.gz", "results.json", "report.html"):
-        is_same = (LATEST / name).read_bytes() == (full.directory / name).read_bytes()
+        is_same = (LATEST / name).read_bytes() == (unshrunk_run.directory / name).read_bytes()
         assert is_same, name
     printed = json.loads(capsys.readouterr().out)["explanation"]
-    command(["explain", str(full.directory), "--no-shrink", "--json"])
+    command(["explain", str(unshrunk_run.directory), "--no-shrink", "--json"])
     assert printed["events"] == json.loads(capsys.readouterr().out)["explanation"]["events"]
 
 

@@ -52,7 +52,7 @@ def smallest() -> dict[str, RunResult]:
     return found
 
 
-def simplest(step: Reduction, test: Test, fails: Callable[[Test], bool]) -> Test:
+def apply_reduction(step: Reduction, test: Test, fails: Callable[[Test], bool]) -> Test:
     """What a step comes to."""
     proposals = step(test)
     proposal = next(proposals, None)
@@ -70,14 +70,14 @@ def kill(unit: int, **changes: object) -> Fault:
     return replace(Fault(unit=unit, family="kill", at=unit * MILLISECOND, lasts=MILLISECOND), **changes)
 
 
-def test_only_the_faults_stay_that_are_needed() -> None:
+def test_only_required_faults_remain() -> None:
     needed = {3, 11}
     test = Test(system="raft", seed=1, schedule=[kill(unit) for unit in range(20)])
-    found = simplest(fewer_faults, test, lambda test: needed <= {fault.unit for fault in test.schedule})
+    found = apply_reduction(fewer_faults, test, lambda test: needed <= {fault.unit for fault in test.schedule})
     assert {fault.unit for fault in found.schedule} == needed
 
 
-def test_a_fault_goes_with_the_one_that_it_follows() -> None:
+def test_a_fault_is_removed_with_its_predecessor() -> None:
     after = kill(1, at=Trigger(moment="start", follows=0))
     test = Test(system="raft", seed=1, schedule=[kill(0), after, kill(2)])
     tried: list[tuple[int, ...]] = []
@@ -86,22 +86,22 @@ def test_a_fault_goes_with_the_one_that_it_follows() -> None:
         tried.append(tuple(fault.unit for fault in test.schedule))
         return False
 
-    simplest(fewer_faults, test, passes)
+    apply_reduction(fewer_faults, test, passes)
     assert tried
     assert all(0 in units for units in tried if 1 in units)
 
 
-def test_only_the_requests_stay_that_are_needed() -> None:
+def test_only_required_requests_remain() -> None:
     requests = [Request("write", "x", number, thread=number % 3, at=number) for number in range(30)]
     test = Test(system="raft", seed=1, requests=requests)
-    found = simplest(fewer_requests, test, lambda test: {requests[7], requests[8]} <= {*test.requests})
+    found = apply_reduction(fewer_requests, test, lambda test: {requests[7], requests[8]} <= {*test.requests})
     assert found.requests == (requests[7], requests[8])
     assert found.operations == 2
-    found = simplest(fewer_clients, found, lambda test: test.clients == 2)
+    found = apply_reduction(fewer_clients, found, lambda test: test.clients == 2)
     assert [request.thread for request in found.requests] == [0, 1]
 
 
-def test_a_fault_comes_when_it_came_and_not_at_some_event() -> None:
+def test_a_triggered_fault_becomes_a_timed_fault() -> None:
     fault = kill(4, at=Trigger(moment="after_send", n=16), on="trigger")
     result = run("raft", seed=1, schedule=[fault], operations=20)
     (effect,), (plain,) = result.record.effects, each_timed_fault(hints_of(result))
@@ -117,15 +117,15 @@ def test_a_partition_without_its_trigger_cuts_the_same_links() -> None:
     assert run(plain).record.effects[0].detail == result.record.effects[0].detail
 
 
-def test_a_wait_ends_before_the_test_does() -> None:
+def test_waits_beyond_the_end_of_the_test_are_not_shortened() -> None:
     late = kill(3, at=900 * MILLISECOND)
     requests = [Request("write", "x", 1, at=5 * MILLISECOND)]
     test = Test(system="raft", seed=1, requests=requests, schedule=[late], time=6 * MILLISECOND)
-    assert simplest(shorter_waits, test, lambda test: True) == test
+    assert apply_reduction(shorter_waits, test, lambda test: True) == test
 
 
 @pytest.mark.slow
-def test_a_run_in_which_a_fault_was_to_last_until_one_that_never_came_is_made_small() -> None:
+def test_a_run_shrinks_even_if_the_end_trigger_of_a_fault_never_fired() -> None:
     loss = Fault(unit=98, family="messages.loss", rate=0.01, at=0, lasts="1s", until=Trigger(moment="stop", follows=99))
     test = stored("sequential")
     result = run(replace(test, plan=replace(test.plan, faults=(*test.plan.faults, loss))))
@@ -137,13 +137,13 @@ def test_a_run_in_which_a_fault_was_to_last_until_one_that_never_came_is_made_sm
 
 def test_values_become_small_and_stay_in_order() -> None:
     requests = [Request("cas", "x", (None, 40)), Request("cas", "x", (40, 7)), Request("write", "x", -3)]
-    found = simplest(simpler_values, Test(system="raft", seed=1, requests=requests), lambda test: True)
+    found = apply_reduction(simpler_values, Test(system="raft", seed=1, requests=requests), lambda test: True)
     assert [request.input for request in found.requests] == [(None, 2), (2, 1), -3]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", BUGS)
-def test_little_is_left_of_a_failing_run_and_it_is_the_bugs(name: str, smallest: dict[str, RunResult]) -> None:
+def test_a_shrunk_run_is_small_and_fails_only_with_the_bug(name: str, smallest: dict[str, RunResult]) -> None:
     result = smallest[name]
     assert len(result.history) <= 8
     assert len(result.test.schedule) <= 3
@@ -153,7 +153,7 @@ def test_little_is_left_of_a_failing_run_and_it_is_the_bugs(name: str, smallest:
 
 
 @pytest.mark.parametrize("name", BUGS)
-def test_the_test_that_is_written_fails_until_the_bug_is_gone(name: str, smallest: dict[str, RunResult]) -> None:
+def test_the_emitted_test_fails_until_the_bug_is_fixed(name: str, smallest: dict[str, RunResult]) -> None:
     text = regression_test_source(smallest[name])
     assert "import system" in text or "as system" in text
 
@@ -171,7 +171,7 @@ def test_the_test_that_is_written_fails_until_the_bug_is_gone(name: str, smalles
 
 
 @pytest.mark.parametrize("name", BUGS)
-def test_formatters_leave_it_as_it_is(name: str, smallest: dict[str, RunResult], tmp_path: Path) -> None:
+def test_the_emitted_test_passes_ruff(name: str, smallest: dict[str, RunResult], tmp_path: Path) -> None:
     (tmp_path / "test_mine.py").write_text(regression_test_source(smallest[name]))
     for command in (["format", "--check"], ["check", "--select=E,F,W,I"]):
         subprocess.run([sys.executable, "-m", "ruff", *command, "--isolated", "--no-cache", str(tmp_path)], check=True)
@@ -183,9 +183,9 @@ def test_long_values_are_folded() -> None:
     assert [*folded(values, 30)] == ["f(", "    a=1,", "    (bbbbbbbbbb, cccccccccc),", "),"]
 
 
-def test_texts_have_fewer_words() -> None:
+def test_text_values_shrink_to_fewer_words() -> None:
     requests = [Request("map", None, (("one", "all of these words"), ("two", "more"))), Request("append", "x", "3 ")]
-    found = simplest(shorter_texts, Test(system="raft", seed=1, requests=requests), lambda test: True)
+    found = apply_reduction(shorter_texts, Test(system="raft", seed=1, requests=requests), lambda test: True)
     assert [request.input for request in found.requests] == [(("one", "all"), ("two", "more")), "3 "]
 
 
@@ -201,7 +201,7 @@ def test_a_crash_becomes_a_test_too(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.slow
-def test_from_the_command_line(
+def test_shrink_command_saves_a_run_and_emits_a_test(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -217,7 +217,7 @@ def test_from_the_command_line(
 
 
 @pytest.mark.slow
-def test_of_a_run_in_real_time_the_history_is_made_small(
+def test_a_real_time_run_shrinks_only_its_history(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)

@@ -35,7 +35,7 @@ def simulated(variant: str, directory: str | None = None, faults: tuple[Fault, .
     return run(f"variants:{variant}", directory, schedule=faults, **options)
 
 
-def test_the_first_trial_repeats_the_run_although_it_has_no_warm_up() -> None:
+def test_the_first_shrink_attempt_repeats_the_run_although_it_has_no_warm_up() -> None:
     recorded = simulated("plain")
     repeat = run(next(pinned_tests(recorded)))
     assert len(repeat.history) > 20
@@ -95,7 +95,7 @@ def test_a_series_keeps_the_logs_of_failures_and_nothing_else(capsys: pytest.Cap
 
 
 @pytest.mark.parametrize("variant", ["stalling", "brittle", "plain"])
-def test_a_run_that_stops_at_its_first_symptom_has_the_cause_of_the_whole_run(variant: str) -> None:
+def test_a_run_stopped_at_its_first_symptom_has_the_same_signature(variant: str) -> None:
     options = {"schedule": FAULTS, "world": "simulated", "seed": 1, "time": "2s", "rate": 20, "clients": 1}
     whole, stopped = (run(f"variants:{variant}", stop_on_violation=stops, **options) for stops in (False, True))
     assert cause(stopped) == cause(whole)

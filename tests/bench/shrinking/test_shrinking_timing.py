@@ -84,7 +84,7 @@ def test_rerolls_keep_the_counterexample_and_vary_both_padding_and_seed() -> Non
 
 
 @pytest.mark.slow
-def test_a_costly_walk_loses_scenes_even_if_that_needs_another_seed() -> None:
+def test_costly_churn_loses_steps_even_if_that_needs_another_seed() -> None:
     needed = Scene(writes=1, packets=2)
     plan = Plan([], Outline("30s"), walk=[*[Scene(writes=3)] * 6, needed])
     trials = trials_of(Test("raft", plan=plan, seed=100), lambda test: test.seed == 2 and needed in test.plan.walk)
@@ -162,7 +162,7 @@ def test_rerolls_let_a_fault_hit_different_moments_of_a_request() -> None:
 
 
 @pytest.mark.slow
-def test_windows_cover_every_scene_before_the_failure() -> None:
+def test_windows_cover_every_churn_step_before_the_failure() -> None:
     scenes = [Scene(writes=1, ends_at="response", reply_class=number) for number in range(14)]
     walk = run(Test("raft", plan=Plan([], Outline("30s"), walk=scenes), seed=1))
     late_crash = SimpleNamespace(time=walk.record.ended_at, operations=())

@@ -126,7 +126,7 @@ def test_an_unfinished_campaign_is_not_replaced_by_an_older_one(cli):
     assert resolve_run(None, RUNS).directory == held
 
 
-def test_a_campaign_stands_for_a_failure_that_is_not_known():
+def test_a_campaign_resolves_to_a_failure_that_is_not_marked_known():
     campaign = stored_campaign("nightly", "nightly")
     groups = []
     for name, grade, status in (("a", "invalid", "new"), ("b", "invalid", "known"), ("c", "inert", "no verdict")):

@@ -40,7 +40,7 @@ def test_a_run_in_real_time_gets_a_directory_of_its_own(tmp_path: Path, monkeypa
     assert find_run(str(first), Path("runs")) == first
 
 
-def test_benches_at_once_never_share_a_directory(tmp_path: Path) -> None:
+def test_concurrent_benches_never_share_a_directory(tmp_path: Path) -> None:
     with ThreadPoolExecutor(20) as pool:
         taken = list(pool.map(lambda _: RunDirectory(tmp_path / "id", RECORDED, PLAN), range(20)))
     assert {each.path.name for each in taken} == {"id", *(f"id-{number}" for number in range(2, 21))}
@@ -50,7 +50,7 @@ def test_benches_at_once_never_share_a_directory(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_simulated_run_is_replaced_by_its_equal_only(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_simulated_run_is_replaced_only_by_an_identical_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     first = run(PING, tmp_path / "id").directory
     assert first == tmp_path / "id"
     (first / "notes.txt").write_text("seen on Monday")

@@ -128,14 +128,14 @@ def test_methods_of_unittest_try_each_seed(pytester: pytest.Pytester) -> None:
 
 
 @pytest.mark.slow
-def test_a_time_that_is_none_is_refused(pytester: pytest.Pytester) -> None:
+def test_an_invalid_time_is_rejected(pytester: pytest.Pytester) -> None:
     result = run(pytester, "--splitbrain-time", "soon")
     assert result.ret == pytest.ExitCode.USAGE_ERROR
     result.stderr.fnmatch_lines(["*'soon' is not a duration: expected a number with ms, s, m or h, as in 10m*"])
 
 
 @pytest.mark.slow
-def test_it_loads_nothing_where_it_is_not_used(pytester: pytest.Pytester) -> None:
+def test_the_unused_plugin_imports_nothing(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
         import sys
@@ -151,7 +151,7 @@ def test_it_loads_nothing_where_it_is_not_used(pytester: pytest.Pytester) -> Non
 
 
 @pytest.mark.slow
-def test_a_failure_shows_what_is_wrong_and_not_our_code(pytester: pytest.Pytester) -> None:
+def test_a_failure_shows_the_violation_without_internal_frames(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
         import unittest
@@ -217,7 +217,7 @@ class TestCase(unittest.TestCase):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("workers", [(), ("-n2",)], ids=["alone", "xdist"])
-def test_a_test_fails_if_all_its_seeds_proved_nothing(pytester: pytest.Pytester, workers: tuple[str, ...]) -> None:
+def test_a_test_fails_if_all_its_seeds_are_inconclusive(pytester: pytest.Pytester, workers: tuple[str, ...]) -> None:
     pytester.makepyfile(SKIPPING)
     result = run(pytester, *workers)
     assert (result.ret, result.parseoutcomes()["failed"]) == (pytest.ExitCode.TESTS_FAILED, 2)

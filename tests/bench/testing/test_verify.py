@@ -22,7 +22,7 @@ def test_a_run_that_passes_is_returned() -> None:
 
 
 @pytest.mark.slow
-def test_a_failure_shows_the_smallest_case_and_how_to_see_it_again(
+def test_a_failure_shows_the_smallest_case_and_how_to_reproduce_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -39,7 +39,7 @@ def test_a_failure_shows_the_smallest_case_and_how_to_see_it_again(
 
 
 @pytest.mark.slow
-def test_a_failure_of_chosen_requests_shows_how_to_see_it_again_and_no_more(
+def test_a_failure_of_explicit_requests_shows_only_how_to_reproduce_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -79,7 +79,7 @@ def test_a_failure_of_real_servers_is_kept_and_a_pass_is_not(tmp_path: Path) -> 
     assert {"report.html", "history.jsonl", "nodes"} <= {path.name for path in kept.iterdir()}
 
 
-def test_a_failure_that_does_not_repeat_is_kept_as_it_was(tmp_path: Path) -> None:
+def test_an_unreproducible_failure_is_saved_unchanged(tmp_path: Path) -> None:
     failed = run("primary_backup", bug="no-backup-ack", operations=30)
     flaky = replace(failed, test=Test("primary_backup", operations=30))
     kept = save_with_rerun(flaky, tmp_path / "run")
@@ -88,14 +88,14 @@ def test_a_failure_that_does_not_repeat_is_kept_as_it_was(tmp_path: Path) -> Non
     assert "INVALID" in kept.report.read_text()
 
 
-def test_a_failure_is_shown_where_nothing_can_be_kept(tmp_path: Path) -> None:
+def test_a_failure_is_shown_even_if_it_cannot_be_saved(tmp_path: Path) -> None:
     (tmp_path / "runs").touch()
     requests = [Request("write", "x", 1, thread=0, at="26ms")]
     with pytest.raises(AssertionError, match=r"(?s)^INVALID.*The run could not be saved: "):
         verify("primary_backup", bug="no-backup-ack", faults="none", requests=requests, runs_dir=tmp_path / "runs")
 
 
-def test_a_run_that_proves_nothing_is_skipped() -> None:
+def test_an_inconclusive_run_is_skipped() -> None:
     late = Fault(unit=0, family="kill", at=19 * 10**9, lasts=10**9)
     with pytest.raises(SkipTest, match="inconclusive: 1 fault was planned, but it had no effect"):
         verify(system="ping_pong", schedule=[late])
@@ -103,7 +103,7 @@ def test_a_run_that_proves_nothing_is_skipped() -> None:
     assert chosen.record.grade == "inert"  # it is there to fail or not
 
 
-def test_what_cannot_be_meant_is_said_without_our_code() -> None:
+def test_usage_errors_have_no_internal_frames() -> None:
     with pytest.raises(UsageError, match="no system named 'rafd': did you mean raft") as raised:
         verify(system="rafd", seed=1)
     assert [entry.name for entry in raised.traceback][1:] == ["verify"]

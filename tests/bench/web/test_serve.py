@@ -43,7 +43,7 @@ def test_failures_come_first_and_a_campaign_is_followed(server: RunServer, tmp_p
         assert "default/good/report.html" not in page
 
 
-def test_runs_are_grouped_by_campaign_and_cause(server: RunServer, tmp_path: Path) -> None:
+def test_runs_are_grouped_by_campaign_and_failure(server: RunServer, tmp_path: Path) -> None:
     weak = msgspec.structs.replace(ROW, options=(("w", "1"),))
     valid = msgspec.structs.replace(ROW, grade="valid", cause="", options=(("w", "majority"),))
     rows = [msgspec.structs.replace(row, seed=seed) for row, n in ((weak, 3), (valid, 700)) for seed in range(n)]

@@ -12,12 +12,12 @@ from splitbrain.histories.operation import Outcome, Value
 Step: TypeAlias = "tuple[int, str, Value, Value, Outcome, int, int | None]"
 
 
-def test_a_clean_history_has_none() -> None:
+def test_a_clean_history_has_no_warnings() -> None:
     assert lints(build([(0, "write", 1, None, "ok", 0, 1), (1, "read", None, 1, "ok", 2, 3)])) == ()
     assert lints(History(())) == ()
 
 
-def test_timeouts_recorded_as_failures() -> None:
+def test_warns_about_timeouts_recorded_as_failures() -> None:
     history = build(
         [(0, "write", 1, None, "fail", 0, 1), (1, "read", None, None, "ok", 2, 3)], error="context deadline exceeded"
     )
@@ -26,7 +26,7 @@ def test_timeouts_recorded_as_failures() -> None:
     assert lints(history, trust_outcomes=True) == ()
 
 
-def test_refusals_are_no_timeouts() -> None:
+def test_refusals_are_not_timeouts() -> None:
     steps = [(0, "write", 1, None, "fail", 0, 1), (1, "read", None, None, "ok", 2, 3)]
     assert lints(build(steps, error="not leader")) == ()  # type: ignore[arg-type]
     assert lints(build(steps, error="no connection: reset by peer")) == ()  # type: ignore[arg-type]
@@ -35,36 +35,36 @@ def test_refusals_are_no_timeouts() -> None:
     assert lints(build(reads, error="timed out")) == ()  # type: ignore[arg-type]
 
 
-def test_nothing_acknowledged() -> None:
+def test_warns_if_no_operation_succeeded() -> None:
     assert lints(build([(0, "write", 1, None, "info", 0, 1)])) == (
         "no operation succeeded, so there is nothing to check; check the client errors",
     )
 
 
-def test_nothing_acknowledged_quotes_the_last_error() -> None:
+def test_no_success_warning_quotes_the_last_error() -> None:
     (text,) = lints(build([(0, "write", 1, None, "fail", 0, 1)], error="no quorum"))
     assert text.endswith('the last error was "no quorum"')
 
 
-def test_values_written_again_and_again() -> None:
+def test_warns_about_repeated_values() -> None:
     history = build([(0, "write", value % 3, None, "ok", 2 * value, 2 * value + 1) for value in range(20)])
     [text] = lints(history)
     assert text.startswith("17 of 20 writes repeat an earlier value")
 
 
-def test_a_process_that_goes_on_after_an_unknown_outcome() -> None:
+def test_warns_if_a_process_continues_after_an_unknown_outcome() -> None:
     first, second = build([(0, "write", 1, None, "info", 0, 1), (1, "read", None, 1, "ok", 2, 3)]).operations
     [text] = lints(History((first, replace(second, process=0))))
     assert text.startswith("process 0 invoked operation 1 although the outcome of its operation 0 is unknown")
 
 
-def test_a_process_that_overlaps_itself() -> None:
+def test_warns_if_a_process_overlaps_itself() -> None:
     first, second = build([(0, "write", 1, None, "ok", 0, 5), (1, "read", None, 1, "ok", 2, 3)]).operations
     [text] = lints(History((first, replace(second, process=0))))
     assert "operation 1 although the outcome of its operation 0 came later" in text
 
 
-def test_a_clock_that_goes_back() -> None:
+def test_warns_if_the_clock_goes_backwards() -> None:
     first, second = build([(0, "write", 1, None, "ok", 0, 5), (1, "read", None, 1, "ok", 6, 7)]).operations
     [text] = lints(History((first, replace(second, invoked=2_000_000, completed=8_000_000))))
     assert text == (
@@ -73,7 +73,7 @@ def test_a_clock_that_goes_back() -> None:
     )
 
 
-def test_failures_that_took_as_long_as_each_other() -> None:
+def test_warns_about_failures_with_equal_durations() -> None:
     ends: list[Step] = [
         (process, "write", process, None, "fail", 10 * process, 100_000 + 10 * process) for process in range(3)
     ]
@@ -86,7 +86,7 @@ def test_failures_that_took_as_long_as_each_other() -> None:
     assert lints(History([replace(each, invoked=0, completed=0) for each in timed.operations])) == ()
 
 
-def test_refused_writes_that_were_found() -> None:
+def test_warns_about_observed_failed_writes() -> None:
     steps: list[Step] = [(0, "write", 1, None, "fail", 0, 1), (1, "read", None, 1, "ok", 2, 3)]
     [text] = lints(build(steps))
     assert text.startswith("1 operation failed, but its effect was observed (first: operation 0)")

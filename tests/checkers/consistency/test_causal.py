@@ -61,7 +61,7 @@ def is_causal(operations: Sequence[Operation]) -> bool:
 def explains(order: Order, operations: Sequence[Operation]) -> bool:
     return all(
         any(
-            respects(order, sequence) and finds(operations, sequence, read)
+            respects(order, sequence) and read_matches(operations, sequence, read)
             for sequence in permutations([place for place in range(len(operations)) if (place, read) in order])
         )
         for read, operation in enumerate(operations)
@@ -73,7 +73,7 @@ def respects(order: Order, sequence: Sequence[int]) -> bool:
     return not any((later, earlier) in order for earlier, later in combinations(sequence, 2))
 
 
-def finds(operations: Sequence[Operation], sequence: Sequence[int], read: int) -> bool:
+def read_matches(operations: Sequence[Operation], sequence: Sequence[int], read: int) -> bool:
     value = None
     for place in sequence:
         if operations[place].f != "read" and operations[place].key == operations[read].key:
@@ -81,7 +81,7 @@ def finds(operations: Sequence[Operation], sequence: Sequence[int], read: int) -
     return value == operations[read].output
 
 
-def chance_history(source: random.Random, count: int, *, deletes: bool) -> tuple[Operation, ...]:
+def random_history(source: random.Random, count: int, *, deletes: bool) -> tuple[Operation, ...]:
     operations: list[Operation] = []
     ended: set[int] = set()
     values = [source.randrange(1, count + 1) for _ in range(count)]
@@ -107,10 +107,10 @@ def chance_history(source: random.Random, count: int, *, deletes: bool) -> tuple
                 completed=2 * place + 1,
             )
         )
-    return plausible(source, operations)
+    return with_plausible_reads(source, operations)
 
 
-def plausible(source: random.Random, operations: Sequence[Operation]) -> tuple[Operation, ...]:
+def with_plausible_reads(source: random.Random, operations: Sequence[Operation]) -> tuple[Operation, ...]:
     """The same, but most reads find what was written to their key, before or after."""
 
     def mended(each: Operation) -> Operation:
@@ -124,11 +124,11 @@ def plausible(source: random.Random, operations: Sequence[Operation]) -> tuple[O
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("count", "histories"), [(3, 1000), (4, 3000), (5, 150)])
-def test_the_verdict_is_that_of_the_definition(count: int, histories: int) -> None:
+def test_verdicts_match_the_definition(count: int, histories: int) -> None:
     source = random.Random(count)
     seen = {True: 0, False: 0}
     for _ in range(histories):
-        operations = chance_history(source, count, deletes=False)
+        operations = random_history(source, count, deletes=False)
         verdict = causal.check(History(operations), Budget())
         expected = is_causal(operations)
         seen[expected] += 1
@@ -137,11 +137,11 @@ def test_the_verdict_is_that_of_the_definition(count: int, histories: int) -> No
 
 
 @pytest.mark.slow
-def test_with_deletes_nothing_is_found_where_the_definition_holds() -> None:
+def test_deletes_cause_no_false_alarms() -> None:
     source = random.Random(7)
     found = missed = 0
     for _ in range(3000):
-        operations = chance_history(source, 4, deletes=True)
+        operations = random_history(source, 4, deletes=True)
         invalid = causal.check(History(operations), Budget()).validity is Validity.INVALID
         expected = is_causal(operations)
         assert not (invalid and expected), operations
@@ -151,7 +151,7 @@ def test_with_deletes_nothing_is_found_where_the_definition_holds() -> None:
     assert missed < found / 10
 
 
-def test_the_comment_before_the_photo() -> None:
+def test_causality_is_checked_across_keys() -> None:
     """COPS, section 2: who sees what was written later must see what it depends on."""
     photo = build([(0, "write", 1, None, "ok", 0, 1), (2, "read", None, None, "ok", 8, 9)], key="photo")
     comment = build([(0, "write", 2, None, "ok", 2, 3), (2, "read", None, 2, "ok", 6, 7)], key="comment")
@@ -183,7 +183,7 @@ def test_a_read_of_a_failed_write() -> None:
     assert (finding["anomaly"], finding["value"]) == ("value nobody wrote", 1)
 
 
-def test_a_value_written_twice_says_nothing() -> None:
+def test_a_value_written_twice_is_inconclusive() -> None:
     steps: list[Step] = [
         (0, "write", 1, None, "ok", 0, 1),
         (0, "write", 1, None, "ok", 2, 3),

@@ -48,7 +48,7 @@ def test_textbook_histories(text, verdicts):
     assert all(each.explain() for each in found if each.validity == "invalid")
 
 
-def test_the_evidence_is_the_causal_chain():
+def test_the_counterexample_is_the_causal_chain():
     lines = check(records("0wx1 0ry- 0wy1 2wz1 1ry1 1rx-"), level="causal").explain().splitlines()
     assert lines[0].startswith('read() → nil by process 1 on key "x" causally follows write(1) by process 0')
     assert [line.split("process ")[1][0] for line in lines[-4:]] == [*"0011"]
@@ -101,7 +101,7 @@ def random_words(draw):
     ]
 
 
-def test_verdicts_are_those_of_the_definitions(share):
+def test_verdicts_match_the_definitions(share):
     seen = Counter()
     for seed in range(3_000 if share == 1 else 100):
         words = random_words(random.Random(seed))
@@ -117,7 +117,7 @@ def test_verdicts_are_those_of_the_definitions(share):
     assert seen[True, True] > 10 < seen[False, False]
 
 
-def test_first_values_and_compare_and_set():
+def test_initial_values_and_compare_and_set():
     rows = [{"client": 0, "op": "cas", "in": [0, 1], "out": True}, {"client": 1, "op": "read", "out": 0}]
     rows = [row | {"call": 2 * n, "return": 2 * n + 1} for n, row in enumerate(rows)]
     assert check(rows, "cas-register:0", level="causal")
@@ -134,7 +134,7 @@ def test_levels_that_do_not_fit_are_refused():
         check(queue, level="monotonic")
 
 
-def test_from_the_command_line(tmp_path):
+def test_levels_can_be_checked_from_the_command_line(tmp_path):
     path = tmp_path / "h.csv"
     path.write_text("client,op,value,start,end\n0,write,1,0,1\n1,read,9,2,3\n")
     arguments = ["check", str(path), "--level", "causal", "--report", str(tmp_path / "page.html")]

@@ -4,7 +4,7 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
-from samples.register_histories import made, shapes
+from samples.register_histories import register_history, shapes
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.consistency import grading
@@ -22,7 +22,7 @@ from splitbrain.histories.operation import Value
 from splitbrain.histories.store import load
 
 
-def of(*rows: tuple[int, str, Value, Value, Value]) -> History:
+def history_of(*rows: tuple[int, str, Value, Value, Value]) -> History:
     """Process, `f`, key, input and output of operations one after another."""
     events: list[Event] = []
     for number, (process, f, key, given, output) in enumerate(rows):
@@ -32,7 +32,7 @@ def of(*rows: tuple[int, str, Value, Value, Value]) -> History:
 
 
 def test_a_stale_read_that_is_sequentially_consistent() -> None:
-    history = of(
+    history = history_of(
         (0, "write", "x", 1, None), (0, "write", "x", 2, None), (0, "write", "x", 3, None), (1, "read", "x", None, 1)
     )
     graded = grade(history, register(), Budget())
@@ -43,7 +43,7 @@ def test_a_stale_read_that_is_sequentially_consistent() -> None:
 
 
 def test_a_broken_guarantee_is_named_and_shown() -> None:
-    history = of((0, "write", "x", 1, None), (0, "read", "x", None, None))
+    history = history_of((0, "write", "x", 1, None), (0, "read", "x", None, None))
     assert lines(grade(history, register(), Budget())) == (
         'neither linearizable nor sequentially consistent; the stalest reads were 1 write old, on key "x"',
         'no sequential order: read-your-writes does not hold on key "x": the initial value is older than that of '
@@ -53,8 +53,8 @@ def test_a_broken_guarantee_is_named_and_shown() -> None:
     )
 
 
-def test_keys_by_themselves_are_said_to_be_so() -> None:
-    history = of(
+def test_per_key_sequential_consistency_is_reported() -> None:
+    history = history_of(
         (0, "write", "x", 1, None),
         (0, "read", "y", None, None),
         (1, "write", "y", 1, None),
@@ -67,28 +67,28 @@ def test_keys_by_themselves_are_said_to_be_so() -> None:
     )
 
 
-def test_models_that_are_no_registers_are_asked_for_a_sequential_order_only() -> None:
-    history = of((0, "put", "x", "a", None), (1, "get", "x", None, ""))
+def test_non_register_models_are_checked_only_for_sequential_consistency() -> None:
+    history = history_of((0, "put", "x", "a", None), (1, "get", "x", None, ""))
     graded = grade(history, kv(), Budget())
     assert lines(graded) == ("not linearizable, but sequentially consistent",)
     assert as_data(graded)["guarantees"] == {}
 
 
-def test_values_written_twice_tell_nothing_of_guarantees() -> None:
-    history = of(
+def test_repeated_values_leave_session_guarantees_undecided() -> None:
+    history = history_of(
         (0, "write", "x", 1, None), (0, "write", "x", 2, None), (0, "write", "x", 1, None), (1, "read", "x", None, 2)
     )
     said = lines(grade(history, register(), Budget()))[1]
     assert said == "session guarantees: no violation found, but some values were written more than once"
-    history = of(
+    history = history_of(
         (0, "write", "x", 1, None), (0, "write", "x", 1, None), (0, "write", "x", 2, None), (1, "read", "x", None, 1)
     )
     told = "session guarantees: unknown, because no read can be matched to a single write"
     assert lines(grade(history, register(), Budget()))[1] == told
 
 
-def test_too_many_operations_are_not_looked_at(monkeypatch: pytest.MonkeyPatch) -> None:
-    history = of(
+def test_large_histories_are_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
+    history = history_of(
         (0, "write", "x", 1, None),
         (1, "read", "x", None, None),
         (0, "write", "y", 1, None),
@@ -104,13 +104,13 @@ def test_too_many_operations_are_not_looked_at(monkeypatch: pytest.MonkeyPatch) 
 
 
 @pytest.mark.slow
-def test_the_grade_says_what_each_checker_says() -> None:
+def test_the_summary_agrees_with_each_checker() -> None:
     """Of all keys, though only those in doubt are looked at."""
     seen: Counter[str] = Counter()
     model = cas_register()
     for choose, shape in shapes("grading", 2_000):
         shape.size = choose.randint(2, 12)
-        history = made(choose, shape)
+        history = register_history(choose, shape)
         verdict = linearizable(model).check(history, Budget())
         if verdict.validity is not Validity.INVALID:
             continue

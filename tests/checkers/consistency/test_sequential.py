@@ -5,7 +5,7 @@ from collections.abc import Hashable, Sequence
 
 import pytest
 from msgspec.structs import replace
-from samples.register_histories import made, shapes
+from samples.register_histories import register_history, shapes
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.consistency.sequential import decide, sequential
@@ -27,7 +27,7 @@ from splitbrain.histories.operation import Operation, Value
 Row = tuple[int, str, Value, Value, Value]
 
 
-def of(*rows: Row) -> History:
+def history_of(*rows: Row) -> History:
     """Process, `f`, key, input and output of operations one after another."""
     events: list[Event] = []
     for number, (process, f, key, given, output) in enumerate(rows):
@@ -36,7 +36,7 @@ def of(*rows: Row) -> History:
     return History.from_events(events)
 
 
-def possible(model: Model, operations: Sequence[Operation]) -> bool:
+def has_sequential_order(model: Model, operations: Sequence[Operation]) -> bool:
     """The oracle: try all orders, one operation at a time."""
     sessions: dict[int, list[Operation]] = {}
     for operation in operations:
@@ -66,7 +66,7 @@ def possible(model: Model, operations: Sequence[Operation]) -> bool:
     return rest((0,) * len(lines), (model.initial,) * len(keys))
 
 
-def without_what_nobody_shows(operations: Sequence[Operation]) -> list[Operation]:
+def without_untraceable_reads(operations: Sequence[Operation]) -> list[Operation]:
     """As if those that found what none of these wrote had not told what they found."""
     kept = []
     for operation in operations:
@@ -81,20 +81,20 @@ def without_what_nobody_shows(operations: Sequence[Operation]) -> list[Operation
 
 
 @pytest.mark.slow
-def test_all_that_is_said_of_small_histories_is_true() -> None:
+def test_small_histories_agree_with_the_oracle() -> None:
     seen: Counter[tuple[bool, bool, bool]] = Counter()
     model = cas_register()
     for choose, shape in shapes("sequential", 6_000):
         shape.size = choose.randint(2, 10)
-        history = made(choose, shape)
+        history = register_history(choose, shape)
         operations = history.operations
-        expected = possible(model, operations)
+        expected = has_sequential_order(model, operations)
         registers = {each.key: (each, version_graph(each)) for each in versions(model, history)}
         found = decide(model, operations, registers)
         assert found.validity is (Validity.VALID if expected else Validity.INVALID), (found, operations)
         shown = [each for each in operations if each.index in found.operations]
         if not expected:
-            assert len(shown) == 1 or not possible(model, without_what_nobody_shows(shown)), (found, shown)
+            assert len(shown) == 1 or not has_sequential_order(model, without_untraceable_reads(shown)), (found, shown)
             assert (len({each.key for each in shown}) == 1) == (found.scope == "one key")
         assert interleave(model, operations).order is not None or not expected
         pairs = [each for each, _ in registers.values()]
@@ -114,17 +114,17 @@ def test_on_one_key_the_session_guarantees_are_sequential_consistency() -> None:
     seen: Counter[bool] = Counter()
     for choose, shape in shapes("one key", 3_000, keys=1, cas=False, unique=True):
         shape.size = choose.randint(2, 12)
-        history = made(choose, shape)
+        history = register_history(choose, shape)
         kept = not any(each.order == "any" for each in session_violations(register(), history))
         kept = kept and not any(each.unwritten for each in versions(register(), history))
-        assert kept == possible(register(), history.operations), history.operations
+        assert kept == has_sequential_order(register(), history.operations), history.operations
         seen[kept] += 1
     assert min(seen.values()) > 500, seen
 
 
 @pytest.mark.parametrize("model", [cas_register(), register()], ids=lambda model: model.name)
-def test_an_order_with_anything_wrong_is_refused(model: Model) -> None:
-    history = of((0, "write", "x", 1, None), (0, "read", "x", None, 1), (1, "write", "x", 2, None))
+def test_an_invalid_order_is_rejected(model: Model) -> None:
+    history = history_of((0, "write", "x", 1, None), (0, "read", "x", None, 1), (1, "write", "x", 2, None))
     accepted = [
         order
         for order in ((0, 1, 2), (2, 0, 1), (0, 2, 1), (1, 0, 2), (0, 1), (0, 1, 2, 2), (0, 1, 2, 3))
@@ -133,9 +133,9 @@ def test_an_order_with_anything_wrong_is_refused(model: Model) -> None:
     assert accepted == [(0, 1, 2), (2, 0, 1)]
 
 
-def test_keys_by_themselves_do_not_make_a_whole() -> None:
+def test_sequential_consistency_is_not_compositional() -> None:
     """Each of two processes writes its own key, and then does not see what the other wrote before."""
-    history = of(
+    history = history_of(
         (0, "write", "x", 1, None),
         (0, "read", "y", None, None),
         (1, "write", "y", 1, None),
@@ -150,8 +150,8 @@ def test_keys_by_themselves_do_not_make_a_whole() -> None:
         assert sequential(register()).check(alone, Budget()).validity is Validity.VALID
 
 
-def test_reads_of_the_past_are_allowed() -> None:
-    history = of(
+def test_stale_reads_are_allowed() -> None:
+    history = history_of(
         (0, "write", "x", 1, None), (0, "write", "x", 2, None), (1, "read", "x", None, None), (1, "read", "x", None, 1)
     )
     verdict = sequential(register()).check(history, Budget())
@@ -174,36 +174,36 @@ def test_reads_of_the_past_are_allowed() -> None:
     ],
     ids=lambda given: given.name if isinstance(given, Model) else None,
 )
-def test_other_models(model: Model, rows: list[Row], expected: bool) -> None:
-    verdict = sequential(model).check(of(*rows), Budget())
+def test_non_register_models_agree_with_the_oracle(model: Model, rows: list[Row], expected: bool) -> None:
+    verdict = sequential(model).check(history_of(*rows), Budget())
     assert (verdict.validity is Validity.VALID) == expected
-    assert possible(model, of(*rows).operations) == expected
+    assert has_sequential_order(model, history_of(*rows).operations) == expected
 
 
-def test_what_is_not_decided_is_unknown() -> None:
+def test_an_undecided_search_is_unknown() -> None:
     rows: list[Row] = [(process, "write", "x", each % 2, None) for each in range(9) for process in range(5)]
-    history = of(*rows, *[(process, "read", "x", None, 1 - process % 2) for process in range(5)])
+    history = history_of(*rows, *[(process, "read", "x", None, 1 - process % 2) for process in range(5)])
     verdict = sequential(register()).check(history, Budget(configurations=2))
     assert verdict.validity is Validity.UNKNOWN
     assert "2 states" in verdict.reason
 
 
-def test_values_are_told_apart() -> None:
+def test_values_are_distinguished() -> None:
     assert canonical(True) != canonical(1)
-    history = of((0, "write", "x", 1, None), (1, "read", "x", None, True))
+    history = history_of((0, "write", "x", 1, None), (1, "read", "x", None, True))
     assert sequential(register()).check(history, Budget()).validity is Validity.INVALID
 
 
 @pytest.mark.parametrize(("outcome", "expected"), [("info", Validity.VALID), ("ok", Validity.INVALID)])
 def test_a_process_may_retry_an_acquire_that_timed_out(outcome: str, expected: Validity) -> None:
-    first, retry = of((0, "acquire", None, None, None), (0, "acquire", None, None, None))
+    first, retry = history_of((0, "acquire", None, None, None), (0, "acquire", None, None, None))
     if outcome == "info":
         first = replace(first, outcome="info", return_=None, completed=None)
     assert sequential(mutex()).check(History((first, retry)), Budget()).validity is expected
 
 
 def test_a_violation_may_involve_a_write_that_only_a_timed_out_cas_observed() -> None:
-    write, cas, *reads = of(
+    write, cas, *reads = history_of(
         (0, "write", "x", 1, None),
         (1, "cas", "x", (1, 2), None),
         (2, "read", "x", None, 2),

@@ -4,7 +4,7 @@ import random
 from itertools import permutations
 
 import pytest
-from samples.register_histories import Shape, made, shapes
+from samples.register_histories import Shape, register_history, shapes
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.consistency.sessions import SessionViolation, session_violations, sessions
@@ -21,7 +21,7 @@ RYW, MR = Guarantee.READ_YOUR_WRITES, Guarantee.MONOTONIC_READS
 MW, WFR = Guarantee.MONOTONIC_WRITES, Guarantee.WRITES_FOLLOW_READS
 
 
-def one_after_another(*steps: tuple[int, str, Value]) -> History:
+def sequential_history(*steps: tuple[int, str, Value]) -> History:
     """Process, `f`, and the value written, found, or swapped, on key x; nothing is concurrent."""
     events: list[Event] = []
     for number, (process, f, value) in enumerate(steps):
@@ -94,11 +94,11 @@ def kinds(history: History) -> set[tuple[Guarantee, str]]:
     ],
 )
 def test_hand_made_violations(steps: list[tuple[int, str, Value]], expected: set[tuple[Guarantee, str]]) -> None:
-    assert kinds(one_after_another(*steps)) == expected
+    assert kinds(sequential_history(*steps)) == expected
 
 
-def test_verdict_explains() -> None:
-    history = one_after_another((1, "write", 1), (1, "write", 2), (3, "read", 2), (3, "read", 1))
+def test_verdict_explains_the_violated_guarantees() -> None:
+    history = sequential_history((1, "write", 1), (1, "write", 2), (3, "read", 2), (3, "read", 1))
     verdict = sessions(register()).check(history, Budget())
     assert verdict.validity is Validity.INVALID
     assert verdict.details["guarantees"] == {
@@ -114,8 +114,8 @@ def test_verdict_explains() -> None:
     )
 
 
-def test_nothing_traceable_is_unknown() -> None:
-    assert sessions(register()).check(one_after_another((1, "write", 1)), Budget()).validity is Validity.UNKNOWN
+def test_a_history_without_traceable_reads_is_unknown() -> None:
+    assert sessions(register()).check(sequential_history((1, "write", 1)), Budget()).validity is Validity.UNKNOWN
 
 
 @pytest.mark.slow
@@ -124,19 +124,19 @@ def test_linearizable_histories_keep_all_guarantees() -> None:
     reads = 0
     for choose, shape in shapes("linearizable", 10_000, wrong=0):
         shape.size = choose.randint(2, 16)
-        history = made(choose, shape)
+        history = register_history(choose, shape)
         assert session_violations(cas_register(), history) == (), history.operations
         reads += sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
     assert reads > 20_000
 
 
 @pytest.mark.slow
-def test_exactly_what_no_order_keeps_is_broken() -> None:
+def test_a_guarantee_is_violated_exactly_if_no_order_satisfies_it() -> None:
     """Against all orders of the versions."""
     seen: dict[object, int] = {}
     for choose, shape in shapes("orders", 4_000):
         shape.keys, shape.size = 1, choose.randint(2, 9)
-        history = made(choose, shape)
+        history = register_history(choose, shape)
         for each in versions(cas_register(), history):
             if len(each.writers) > 6:
                 continue
@@ -259,6 +259,6 @@ def assert_is_cycle(register: Versions, found: SessionViolation) -> None:
 
 
 @pytest.mark.slow
-def test_long_histories() -> None:
-    history = made(random.Random(1), Shape(size=20_000, processes=10, keys=3, crash=0.001))
+def test_a_long_linearizable_history_has_no_violations() -> None:
+    history = register_history(random.Random(1), Shape(size=20_000, processes=10, keys=3, crash=0.001))
     assert session_violations(cas_register(), history) == ()

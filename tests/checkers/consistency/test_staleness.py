@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from itertools import accumulate, permutations
 
 import pytest
-from samples.register_histories import Shape, made, shapes
+from samples.register_histories import Shape, register_history, shapes
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.consistency.staleness import describe_staleness, measure_register, staleness
@@ -26,7 +26,7 @@ def measure(model, history):
     return tuple(map(measure_register, versions(model, history)))
 
 
-def one_after_another(*steps: tuple[str, Value]) -> History:
+def sequential_history(*steps: tuple[str, Value]) -> History:
     """`f` and the value written or found; each operation takes 5 ns, and 5 ns pass between them."""
     events: list[Event] = []
     for number, (f, value) in enumerate(steps):
@@ -36,7 +36,7 @@ def one_after_another(*steps: tuple[str, Value]) -> History:
     return History.from_events(events)
 
 
-def oldest(operations: tuple[Operation, ...]) -> int | None:
+def brute_force_staleness(operations: tuple[Operation, ...]) -> int | None:
     """The oracle: how old the stalest read is in the best order of all operations; None if there is no order."""
     present = [each for each in operations if each.outcome == "ok" or (each.outcome == "info" and each.f == "write")]
     required = {each.index for each in present if each.outcome == "ok"}
@@ -72,8 +72,8 @@ def test_bounds_hold_and_are_exact_up_to_one_write() -> None:
     for choose, shape in shapes("staleness", 12_000, **NO_CAS):
         shape.wrong, shape.crash = choose.choice([0.3, 0.8]), choose.choice([0, 0.1])
         shape.size, shape.processes = choose.randint(2, 8), choose.randint(2, 5)
-        history = made(choose, shape)
-        expected = oldest(history.operations)
+        history = register_history(choose, shape)
+        expected = brute_force_staleness(history.operations)
         seen[expected] += 1
         (measured,) = measure(register(), history) or (None,)
         if measured is None:
@@ -90,7 +90,7 @@ def test_bounds_hold_and_are_exact_up_to_one_write() -> None:
     assert loose < 10
 
 
-def drawn(choose: random.Random, count: int, width: int) -> list[Write]:
+def random_writes(choose: random.Random, count: int, width: int) -> list[Write]:
     """Random writes, about `width` of them at a time, read up to some time after they ended."""
     calls = sorted(choose.sample(range(0, 30 * count, 3), count))
     ends = [call + 1 + 3 * choose.randrange(width) for call in calls]
@@ -108,7 +108,7 @@ def drawn(choose: random.Random, count: int, width: int) -> list[Write]:
 def test_orders_respect_real_time() -> None:
     for seed in range(300):
         choose = random.Random(seed)
-        writes = drawn(choose, choose.randint(1, 40), choose.choice([5, 40, 200]))
+        writes = random_writes(choose, choose.randint(1, 40), choose.choice([5, 40, 200]))
         for order in (by_zone(writes), by_end(writes), by_need(writes), no_older_than_one(writes)):
             if order is not None:
                 assert sorted(order) == list(range(len(writes)))
@@ -124,7 +124,7 @@ def test_orders_with_no_read_older_than_one_write_are_found() -> None:
     gap: Counter[int] = Counter()
     for seed in range(4_000):
         choose = random.Random(seed)
-        writes = drawn(choose, choose.randint(2, 6), choose.choice([5, 20, 60]))
+        writes = random_writes(choose, choose.randint(2, 6), choose.choice([5, 20, 60]))
         ages = [age(writes, order) for order in permutations(range(len(writes))) if respects_real_time(writes, order)]
         assert (no_older_than_one(writes) is not None) == (min(ages) <= 1)
         assert (age(writes, by_zone(writes)) == 0) == (min(ages) == 0)
@@ -143,14 +143,14 @@ def respects_real_time(writes: Sequence[Write], order: Sequence[int]) -> bool:
 def test_zones_agree_with_the_linearizability_checker() -> None:
     for choose, shape in shapes("atomic", 500, **NO_CAS):
         shape.size, shape.wrong = choose.randint(10, 40), choose.choice([0, 0.03, 0.1])
-        history = made(choose, shape)
+        history = register_history(choose, shape)
         (measured,) = measure(register(), history)
         verdict = linearizable(register()).check(history, Budget())
         assert (verdict.validity is Validity.VALID) == (measured.most == 0 and not measured.unexplained)
 
 
 def test_a_read_between_three_and_five_writes_old() -> None:
-    history = one_after_another(("write", 1), ("write", 2), ("write", 3), ("read", 1))
+    history = sequential_history(("write", 1), ("write", 2), ("write", 3), ("read", 1))
     (measured,) = measure(register(), history)
     assert (measured.least, measured.most, measured.ages) == (2, 2, {2: 1})
     assert measured.stalest == history.operations[3]
@@ -161,13 +161,13 @@ def test_a_read_between_three_and_five_writes_old() -> None:
 @pytest.mark.parametrize(
     ("allowed", "expected"), [(0, Validity.INVALID), (1, Validity.INVALID), (2, Validity.VALID), (3, Validity.VALID)]
 )
-def test_checker_takes_what_is_allowed(allowed: int, expected: Validity) -> None:
-    history = one_after_another(("write", 1), ("write", 2), ("write", 3), ("read", 1))
+def test_checker_enforces_the_staleness_bound(allowed: int, expected: Validity) -> None:
+    history = sequential_history(("write", 1), ("write", 2), ("write", 3), ("read", 1))
     assert staleness(register(), allowed).check(history, Budget()).validity is expected
 
 
 def test_values_written_twice_leave_the_upper_bound_open() -> None:
-    history = one_after_another(("write", 1), ("write", 2), ("write", 2), ("read", 1))
+    history = sequential_history(("write", 1), ("write", 2), ("write", 2), ("read", 1))
     verdict = staleness(register(), 2).check(history, Budget())
     assert verdict.validity is Validity.UNKNOWN
     assert verdict.reason == 'the stalest reads were at least 2 writes old, on key "x"'
@@ -177,18 +177,18 @@ def test_values_written_twice_leave_the_upper_bound_open() -> None:
 def test_linearizable_histories_have_no_stale_reads() -> None:
     for choose, shape in shapes("fresh", 3_000, wrong=0):
         shape.size = choose.randint(2, 14)
-        for measured in measure(cas_register(), made(choose, shape)):
+        for measured in measure(cas_register(), register_history(choose, shape)):
             assert measured.least == 0
             assert measured.most in (0, None)
             assert measured.unexplained == 0
 
 
 @pytest.mark.slow
-def test_long_histories() -> None:
-    history = made(random.Random(1), Shape(size=20_000, processes=10, crash=0.001, cas=False, wrong=0.0))
+def test_staleness_is_measured_in_long_histories() -> None:
+    history = register_history(random.Random(1), Shape(size=20_000, processes=10, crash=0.001, cas=False, wrong=0.0))
     (measured,) = measure(register(), history)
     assert measured.most == 0
-    history = made(random.Random(1), Shape(size=3_000, processes=10, crash=0.001, cas=False, wrong=0.01))
+    history = register_history(random.Random(1), Shape(size=3_000, processes=10, crash=0.001, cas=False, wrong=0.01))
     (measured,) = measure(register(), history)
     assert measured.most is not None
     assert 100 < measured.least <= measured.most

@@ -52,7 +52,7 @@ def read_maps(steps):
     return product(*(versions(place, step) for place, step in enumerate(steps)))
 
 
-def kept_together(steps):
+def satisfiable_guarantees(steps):
     """The sets of guarantees that some read map and some order of the versions keep, on one key (Terry et al.)."""
     writes = [place for place, step in enumerate(steps) if step.f != "read"]
     pairs = [(a, b) for b in range(len(steps)) for a in range(b) if steps[a].client == steps[b].client]
@@ -107,10 +107,10 @@ def samples(count, keys):
             yield steps
 
 
-def test_session_guarantees_are_those_of_the_definition(share):
+def test_session_guarantees_match_the_definition(share):
     seen = Counter()
     for steps in samples(600 if share == 1 else 100, "x"):
-        kept, history = kept_together(steps), history_of(steps)
+        kept, history = satisfiable_guarantees(steps), history_of(steps)
         for level, premises in PREMISES.items():
             grade = check(history, "register", level=level).grade
             seen[grade] += 1
@@ -126,7 +126,7 @@ def test_session_guarantees_are_those_of_the_definition(share):
     assert seen["unknown"] < seen.total() / 20
 
 
-def test_causal_consistency_is_that_of_the_definition(share):
+def test_causal_consistency_matches_the_definition(share):
     seen = Counter()
     for steps in samples(800 if share == 1 else 150, "xy"):
         grade = check(history_of(steps), "register", level="causal").grade
@@ -151,11 +151,11 @@ def test_causal_consistency_is_that_of_the_definition(share):
         ("0w1 0w2? 0r-", "sequential", "unknown"),
     ],
 )
-def test_examples(text, level, grade):
+def test_ambiguous_reads_get_the_expected_verdict(text, level, grade):
     assert check(history_of(steps_of(text)), "register", level=level).grade == grade
 
 
-def test_the_evidence_has_a_case_for_each_source():
+def test_the_counterexample_has_a_case_for_each_source():
     lines = check(history_of(steps_of("0d 0w1 0r-")), level=RYW).explain().splitlines()
     assert "matches 2 versions, and each one leads to a violation" in lines[0]
     assert lines[1].startswith("If it observed the value of write(nil) by process 0")
@@ -179,5 +179,5 @@ def test_operations_without_clients_do_not_pass(level, client):
 
 
 @pytest.mark.parametrize("text", ["0w1 0r1 0r7", "0w1 0r1 0w2 0w2 1r2 1r1", "0r5 0w5"])
-def test_the_checker_of_workloads_judges_every_read(text):
+def test_the_checker_of_workloads_checks_every_read(text):
     assert sessions(cas_register()).check(history_of(steps_of(text)), Budget()).grade == "invalid"

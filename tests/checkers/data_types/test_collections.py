@@ -20,7 +20,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value
 
 
-def judged(checker: Checker, *steps: Step) -> Verdict:
+def verdict_of(checker: Checker, *steps: Step) -> Verdict:
     return checker.check(build(steps), Budget())
 
 
@@ -42,9 +42,7 @@ def anomalies(verdict: Verdict) -> list[tuple[str, Value]]:
     ids=lambda value: value.name,
 )
 @pytest.mark.parametrize(("shape", "count"), [(tiny, 5_000), (medium, 300)])
-def test_nothing_is_found_where_a_linearization_exists(
-    model: Model, checker: Checker, shape: object, count: int
-) -> None:
+def test_linearizable_histories_have_no_anomalies(model: Model, checker: Checker, shape: object, count: int) -> None:
     found = 0
     for operations in histories(model, count, shape):  # type: ignore[arg-type]
         verdict = checker.check(History(tuple(operations)), Budget())
@@ -56,7 +54,7 @@ def test_nothing_is_found_where_a_linearization_exists(
 
 
 def test_a_lost_element() -> None:
-    verdict = judged(
+    verdict = verdict_of(
         set_full(),
         (0, "add", "a", None, "ok", 0, 1),
         (0, "add", "b", None, "ok", 2, 3),
@@ -66,21 +64,21 @@ def test_a_lost_element() -> None:
     assert verdict.reason == 'lost: "a" (operations 0, 3)'
 
 
-def test_a_stale_read_is_told_and_wrong_only_where_linearizability_is_asked_for() -> None:
+def test_a_stale_read_is_reported_but_invalid_only_under_linearizability() -> None:
     steps: Sequence[Step] = (
         (0, "add", "a", None, "ok", 0, 1),
         (1, "read", None, (), "ok", 2, 4),
         (1, "read", None, ("a",), "ok", 6, 7),
     )
-    verdict = judged(set_full(), *steps)
+    verdict = verdict_of(set_full(), *steps)
     assert verdict.validity is Validity.VALID
     assert verdict.details["stale"] == 1
     assert verdict.details["stable_latencies_ns"] == dict.fromkeys(("0.5", "0.95", "0.99", "1.0"), 3_000_000)
-    assert anomalies(judged(set_full(linearizable=True), *steps)) == [("stale", "a")]
+    assert anomalies(verdict_of(set_full(linearizable=True), *steps)) == [("stale", "a")]
 
 
-def test_elements_that_nobody_added_or_that_were_refused_or_come_twice() -> None:
-    verdict = judged(
+def test_unexpected_refused_and_duplicate_elements() -> None:
+    verdict = verdict_of(
         set_full(),
         (0, "add", "a", None, "fail", 0, 1),
         (0, "add", "b", None, "info", 2, 3),
@@ -91,7 +89,7 @@ def test_elements_that_nobody_added_or_that_were_refused_or_come_twice() -> None
 
 
 def test_an_element_that_no_read_could_know_is_not_lost() -> None:
-    verdict = judged(
+    verdict = verdict_of(
         set_full(),
         (1, "read", None, (), "ok", 0, 4),
         (0, "add", "a", None, "ok", 1, 2),
@@ -100,8 +98,8 @@ def test_an_element_that_no_read_could_know_is_not_lost() -> None:
     assert verdict.details["never read"] == 1
 
 
-def test_a_set_that_nobody_read_is_not_judged() -> None:
-    assert judged(set_full(), (0, "add", "a", None, "ok", 0, 1)).validity is Validity.UNKNOWN
+def test_a_set_that_nobody_read_is_not_checked() -> None:
+    assert verdict_of(set_full(), (0, "add", "a", None, "ok", 0, 1)).validity is Validity.UNKNOWN
 
 
 def test_an_element_that_never_comes_out_is_lost_once_the_queue_was_found_empty() -> None:
@@ -110,13 +108,13 @@ def test_an_element_that_never_comes_out_is_lost_once_the_queue_was_found_empty(
         (0, "enqueue", "b", None, "ok", 2, 3),
         (0, "dequeue", None, "b", "ok", 4, 5),
     )
-    assert judged(total_queue(), *steps).validity is Validity.UNKNOWN
-    assert anomalies(judged(total_queue(), *steps, (0, "dequeue", None, None, "ok", 6, 7))) == [("lost", "a")]
-    assert anomalies(judged(total_queue(), *steps, (0, "drain", None, (), "ok", 6, 7))) == [("lost", "a")]
+    assert verdict_of(total_queue(), *steps).validity is Validity.UNKNOWN
+    assert anomalies(verdict_of(total_queue(), *steps, (0, "dequeue", None, None, "ok", 6, 7))) == [("lost", "a")]
+    assert anomalies(verdict_of(total_queue(), *steps, (0, "drain", None, (), "ok", 6, 7))) == [("lost", "a")]
 
 
 def test_a_dequeue_of_unknown_outcome_may_have_taken_what_is_missing() -> None:
-    verdict = judged(
+    verdict = verdict_of(
         total_queue(),
         (0, "enqueue", "a", None, "ok", 0, 1),
         (1, "dequeue", None, None, "info", 2, 3),
@@ -129,7 +127,7 @@ def test_a_dequeue_of_unknown_outcome_may_have_taken_what_is_missing() -> None:
 
 
 def test_a_loss_says_how_many_elements_unanswered_dequeues_may_have_taken() -> None:
-    verdict = judged(
+    verdict = verdict_of(
         total_queue(),
         (0, "enqueue", "a", None, "ok", 0, 1),
         (0, "enqueue", "b", None, "ok", 2, 3),
@@ -139,7 +137,7 @@ def test_a_loss_says_how_many_elements_unanswered_dequeues_may_have_taken() -> N
     assert verdict.reason.startswith("lost (unanswered dequeues may have taken up to 1 of them): ")
 
 
-def test_elements_that_come_out_too_often_or_from_nowhere() -> None:
+def test_duplicate_and_unexpected_dequeues() -> None:
     steps: Sequence[Step] = (
         (0, "enqueue", "a", None, "ok", 0, 1),
         (1, "dequeue", None, "a", "ok", 2, 3),
@@ -148,8 +146,8 @@ def test_elements_that_come_out_too_often_or_from_nowhere() -> None:
         (1, "drain", None, ("b", "c"), "ok", 8, 9),
     )
     never = [("refused, yet dequeued", "b"), ("never enqueued", "c")]
-    assert anomalies(judged(total_queue(), *steps)) == [*never, ("dequeued too often", "a")]
-    assert anomalies(judged(total_queue(at_most_once=False), *steps)) == never
+    assert anomalies(verdict_of(total_queue(), *steps)) == [*never, ("dequeued too often", "a")]
+    assert anomalies(verdict_of(total_queue(at_most_once=False), *steps)) == never
 
 
 def test_counters_have_bounds() -> None:
@@ -159,25 +157,28 @@ def test_counters_have_bounds() -> None:
         (1, "add", -3, None, "ok", 4, 9),
     )
     for value, valid in ((1, False), (2, True), (5, True), (7, True), (8, False)):
-        verdict = judged(counter, *steps, (2, "read", None, value, "ok", 5, 6))
+        verdict = verdict_of(counter, *steps, (2, "read", None, value, "ok", 5, 6))
         assert (verdict.validity is Validity.VALID) == valid
-    assert judged(counter, *steps, (2, "read", None, 8, "ok", 5, 6)).reason == "above the range 2 to 7: 8 (operation 3)"
+    assert (
+        verdict_of(counter, *steps, (2, "read", None, 8, "ok", 5, 6)).reason
+        == "above the range 2 to 7: 8 (operation 3)"
+    )
 
 
 def test_a_lock_held_by_two() -> None:
-    verdict = judged(
+    verdict = verdict_of(
         lock(),
         (0, "acquire", None, None, "ok", 0, 1),
         (1, "acquire", None, None, "ok", 2, 3),
         (0, "release", None, None, "ok", 4, 5),
     )
     assert anomalies(verdict) == [("held by two", "x")]
-    assert judged(lock(leases=True), (0, "acquire", None, 1, "ok", 0, 1)).validity is Validity.VALID
-    assert judged(lock(leases=True), (0, "acquire", None, None, "ok", 0, 1)).validity is Validity.UNKNOWN
+    assert verdict_of(lock(leases=True), (0, "acquire", None, 1, "ok", 0, 1)).validity is Validity.VALID
+    assert verdict_of(lock(leases=True), (0, "acquire", None, None, "ok", 0, 1)).validity is Validity.UNKNOWN
 
 
 def test_tokens_must_grow() -> None:
-    verdict = judged(
+    verdict = verdict_of(
         lock(leases=True),
         (0, "acquire", None, 7, "ok", 0, 1),
         (1, "acquire", None, 6, "ok", 2, 3),
@@ -187,8 +188,8 @@ def test_tokens_must_grow() -> None:
     assert [name for name, _ in anomalies(verdict)] == ["token not greater than before", "token given out twice"]
 
 
-def test_ids_are_given_out_once() -> None:
+def test_ids_must_be_unique() -> None:
     steps: Sequence[Step] = ((0, "generate", None, 1, "ok", 0, 1), (1, "generate", None, 2, "ok", 2, 3))
-    assert judged(unique_ids, *steps).reason == "all 2 ids are unique"
-    assert anomalies(judged(unique_ids, *steps, (0, "generate", None, 1, "ok", 4, 5))) == [("given out twice", 1)]
-    assert judged(unique_ids, (0, "generate", None, None, "info", 0, 1)).validity is Validity.UNKNOWN
+    assert verdict_of(unique_ids, *steps).reason == "all 2 ids are unique"
+    assert anomalies(verdict_of(unique_ids, *steps, (0, "generate", None, 1, "ok", 4, 5))) == [("given out twice", 1)]
+    assert verdict_of(unique_ids, (0, "generate", None, None, "info", 0, 1)).validity is Validity.UNKNOWN

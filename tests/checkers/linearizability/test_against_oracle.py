@@ -19,7 +19,7 @@ from splitbrain.histories.history import History
 
 
 @pytest.mark.parametrize("name", MODELS)
-def test_verdicts_are_those_of_the_oracle(name: str, share: float) -> None:
+def test_verdicts_agree_with_the_oracle(name: str, share: float) -> None:
     model = by_name(name)
     seen = {Validity.VALID: 0, Validity.INVALID: 0}
     for maker in makers(name, round(2_000 * share)):
@@ -42,7 +42,7 @@ def test_simplification_changes_no_verdict(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", MODELS)
-def test_no_part_of_a_linearizable_history_is_evidence(name: str, share: float) -> None:
+def test_no_part_of_a_linearizable_history_is_a_counterexample(name: str, share: float) -> None:
     """Every way to leave operations out, to make them optional, and to cut; of five operations and more, some ways."""
     model = by_name(name)
     passed = 0
@@ -57,7 +57,7 @@ def test_no_part_of_a_linearizable_history_is_evidence(name: str, share: float) 
 
 
 @pytest.mark.parametrize("name", MODELS)
-def test_evidence_is_always_found(name: str, share: float) -> None:
+def test_a_counterexample_is_always_found(name: str, share: float) -> None:
     model = by_name(name)
     found = 0
     for maker in makers(name, round(2_500 * share)):
@@ -77,7 +77,7 @@ def test_evidence_is_always_found(name: str, share: float) -> None:
 
 
 @pytest.mark.parametrize("name", ["register", "cas-register"])
-def test_what_is_called_a_stale_read_is_not_linearizable(name: str) -> None:
+def test_reported_stale_reads_are_not_linearizable(name: str) -> None:
     model, found = by_name(name), 0
     for maker in makers(name, 3_000):
         operations = maker.corrupted(maker.random.randint(1, 8))

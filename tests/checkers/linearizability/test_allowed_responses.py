@@ -8,7 +8,7 @@ from samples.handmade import Step, build
 from splitbrain import check
 
 
-def test_they_are_those_that_make_the_history_valid(share: float) -> None:
+def test_allowed_responses_are_exactly_the_valid_ones(share: float) -> None:
     draw = random.Random(1)
     for _ in range(round(300 * share)):
         steps: list[Step] = []

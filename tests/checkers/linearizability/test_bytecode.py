@@ -23,7 +23,7 @@ pytestmark = pytest.mark.skipif(not kernel.NATIVE, reason="native code only")
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", KINDS)
-def test_programs_do_what_steps_do(name: str) -> None:
+def test_bytecode_agrees_with_step_functions(name: str) -> None:
     model = KINDS[name].model
     seen = {True: 0, False: 0}
     said = 0
@@ -38,7 +38,7 @@ def test_programs_do_what_steps_do(name: str) -> None:
 
 
 @pytest.mark.slow
-def test_parts_of_a_history_show_that_there_is_no_order() -> None:
+def test_segment_search_agrees_with_full_search() -> None:
     """From any state: of what came before, nothing is known."""
     found = 0
     for name, kind in KINDS.items():
@@ -51,7 +51,7 @@ def test_parts_of_a_history_show_that_there_is_no_order() -> None:
     assert found > 40
 
 
-def test_a_model_with_another_step_has_no_program_of_the_old_one() -> None:
+def test_overriding_step_discards_the_bytecode() -> None:
     """Nor has one that compares answers otherwise."""
 
     def twice(state: State, operation: Operation) -> tuple[Step, ...]:
@@ -65,7 +65,7 @@ def test_a_model_with_another_step_has_no_program_of_the_old_one() -> None:
 
 
 @pytest.mark.parametrize("amount", [2**61, -(2**70), 2**60])
-def test_sums_that_no_cell_can_hold_are_left_to_python(amount: int) -> None:
+def test_overflowing_sums_fall_back_to_python(amount: int) -> None:
     adds = [
         Operation(index=number, process=number, f="add", input=amount, outcome="ok", call=number, return_=9, invoked=0)
         for number in range(3)
@@ -75,7 +75,7 @@ def test_sums_that_no_cell_can_hold_are_left_to_python(amount: int) -> None:
     assert kernel.search(kernel.columns_of(counter(), [*adds, read])).valid
 
 
-def changed(columns: CellColumns, name: str, place: int, number: int) -> CellColumns:
+def with_cell(columns: CellColumns, name: str, place: int, number: int) -> CellColumns:
     """The columns with one number exchanged."""
     numbers = getattr(columns, name)[:]
     numbers[place] = number
@@ -85,17 +85,17 @@ def changed(columns: CellColumns, name: str, place: int, number: int) -> CellCol
 @pytest.mark.parametrize(
     "spoil",
     [
-        lambda good: changed(good, "code", 0, 7),
-        lambda good: changed(good, "ends", 0, 99),
-        lambda good: changed(good, "ends", 0, -1),
-        lambda good: changed(good, "instructions", 0, 14),
-        lambda good: changed(good, "instructions", 1, 1),
-        lambda good: changed(good, "instructions", 2, -(2**62) - 9),
-        lambda good: changed(good, "instructions", 2, 5),
-        lambda good: changed(good, "list_ends", 1, 99),
+        lambda good: with_cell(good, "code", 0, 7),
+        lambda good: with_cell(good, "ends", 0, 99),
+        lambda good: with_cell(good, "ends", 0, -1),
+        lambda good: with_cell(good, "instructions", 0, 14),
+        lambda good: with_cell(good, "instructions", 1, 1),
+        lambda good: with_cell(good, "instructions", 2, -(2**62) - 9),
+        lambda good: with_cell(good, "instructions", 2, 5),
+        lambda good: with_cell(good, "list_ends", 1, 99),
     ],
 )
-def test_programs_that_make_no_sense_are_refused(spoil: Callable[[CellColumns], CellColumns]) -> None:
+def test_invalid_programs_are_rejected(spoil: Callable[[CellColumns], CellColumns]) -> None:
     operation = Operation(index=0, process=0, f="append", input="ab", outcome="ok", call=0, return_=1, invoked=0)
     good = cell_columns(by_name("kv"), [operation])
     assert good is not None
@@ -105,12 +105,12 @@ def test_programs_that_make_no_sense_are_refused(spoil: Callable[[CellColumns], 
 
 
 @pytest.mark.parametrize("name", ["kv", "bank", "transactions"])
-def test_to_see_that_there_is_no_order_takes_little_more_than_to_find_one(name: str) -> None:
+def test_invalid_histories_cost_less_than_twice_as_much_as_valid_ones(name: str) -> None:
     """Of a thousand operations with one wrong answer near the end."""
     kind = next(each for each in busy_clients.KINDS if each.name == name)
-    good = busy_clients.made(kind, 1_000)
+    good = busy_clients.linearizable_operations(kind, 1_000)
     looked_at = {}
-    for operations in (good, busy_clients.broken(kind, good)):
+    for operations in (good, busy_clients.with_wrong_response(kind, good)):
         answer = kernel.search(kernel.columns_of(kind.model, relevant(kind.model, operations)))
         looked_at[answer.valid] = answer.configurations
     assert looked_at[False] < 2 * looked_at[True]

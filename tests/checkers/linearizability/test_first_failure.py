@@ -15,7 +15,7 @@ from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.operation import Operation
 
 
-def recorded(seed, size, clients, timeouts):
+def random_operations(seed, size, clients, timeouts):
     records = stale_replica.history(Random(seed), clients, timeouts, size)
     records = sorted(records, key=lambda record: record["call"])
     times = sorted(record[end] for record in records for end in ("call", "return") if record[end])
@@ -61,14 +61,14 @@ def first_by_brute_force(operations):
     return next((op for op in returned if not is_linearizable_until(operations, op.return_)), None)
 
 
-def checked(operations):
+def verdict_of(operations):
     return linearizable("cas-register").check(History(operations), Budget(seconds=None))
 
 
 def invalid_histories(seeds):
     """Yield small histories, each with its first invalid response."""
     for seed in seeds:
-        operations = recorded(seed, size=30, clients=3, timeouts=0.1)
+        operations = random_operations(seed, size=30, clients=3, timeouts=0.1)
         if first := first_by_brute_force(operations):
             yield operations, first
 
@@ -92,7 +92,7 @@ def test_a_short_proof_ends_at_the_first_invalid_response():
     histories = list(invalid_histories(range(300)))
     assert len(histories) > 100
     for operations, first in histories:
-        assert_is_first(checked(operations).evidence[0], operations, first)
+        assert_is_first(verdict_of(operations).evidence[0], operations, first)
 
 
 @pytest.mark.slow
@@ -102,7 +102,7 @@ def test_without_a_proof_the_first_invalid_response_is_shown_with_concurrent_ope
     if not has_time:
         monkeypatch.setattr(from_dead_end, "longest_order", lambda *_, **__: None)
     for operations, first in invalid_histories(range(100)):
-        verdict = checked(operations)
+        verdict = verdict_of(operations)
         (evidence,) = verdict.evidence
         assert_is_first(evidence, operations, first)
         culprit = operations[evidence.culprit]

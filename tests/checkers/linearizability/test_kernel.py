@@ -35,7 +35,7 @@ def test_native_code_is_used_where_it_can_be_built() -> None:
 
 
 @pytest.mark.parametrize("part", range(4))
-def test_tiny_histories(part: int, share: float) -> None:
+def test_tiny_histories_agree_with_brute_force(part: int, share: float) -> None:
     seen = {True: 0, False: 0}
     for columns in histories(f"tiny {part}", round(5_000 * share)):
         expected = is_linearizable(columns)
@@ -45,7 +45,7 @@ def test_tiny_histories(part: int, share: float) -> None:
     assert min(seen.values()) > 800 * share
 
 
-def test_medium_histories(share: float) -> None:
+def test_medium_histories_agree_with_porcupine(share: float) -> None:
     seen = {True: 0, False: 0}
     for columns in histories("medium", round(2_000 * share), medium):
         expected = by_porcupine(columns)
@@ -54,7 +54,7 @@ def test_medium_histories(share: float) -> None:
     assert min(seen.values()) > 400 * share
 
 
-def test_what_a_segment_shows_holds_of_the_whole() -> None:
+def test_segments_of_a_linearizable_history_are_linearizable() -> None:
     """From one of its starts the segment of a linearizable history has an order."""
     choose = random.Random("segments")
     partial = 0
@@ -67,7 +67,7 @@ def test_what_a_segment_shows_holds_of_the_whole() -> None:
     assert partial > 500
 
 
-def test_segments_find_what_is_wrong() -> None:
+def test_segment_search_finds_violations() -> None:
     found = {kernel.search: 0, wgl.search: 0}
     for columns in histories("stuck", 1_000, medium):
         for search in found:
@@ -81,7 +81,7 @@ def test_segments_find_what_is_wrong() -> None:
     assert min(found.values()) > 40
 
 
-def test_ranking() -> None:
+def test_ranking_preserves_real_time_order() -> None:
     choose = random.Random("rank")
     for size in [*range(12), 300]:
         for span in (3, 50, 10**15):
@@ -112,7 +112,7 @@ def test_ranking_refuses_a_return_before_the_call() -> None:
         rank.ranked(columns, Meter(NO_LIMITS))
 
 
-def test_what_is_called_a_linearization_is_one(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_is_linearization_accepts_exactly_the_valid_orders(monkeypatch: pytest.MonkeyPatch) -> None:
     choose = random.Random("verify")
     seen = {True: 0, False: 0}
     for columns in histories("verify", 2_000):
@@ -135,7 +135,7 @@ def test_what_is_called_a_linearization_is_one(monkeypatch: pytest.MonkeyPatch) 
     assert min(seen.values()) > 1_500
 
 
-def test_every_set_of_rules() -> None:
+def test_all_pruning_rule_combinations_agree_with_brute_force() -> None:
     for number, columns in enumerate(histories("rules", 1_600)):
         expected = is_linearizable(columns)
         rules = PruningRule(number % 32)
@@ -166,7 +166,7 @@ def test_the_shortest_prefix_that_fails_and_the_states_before() -> None:
 
 
 @pytest.mark.slow
-def test_more_open_operations_and_more_crashed_ones_than_a_word_has_bits() -> None:
+def test_open_and_crashed_operations_may_exceed_the_word_size() -> None:
     wide = Shape(size=400, values=0, clients=150, crash=0.5, wrong=0, unique=True, cas=False, ties=False)
     decided = {True: 0, False: 0}
     for wrong in (0, 0.01):
@@ -188,7 +188,7 @@ def test_more_open_operations_and_more_crashed_ones_than_a_word_has_bits() -> No
 
 @pytest.mark.parametrize("search", [kernel.search, wgl.search])
 @pytest.mark.parametrize("way", EVERY_WAY)
-def test_limits(search: object, way: SearchMethod) -> None:
+def test_search_stops_at_each_limit(search: object, way: SearchMethod) -> None:
     assert callable(search)
     hard = Shape(size=400, values=5, clients=40, crash=0.02, wrong=0, unique=False, cas=True, ties=False)
     (columns,) = histories("hard", 1, lambda _: hard)
@@ -250,7 +250,7 @@ def test_a_search_is_interrupted_by_a_signal(search: Callable[..., SearchResult]
         signal.signal(signal.SIGALRM, before)
 
 
-def test_each_part_keeps_to_its_limits() -> None:
+def test_each_kernel_function_respects_its_limits() -> None:
     shape = Shape(size=2_000, values=0, clients=5, crash=0, wrong=0, unique=True, cas=False, ties=False)
     (columns,) = histories("limits", 1, lambda _: shape)
     answer = kernel.zones(columns)
@@ -269,7 +269,7 @@ def test_each_part_keeps_to_its_limits() -> None:
             part()
 
 
-def test_columns_that_make_no_sense_are_refused() -> None:
+def test_invalid_columns_are_rejected() -> None:
     if not kernel.NATIVE:
         pytest.skip("native code only")
     good = RegisterColumns(Times(array("i", [0]), array("i", [1])), array("B", [0]), array("i", [0]), array("i"), 1, 0)
@@ -283,6 +283,6 @@ def test_columns_that_make_no_sense_are_refused() -> None:
         kernel.search(replace(good, b=memoryview(b"12345678")[1:5]))
 
 
-def test_no_operations() -> None:
+def test_an_empty_history_is_linearizable() -> None:
     none = RegisterColumns(Times(array("i"), array("i")), array("B"), array("i"), array("i"), 1, 0)
     check_all(none, expected=True)

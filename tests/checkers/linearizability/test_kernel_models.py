@@ -84,7 +84,7 @@ def test_a_table_that_overflows_says_so(engine: Callable[[TableColumns], object]
 
 
 @pytest.mark.parametrize("engine", [kernel.search, wgl.search])
-def test_errors_of_a_model_come_through(engine: Callable[[TableColumns], object]) -> None:
+def test_model_exceptions_propagate(engine: Callable[[TableColumns], object]) -> None:
     def broken(state: State, operation: Operation) -> tuple[Step, ...]:
         raise ZeroDivisionError
 

@@ -10,7 +10,7 @@ from itertools import chain
 
 import pytest
 from msgspec.structs import replace
-from oracles.random_columns import histories, is_linearizable, rare
+from oracles.random_columns import histories, is_linearizable, rare_histories
 
 from splitbrain.checkers.linearizability.engines.columns import CAS, DIFFERS, NEVER, READ, WRITE, RegisterColumns, Times
 from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, Meter
@@ -43,7 +43,7 @@ def by_tightening(columns: RegisterColumns) -> bool | None:
 
 def is_ever_wrong(decide: Callable[[RegisterColumns], bool | None], count: int = 4_000) -> bool:
     """Whether one of the histories is judged wrongly; an error counts as well."""
-    for columns in chain(rare(), histories("tiny 0", count)):
+    for columns in chain(rare_histories(), histories("tiny 0", count)):
         try:
             answer = decide(columns)
         except (LookupError, AssertionError, ValueError):
@@ -54,7 +54,7 @@ def is_ever_wrong(decide: Callable[[RegisterColumns], bool | None], count: int =
 
 
 @pytest.mark.slow
-def test_unbroken() -> None:
+def test_unmodified_rules_are_never_wrong() -> None:
     for way in (SearchMethod.ALL, SearchMethod.DEPTH, SearchMethod.BREADTH):
         assert not is_ever_wrong(partial(by_search, way=way), 500)
     for decide in (by_zones, by_tightening):

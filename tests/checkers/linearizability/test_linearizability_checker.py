@@ -145,7 +145,7 @@ def test_a_refused_operation_is_context_and_constrains_nothing() -> None:
         [("write", 5, None, 0, 1), ("write", 6, "?", 2, None), ("cas", (5, 7), False, 3, 4)],
     ],
 )
-def test_what_is_linearizable_is_valid(rows: list[Row]) -> None:
+def test_linearizable_histories_are_valid(rows: list[Row]) -> None:
     verdict = check("cas-register", history(*rows))
     assert (verdict.validity, verdict.evidence) == (Validity.VALID, ())
 
@@ -185,34 +185,34 @@ def test_every_invalid_key_is_counted_and_the_earliest_are_shown() -> None:
     assert verdict.details["keys"] == {"valid": 3, "invalid": 5, "unknown": 0}
 
 
-def test_verdicts_are_the_same_each_time() -> None:
+def test_verdicts_are_deterministic() -> None:
     operations = keyed(5, bad=[2])
     assert check("register", operations) == check("register", operations)
 
 
-def hard(key: Value = "x") -> list[Operation]:
+def hard_history(key: Value = "x") -> list[Operation]:
     """Twelve concurrent writes of two values, and reads that no order of them explains."""
     rows: list[Row] = [("write", number % 2, None, number, 100 + number) for number in range(12)]
     rows += [("read", None, number % 2, 20 + 2 * number, 21 + 2 * number) for number in range(14)]
     return history(*rows, key=key)
 
 
-def test_a_search_that_is_given_up_is_unknown_and_says_how_far_it_got_and_what_to_try() -> None:
-    verdict = check("register", hard(), Budget(seconds=None, configurations=50))
+def test_an_abandoned_search_is_unknown_with_progress_and_advice() -> None:
+    verdict = check("register", hard_history(), Budget(seconds=None, configurations=50))
     assert verdict.validity is Validity.UNKNOWN
     assert re.fullmatch(
         r'1 of 1 key undecided: on key "x" the search reached 50 states; it reached the end of operation '
         r"\d+ at 0.\d{3} s, \d+ of 26 operations; increase --max-states, or .*",
         verdict.reason,
     )
-    assert check("register", hard(), Budget(seconds=0.0)).reason.startswith(
+    assert check("register", hard_history(), Budget(seconds=0.0)).reason.startswith(
         '1 of 1 key undecided: on key "x" the time limit was reached; the search had just started; '
         "give the check more time, or "
     )
 
 
 def test_an_invalid_key_beats_an_unknown_one() -> None:
-    first = hard("a")
+    first = hard_history("a")
     second = history(("write", 1, None, 200, 201), ("cas", (1, 2), False, 202, 203), key="b")
     moved = [replace(each, index=each.index + len(first), process=each.process + len(first)) for each in second]
     verdict = check("cas-register", first + moved, Budget(seconds=None, configurations=50))
@@ -220,7 +220,7 @@ def test_an_invalid_key_beats_an_unknown_one() -> None:
     assert verdict.details["keys"] == {"valid": 0, "invalid": 1, "unknown": 1}
 
 
-def test_an_engine_that_gives_a_wrong_order_is_not_believed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_invalid_order_from_an_engine_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     def wrong(columns: RegisterColumns, _limits: Limits) -> SearchResult:
         return SearchResult(True, order=tuple(reversed(range(len(columns.kind)))))
 
@@ -282,7 +282,7 @@ BAG = Model("bag", frozenset({"put", "take"}), frozenset(), bag_step)
         ([("put", 1, None, 0, 1), ("put", True, None, 2, 3), ("take", None, 1.0, 4, 5)], False),
     ],
 )
-def test_a_model_that_is_no_more_than_a_step_is_enough(rows: list[Row], valid: bool) -> None:
+def test_a_model_needs_only_a_step_function(rows: list[Row], valid: bool) -> None:
     operations = history(*rows)
     verdict = linearizable(BAG).check(History(tuple(operations)), BUDGET)
     assert verdict.validity is (Validity.VALID if valid else Validity.INVALID)
@@ -294,17 +294,17 @@ def test_an_object_on_which_nothing_happened_is_valid() -> None:
     assert verdict.validity is Validity.VALID
 
 
-def forced(name: str, engine: str, operations: Sequence[Operation]) -> Verdict:
+def check_with_engine(name: str, engine: str, operations: Sequence[Operation]) -> Verdict:
     return linearizable(by_name(name), engine).check(History(tuple(operations)), BUDGET)
 
 
 @pytest.mark.parametrize("engine", ["zones", "search", "porcupine"])
-def test_an_engine_can_be_asked_for(engine: str) -> None:
+def test_an_engine_can_be_selected(engine: str) -> None:
     good = history(("write", 1, None, 0, 1), ("read", None, 1, 2, 3))
     bad = history(("write", 1, None, 0, 1), ("read", None, None, 2, 3))
-    verdict = forced("register", engine, good)
-    assert (verdict.validity, forced("register", engine, bad).validity) == (Validity.VALID, Validity.INVALID)
-    assert forced("register", engine, bad).evidence == check("register", bad).evidence
+    verdict = check_with_engine("register", engine, good)
+    assert (verdict.validity, check_with_engine("register", engine, bad).validity) == (Validity.VALID, Validity.INVALID)
+    assert check_with_engine("register", engine, bad).evidence == check("register", bad).evidence
     by_key = verdict.details["by_key"]
     assert isinstance(by_key, list)
     assert (by_key[0]["engine"], by_key[0]["choice"]) == (engine, "it was requested")
@@ -321,7 +321,7 @@ def test_an_engine_can_be_asked_for(engine: str) -> None:
 )
 def test_an_engine_that_does_not_apply_is_an_error(name: str, engine: str, rows: list[Row], why: str) -> None:
     with pytest.raises(UsageError, match=f'engine {engine} does not apply to key "x": {why}'):
-        forced(name, engine, history(*rows))
+        check_with_engine(name, engine, history(*rows))
 
 
 def test_an_engine_that_does_not_exist_is_an_error() -> None:
@@ -329,7 +329,7 @@ def test_an_engine_that_does_not_exist_is_an_error() -> None:
         linearizable(by_name("register"), "magic")
 
 
-def test_of_very_many_keys_those_that_are_wrong_are_listed_first() -> None:
+def test_invalid_keys_are_listed_first_among_many() -> None:
     verdict = check("register", keyed(1_100, bad=[500]))
     listed = verdict.details["by_key"]
     assert isinstance(listed, list)
@@ -343,7 +343,7 @@ def test_of_very_many_keys_those_that_are_wrong_are_listed_first() -> None:
     ("budget", "advice"), [(Budget(configurations=50), "increase --max-states"), (Budget(bytes=1000), "more memory")]
 )
 def test_the_advice_names_the_limit_that_was_reached(engine: str, budget: Budget, advice: str) -> None:
-    assert advice in linearizable("register", engine=engine).check(History(hard()), budget).reason
+    assert advice in linearizable("register", engine=engine).check(History(hard_history()), budget).reason
 
 
 @pytest.mark.parametrize("keys", ["x", "xy"])

@@ -4,7 +4,7 @@ import random
 
 import pytest
 from msgspec.structs import replace
-from samples.register_histories import Shape, made
+from samples.register_histories import Shape, register_history
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
@@ -22,7 +22,7 @@ ODD = (None, 10**7, "5", (1, 2))
 """What reads answer that nobody wrote so."""
 
 
-def spoilt(seed: int) -> list[Operation]:
+def corrupted_operations(seed: int) -> list[Operation]:
     """Reads and writes, of which some reads answer what was there before or after, or never."""
     choose = random.Random(seed)
     shape = Shape(
@@ -32,7 +32,7 @@ def spoilt(seed: int) -> list[Operation]:
         unique=choose.random() < 0.8,
         crash=choose.choice((0, 0.05)),
     )
-    operations = list(made(choose, shape).operations)
+    operations = list(register_history(choose, shape).operations)
     reads = [each for each in operations if each.f == "read" and each.outcome == "ok"]
     for read in choose.sample(reads, choose.choice((1, 3))):
         output = choose.choice(reads).output if choose.random() < 0.8 else choose.choice(ODD)
@@ -40,12 +40,12 @@ def spoilt(seed: int) -> list[Operation]:
     return operations
 
 
-def judged(history: History) -> Verdict:
+def verdict_of(history: History) -> Verdict:
     return linearizable(by_name("register")).check(history, Budget(seconds=None))
 
 
 @pytest.mark.slow
-def test_it_stands_against_all_operations(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_local_counterexample_holds_for_the_full_history(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(local_search, "NEARBY_OPERATIONS", 40)
     looked_at: list[int] = []
     evidence_for = find.evidence_for
@@ -57,9 +57,9 @@ def test_it_stands_against_all_operations(monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.setattr(local_search, "evidence_for", counted)
     found = 0
     for seed in range(60):
-        operations = spoilt(seed)
+        operations = corrupted_operations(seed)
         history = History.from_columns(Columns.of(operations))
-        for evidence in judged(history).evidence:
+        for evidence in verdict_of(history).evidence:
             assert is_counterexample(by_name("register"), operations, evidence), seed
             assert "operations" not in vars(history), "all were made"
             found += 1
@@ -68,10 +68,10 @@ def test_it_stands_against_all_operations(monkeypatch: pytest.MonkeyPatch) -> No
 
 
 @pytest.mark.slow
-def test_it_is_explained_as_if_all_operations_were_at_hand(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_local_explanation_matches_the_full_one(monkeypatch: pytest.MonkeyPatch) -> None:
     for seed in range(60):
-        history = History(tuple(spoilt(seed)))
-        verdict = judged(history)
+        history = History(tuple(corrupted_operations(seed)))
+        verdict = verdict_of(history)
         said = explain.explain(verdict, history)
         with monkeypatch.context() as patch:
             patch.setattr(explain, "concerning", lambda history, *_: history.operations)
@@ -79,9 +79,7 @@ def test_it_is_explained_as_if_all_operations_were_at_hand(monkeypatch: pytest.M
 
 
 @pytest.mark.parametrize("answer", [None, "done by n3"])
-def test_a_null_counts_as_written_whatever_the_write_answered(
-    answer: str | None, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_null_counts_as_written_regardless_of_the_response(answer: str | None, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(local_search, "NEARBY_OPERATIONS", 40)
     done = [("write", None, answer), *(("write", value, None) for value in range(1, 200)), ("read", None, None)]
     events: list[Event] = []

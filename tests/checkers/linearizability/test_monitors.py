@@ -50,7 +50,9 @@ def has_linearization(name: str, operations: Sequence[Operation]) -> bool:
     return completes(frozenset(operations), ())
 
 
-def recorded(name: str, random: Random, size: int, spread: int, timeouts: float, errors: float) -> list[Operation]:
+def random_operations(
+    name: str, random: Random, size: int, spread: int, timeouts: float, errors: float
+) -> list[Operation]:
     """Operation n takes effect at time n, and equal times overlap. An error hides some values from one operation."""
     push, pop = ("enqueue", "dequeue") if name == "queue" else ("push", "pop")
     state: tuple[Any, ...] = ()
@@ -75,7 +77,7 @@ def compare(name: str, seeds: range) -> Counter[bool]:
     model, verdicts = by_name(name), Counter[bool]()
     for seed in seeds:
         random = Random(seed)
-        operations = recorded(name, random, random.randint(4, 12), seed % 3, random.choice((0, 0.1, 0.3)), 0.7)
+        operations = random_operations(name, random, random.randint(4, 12), seed % 3, random.choice((0, 0.1, 0.3)), 0.7)
         expected = has_linearization(name, operations)
         result = decide(model, relevant(model, operations), Budget(seconds=None))
         assert result.engine in (ENGINES[name], "queues"), seed
@@ -94,13 +96,15 @@ def test_verdicts_agree_with_brute_force(name: str, share: float) -> None:
 @pytest.mark.parametrize("timeouts", [0, 0.02])
 def test_long_concurrent_histories_are_decided(name: str, timeouts: float) -> None:
     model = by_name(name)
-    result = decide(model, relevant(model, recorded(name, Random(1), 1000, 8, timeouts, 0)), Budget(seconds=None))
+    result = decide(
+        model, relevant(model, random_operations(name, Random(1), 1000, 8, timeouts, 0)), Budget(seconds=None)
+    )
     assert (result.validity, result.engine) == ("valid", ENGINES[name])
 
 
 @pytest.mark.parametrize("name", ENGINES)
 def test_counterexamples_are_short(name: str) -> None:
-    history = History(recorded(name, Random(1), 500, 3, 0, 0.2))
+    history = History(random_operations(name, Random(1), 500, 3, 0, 0.2))
     (evidence,) = linearizable(name).check(history, Budget(seconds=None)).evidence
     assert len(evidence.operations) <= 10
     assert is_counterexample(by_name(name), history.operations, evidence)
@@ -108,7 +112,7 @@ def test_counterexamples_are_short(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["stack", "priority-queue"])
-def test_an_empty_pop_is_no_refusal(name: str) -> None:
+def test_an_empty_pop_is_not_a_refusal(name: str) -> None:
     operations = [
         Operation(index=at, process=0, f=f, input=given, outcome="ok", call=2 * at, return_=2 * at + 1)
         for at, (f, given) in enumerate([("pop", None), ("push", 1), ("pop", None)])

@@ -25,7 +25,7 @@ ROWS = {
 }
 
 
-def judged(model: str, *rows: tuple[int, str, object, object]) -> tuple[Evidence, str]:
+def explain_violation(model: str, *rows: tuple[int, str, object, object]) -> tuple[Evidence, str]:
     """The evidence, and its sentence, for operations one after the other: process, f, input, answer ("!": refused)."""
     operations = tuple(
         Operation(
@@ -49,76 +49,84 @@ def judged(model: str, *rows: tuple[int, str, object, object]) -> tuple[Evidence
 
 
 @pytest.mark.parametrize("case", ROWS)
-def test_lost_or_stale(case: str) -> None:
+def test_lost_writes_and_stale_reads_are_distinguished(case: str) -> None:
     model, name, steps = ROWS[case]
     rows = [
         (place, "write", int(step[1]), None) if step[0] == "w" else (place, "read", None, int(step[1]) or None)
         for place, step in enumerate(steps.split())
     ]
-    assert judged(model, *rows)[0].anomaly == name
+    assert explain_violation(model, *rows)[0].anomaly == name
 
 
-def test_an_append_to_what_a_kill_left_says_what_the_answer_should_have_been() -> None:
-    evidence, sentence = judged("kv", (0, "append", "2 ", "2 "), (1, "append", "12 ", "12 "))
+def test_an_append_after_a_lost_write_shows_the_expected_response() -> None:
+    evidence, sentence = explain_violation("kv", (0, "append", "2 ", "2 "), (1, "append", "12 ", "12 "))
     assert evidence.anomaly == "lost write"
     assert evidence.answers == ('"2 12 "',)
     assert sentence.endswith('expected "2 12 "')
 
 
-def test_a_version_from_before() -> None:
+def test_an_old_version_is_a_stale_read_only_if_the_new_one_is_seen_later() -> None:
     late = (0, "put", (7, 0), True), (1, "get", None, (None, 0))
-    assert judged("versioned", *late, (1, "get", None, (7, 1)))[0].anomaly == "stale read"
-    assert judged("versioned", *late, (1, "get", None, (None, 0)))[0].anomaly == UNDECIDED
+    assert explain_violation("versioned", *late, (1, "get", None, (7, 1)))[0].anomaly == "stale read"
+    assert explain_violation("versioned", *late, (1, "get", None, (None, 0)))[0].anomaly == UNDECIDED
 
 
 def test_a_gap_in_appends_is_a_loss_even_if_it_is_overwritten() -> None:
     writes = (0, "put", "1 ", None), (0, "append", "2 ", None), (0, "append", "3 ", None)
     later = (1, "get", None, "1 3 "), (0, "put", "5 ", None), (1, "get", None, "5 ")
-    assert judged("kv", *writes, *later)[0].anomaly == "lost write"
+    assert explain_violation("kv", *writes, *later)[0].anomaly == "lost write"
 
 
 def test_a_witnessed_loss_outranks_an_earlier_stale_read() -> None:
     stale = (0, "write", 1, None), (1, "read", None, None), (1, "read", None, 1)
-    assert judged("cas-register", *stale)[0].anomaly == "stale read"
-    evidence, _ = judged("cas-register", *stale, (0, "write", 2, None), (1, "cas", (1, 3), True))
+    assert explain_violation("cas-register", *stale)[0].anomaly == "stale read"
+    evidence, _ = explain_violation("cas-register", *stale, (0, "write", 2, None), (1, "cas", (1, 3), True))
     assert (evidence.anomaly, evidence.culprit) == ("lost write", 4)
 
 
 def test_a_failed_write_is_named_only_if_its_value_is_returned() -> None:
-    assert judged("stack", (0, "push", 7, "!"), (1, "pop", None, 7))[0].anomaly == "refused, yet visible"
+    assert explain_violation("stack", (0, "push", 7, "!"), (1, "pop", None, 7))[0].anomaly == "refused, yet visible"
     twice = (0, "push", 7, "!"), (0, "push", 7, None), (1, "pop", None, 7), (1, "pop", None, 7)
-    assert judged("stack", *twice)[0].anomaly != "refused, yet visible"
-    evidence, _ = judged("counter", (0, "inc", None, "!"), (0, "inc", None, 1), (1, "read", None, 2))
+    assert explain_violation("stack", *twice)[0].anomaly != "refused, yet visible"
+    evidence, _ = explain_violation("counter", (0, "inc", None, "!"), (0, "inc", None, 1), (1, "read", None, 2))
     assert (evidence.anomaly, evidence.formerly, evidence.context) == ("not linearizable", "refused, yet visible", {0})
 
 
 def test_a_null_result_is_not_shown_as_ok() -> None:
-    assert "returned null" in judged("stack", (0, "push", 7, None), (1, "peek", None, None))[1]
+    assert "returned null" in explain_violation("stack", (0, "push", 7, None), (1, "peek", None, None))[1]
 
 
-def test_money() -> None:
-    assert judged("bank", (0, "transfer", (0, 1, 3), None), (1, "read", ALL, (7, 10)))[0].anomaly == "money vanished"
-    assert judged("bank", (0, "transfer", (0, 1, 3), None), (1, "read", ALL, (10, 13)))[0].anomaly == "money appeared"
+def test_bank_anomalies_say_whether_money_vanished_or_appeared() -> None:
+    assert (
+        explain_violation("bank", (0, "transfer", (0, 1, 3), None), (1, "read", ALL, (7, 10)))[0].anomaly
+        == "money vanished"
+    )
+    assert (
+        explain_violation("bank", (0, "transfer", (0, 1, 3), None), (1, "read", ALL, (10, 13)))[0].anomaly
+        == "money appeared"
+    )
 
 
 def test_both_owners_of_a_lock_are_shown() -> None:
-    evidence, _ = judged("mutex", (0, "acquire", None, None), (1, "acquire", None, None), (0, "release", None, None))
+    evidence, _ = explain_violation(
+        "mutex", (0, "acquire", None, None), (1, "acquire", None, None), (0, "release", None, None)
+    )
     assert (evidence.anomaly, {0, 1} <= {each.index for each in evidence.operations}) == ("two owners", True)
 
 
-def test_who_was_refused_is_not_to_blame_for_what_is_missing() -> None:
-    evidence, _ = judged("counter", (0, "add", -1, "!"), (1, "add", 1, None), (2, "read", None, 0))
+def test_a_failed_operation_is_not_blamed_for_a_lost_increment() -> None:
+    evidence, _ = explain_violation("counter", (0, "add", -1, "!"), (1, "add", 1, None), (2, "read", None, 0))
     assert (evidence.anomaly, [each.index for each in evidence.operations]) == ("lost increment", [1, 2])
 
 
-def test_a_value_of_another_type() -> None:
-    _, sentence = judged("register", (0, "write", 1, None), (1, "read", None, 1.0))
+def test_a_type_mismatch_is_explained() -> None:
+    _, sentence = explain_violation("register", (0, "write", 1, None), (1, "read", None, 1.0))
     assert sentence.endswith("but 1 was written: 1.0 has a different type")
 
 
 def test_a_lock_that_was_acquired_twice_is_shown_where_that_first_happened() -> None:
     steps = [(0, "acquire", "!"), (1, "acquire", None), (1, "acquire", None), (1, "release", None)]
     later = [(2, "acquire", None), (2, "acquire", None)]
-    evidence, _ = judged("mutex", *((process, f, None, answer) for process, f, answer in (*steps, *later)))
+    evidence, _ = explain_violation("mutex", *((process, f, None, answer) for process, f, answer in (*steps, *later)))
     assert (evidence.anomaly, evidence.culprit) == ("acquired twice", 2)
     assert [each.index for each in evidence.operations] == [1, 2]

@@ -14,9 +14,11 @@ from splitbrain.histories.history import History
 
 
 @pytest.mark.parametrize("kind", busy_clients.KINDS, ids=lambda kind: kind.name)
-def test_evidence_takes_few_steps_and_few_operations(kind: busy_clients.Kind, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_counterexample_search_takes_few_steps_and_operations(
+    kind: busy_clients.Kind, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Steps are how often a model is asked what may happen: they do not depend on how busy the machine is."""
-    operations = busy_clients.broken(kind, busy_clients.made(kind, 1_000))
+    operations = busy_clients.with_wrong_response(kind, busy_clients.linearizable_operations(kind, 1_000))
     judged = stages(linearizable(kind.model), History(tuple(operations)), Budget(seconds=None))
     assert next(judged).validity is Validity.INVALID
     asked = 0
@@ -34,9 +36,9 @@ def test_evidence_takes_few_steps_and_few_operations(kind: busy_clients.Kind, mo
     assert asked < 50_000
 
 
-def test_no_step_of_the_search_for_evidence_goes_on_when_the_time_is_up(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_counterexample_search_stops_at_its_deadline(monkeypatch: pytest.MonkeyPatch) -> None:
     kind = next(kind for kind in busy_clients.KINDS if kind.name == "bank")
-    history = History(tuple(busy_clients.broken(kind, busy_clients.made(kind, 1_000))))
+    history = History(tuple(busy_clients.with_wrong_response(kind, busy_clients.linearizable_operations(kind, 1_000))))
     judged = stages(linearizable(kind.model), history, Budget(seconds=60))
     assert next(judged).validity is Validity.INVALID
     monkeypatch.setattr(remaining_budget, "thread_time", count(0, 10).__next__)
@@ -45,7 +47,7 @@ def test_no_step_of_the_search_for_evidence_goes_on_when_the_time_is_up(monkeypa
     assert (verdict.validity, evidence.is_proof, evidence.stuck.is_confirmed) == (Validity.INVALID, False, False)
 
 
-def test_a_larger_budget_is_more_patience() -> None:
+def test_explanation_time_grows_with_the_budget() -> None:
     assert checker._explain_seconds(Budget(seconds=5), 1_000) == 2
     assert checker._explain_seconds(Budget(seconds=600), 1_000) == 20
     assert checker._explain_seconds(Budget(seconds=60), 1_000_000) == 100

@@ -16,7 +16,7 @@ from splitbrain.checkers.models import queue
 from splitbrain.checkers.verdict import Validity
 
 
-def test_verdicts_are_those_of_the_oracle(share: float) -> None:
+def test_verdicts_agree_with_the_oracle(share: float) -> None:
     model = queue()
     seen: Counter[bool] = Counter()
     for operations in histories(model, round(10_000 * share)):
@@ -28,16 +28,16 @@ def test_verdicts_are_those_of_the_oracle(share: float) -> None:
     assert min(seen.values()) > 1_000 * share
 
 
-def hard(choose: random.Random) -> Shape:
+def hard_shape(choose: random.Random) -> Shape:
     return Shape(size=300, processes=8, crash=0, refuse=0, wrong=choose.choice((0, 0.01)), twice=0.95)
 
 
 @pytest.mark.slow
-def test_few_values_and_many_clients_are_no_hindrance() -> None:
+def test_few_values_and_many_clients_are_decided() -> None:
     """The search for all models follows every order in which the values may have come."""
     model = queue()
     seen: Counter[Validity] = Counter()
-    for operations in histories(model, 12, hard):
+    for operations in histories(model, 12, hard_shape):
         result = decide(model, relevant(model, operations), Budget(seconds=None, configurations=100_000), "search")
         if result.validity is Validity.UNKNOWN:
             found = decide(model, relevant(model, operations), Budget(seconds=None, configurations=100_000))
@@ -48,8 +48,8 @@ def test_few_values_and_many_clients_are_no_hindrance() -> None:
     assert not seen[Validity.UNKNOWN]
 
 
-def test_limits_are_kept_to() -> None:
-    (operations,) = histories(queue(), 1, hard)
+def test_limits_are_respected() -> None:
+    (operations,) = histories(queue(), 1, hard_shape)
     with pytest.raises(LimitReachedError):
         search(queue(), relevant(queue(), operations), Limits(configurations=10))
     with pytest.raises(LimitReachedError):

@@ -33,7 +33,7 @@ REAL = {
 }
 
 
-def judged(model: Model, history: History) -> Verdict:
+def verified_verdict(model: Model, history: History) -> Verdict:
     """The verdict, its evidence checked."""
     verdict = linearizable(model).check(history, BUDGET)
     assert bool(verdict.evidence) == (verdict.validity is Validity.INVALID), verdict.reason
@@ -43,16 +43,16 @@ def judged(model: Model, history: History) -> Verdict:
 
 
 @pytest.mark.parametrize("name", REAL)
-def test_clusters_under_faults(name: str, recordings: Path) -> None:
+def test_recorded_clusters_get_the_expected_verdict(name: str, recordings: Path) -> None:
     history = load(recordings / name)
-    verdict = judged(infer(history), history)
+    verdict = verified_verdict(infer(history), history)
     assert verdict.validity is REAL[name]
     assert all(len(evidence.operations) <= 10 for evidence in verdict.evidence)
     if name.startswith("nats"):
         assert {evidence.anomaly for evidence in verdict.evidence} == {"refused, yet visible"}
 
 
-def test_refused_writes_of_which_nobody_knows_whether_they_took_effect(recordings: Path) -> None:
+def test_many_indeterminate_writes_are_decided_by_zones(recordings: Path) -> None:
     """Hundreds of operations that never return, in a history that is linearizable if they may have happened."""
     history = load(recordings / "nats2151-jetstream-kv-leader-get.events.jsonl")
     unsure = History(
@@ -64,7 +64,7 @@ def test_refused_writes_of_which_nobody_knows_whether_they_took_effect(recording
         )
     )
     assert sum(each.return_ is None for each in unsure.operations) > 250
-    verdict = judged(infer(unsure), unsure)
+    verdict = verified_verdict(infer(unsure), unsure)
     assert verdict.validity is Validity.VALID
     assert list(verdict.details["engines"]) == ["zones"]  # type: ignore[call-overload]
 
@@ -74,7 +74,7 @@ def test_porcupine_logs(real_data: Path) -> None:
     for file, expected in rows(real_data / "porcupine"):
         text = (real_data / "porcupine" / file).read_text()
         history = store_history(text) if file.startswith("kv/") else jepsen_history(text)
-        verdict = judged(by_name("kv" if file.startswith("kv/") else "cas-register"), history)
+        verdict = verified_verdict(by_name("kv" if file.startswith("kv/") else "cas-register"), history)
         assert verdict.validity is (Validity.VALID if expected == "Ok" else Validity.INVALID), file
 
 
@@ -84,7 +84,7 @@ def test_knossos_histories(real_data: Path) -> None:
         if model.startswith("cas-register"):
             history = knossos_history((real_data / file).read_text())
             initial = 0 if model.endswith("0") else None
-            verdict = judged(replace(by_name("cas-register"), initial=initial), history)
+            verdict = verified_verdict(replace(by_name("cas-register"), initial=initial), history)
             assert verdict.validity is (Validity.VALID if expected == "true" else Validity.INVALID), file
 
 

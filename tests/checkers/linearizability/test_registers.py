@@ -22,18 +22,18 @@ KEYS: tuple[Value, ...] = ("x", 3, (1, "x"), None)
 OTHER: tuple[Value, ...] = (True, 1.0, (1,), (True,), "1", -0.0)
 
 
-def drawn(seed: int) -> History:
+def random_history(seed: int) -> History:
     """Operations on several keys, at the same time, some of them with values that Python takes for equal."""
     source = random.Random(seed)
     parts: list[list[Operation]] = []
     for key in source.sample(KEYS, source.randint(1, 4)):
         maker = Maker("cas-register", source, unique=source.random() < 0.5)
         make = source.choice((maker.linearizable, maker.corrupted))
-        parts.append([replace(_confused(each, source), key=key) for each in make(source.randint(1, 6))])
+        parts.append([replace(_with_odd_values(each, source), key=key) for each in make(source.randint(1, 6))])
     return _merged(parts, source)
 
 
-def _confused(operation: Operation, source: random.Random) -> Operation:
+def _with_odd_values(operation: Operation, source: random.Random) -> Operation:
     if operation.f == "cas" or source.random() < 0.9:
         return operation
     if operation.f == "write":
@@ -74,9 +74,9 @@ def _with_and_without_native_code(request: pytest.FixtureRequest, monkeypatch: p
 
 
 @pytest.mark.parametrize("model", ["register", "cas-register", "cas-register:1"])
-def test_columns_are_those_of_the_operations(model: str) -> None:
+def test_register_columns_match_the_operations(model: str) -> None:
     for seed in range(500):
-        history = drawn(seed)
+        history = random_history(seed)
         judged_by = by_name(model)
         found = registers(judged_by, Columns.of(history.operations))
         if not history.columns.functions <= judged_by.functions:
@@ -92,17 +92,17 @@ def test_columns_are_those_of_the_operations(model: str) -> None:
 
 
 @pytest.mark.slow
-def test_what_is_said_is_the_same(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_register_fast_path_gives_the_same_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     judge = linearizable(by_name("cas-register")).check
     for seed in range(400):
-        history, budget = drawn(seed), Budget(seconds=None, configurations=100_000)
+        history, budget = random_history(seed), Budget(seconds=None, configurations=100_000)
         said = judge(history, budget)
         with monkeypatch.context() as patch:
             patch.setattr(columnar_pass, "is_register", lambda _: False)
             assert judge(history, budget) == said, seed
 
 
-def test_histories_that_take_operations() -> None:
+def test_unsupported_histories_skip_the_fast_path() -> None:
     def history(f: str, given: Value, answer: Value) -> Columns:
         done = Operation(
             index=0, process=0, f=f, input=given, output=answer, outcome="ok", call=0, return_=1, invoked=0
@@ -120,7 +120,7 @@ def test_histories_that_take_operations() -> None:
     assert not registers(cas_register, Columns.of([]))
 
 
-def test_limits_end_it() -> None:
-    many = drawn(0).operations * 2000
+def test_column_conversion_stops_at_its_limit() -> None:
+    many = random_history(0).operations * 2000
     with pytest.raises(LimitReachedError):
         registers(by_name("cas-register"), Columns.of(many), Limits(seconds=0.0))

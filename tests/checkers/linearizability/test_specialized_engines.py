@@ -51,7 +51,7 @@ def compare(model: Model, operations: list[Operation], valid: Callable[[], bool]
 
 
 @pytest.mark.parametrize("name", ENGINES)
-def test_verdicts_are_those_of_the_oracle(name: str, share: float) -> None:
+def test_verdicts_agree_with_the_oracle(name: str, share: float) -> None:
     model = by_name(name)
     seen = Counter(
         compare(model, operations, lambda operations=operations: is_linearizable(model, operations))  # type: ignore[misc]
@@ -63,7 +63,7 @@ def test_verdicts_are_those_of_the_oracle(name: str, share: float) -> None:
 
 
 @pytest.mark.parametrize("name", ENGINES)
-def test_verdicts_are_those_of_porcupine(name: str, share: float) -> None:
+def test_verdicts_agree_with_porcupine(name: str, share: float) -> None:
     model = by_name(name)
     seen: Counter[str] = Counter()
     for operations in histories(model, round(500 * share), medium):
@@ -76,7 +76,7 @@ def test_verdicts_are_those_of_porcupine(name: str, share: float) -> None:
 
 
 @pytest.mark.parametrize("name", ENGINES)
-def test_no_part_of_a_linearizable_history_is_evidence(name: str, share: float) -> None:
+def test_no_part_of_a_linearizable_history_is_a_counterexample(name: str, share: float) -> None:
     model = by_name(name)
     passed = 0
     choose = random.Random(name)
@@ -89,7 +89,7 @@ def test_no_part_of_a_linearizable_history_is_evidence(name: str, share: float) 
 
 
 @pytest.mark.parametrize("name", ENGINES)
-def test_evidence_is_always_found(name: str, share: float) -> None:
+def test_a_counterexample_is_always_found(name: str, share: float) -> None:
     model = by_name(name)
     found = 0
     for operations in histories(model, round(1_000 * share)):
@@ -158,7 +158,7 @@ def test_anomalies_have_names(name: str, steps: list[tuple[str, Value, Value]], 
     assert (result.conflict.anomaly, len(result.conflict.operations)) == (anomaly, shown)
 
 
-def test_a_refused_element_that_is_read_is_called_so() -> None:
+def test_reading_a_refused_element_is_reported() -> None:
     model = by_name("set")
     history = build([(0, "add", 1, None, "fail", 0, 1), (1, "read", None, (1,), "ok", 2, 3)])
     (judgement,) = judge(model, history, UNLIMITED)
@@ -183,7 +183,7 @@ def test_a_refused_element_that_is_read_is_called_so() -> None:
         ("counter", [("add", 1, 1)], "an update returns the new value"),
     ],
 )
-def test_what_an_engine_does_not_apply_to_is_searched(
+def test_an_inapplicable_engine_falls_back_to_search(
     name: str, steps: list[tuple[str, Value, Value]], reason: str
 ) -> None:
     result = decide(by_name(name), sequence(*steps), UNLIMITED)
@@ -194,7 +194,7 @@ def test_what_an_engine_does_not_apply_to_is_searched(
     assert (result.engine, result.choice) == (engine, f"not {ENGINES[name]}: {reason}")
 
 
-def test_a_pending_dequeue_takes_what_nobody_got() -> None:
+def test_a_pending_dequeue_explains_a_missing_element() -> None:
     queue = by_name("queue")
     before = [("enqueue", 1, None), ("dequeue", None, "?"), ("enqueue", 2, None), ("dequeue", None, 2)]
     assert decide(queue, sequence(*before, ("dequeue", None, None)), UNLIMITED).validity is Validity.VALID

@@ -8,7 +8,7 @@ import pytest
 from oracles.small import UNLIMITED, makers
 from oracles.small_objects import histories
 from samples.register_histories import Shape as RegisterShape
-from samples.register_histories import made, shapes
+from samples.register_histories import register_history, shapes
 
 from splitbrain.checkers.linearizability import judge
 from splitbrain.checkers.linearizability.streaming import Streaming
@@ -81,7 +81,7 @@ def compare(model: Model, operations: Sequence[Operation], choose: random.Random
 
 
 @pytest.mark.parametrize("name", ["register", "cas-register", "kv"])
-def test_it_reports_at_the_event_that_makes_the_prefix_invalid(name: str, share: float) -> None:
+def test_violation_is_reported_at_the_first_invalid_prefix(name: str, share: float) -> None:
     model = by_name(name)
     seen = Counter(
         compare(model, maker.corrupted(maker.random.randint(1, 8)), maker.random)
@@ -91,7 +91,7 @@ def test_it_reports_at_the_event_that_makes_the_prefix_invalid(name: str, share:
 
 
 @pytest.mark.parametrize("name", ["set", "queue", "counter", "mutex"])
-def test_it_does_for_every_model(name: str, share: float) -> None:
+def test_first_invalid_prefix_is_found_for_every_model(name: str, share: float) -> None:
     model, choose = by_name(name), random.Random(name)
     seen = Counter(
         compare(model, operations, choose) for operations in in_own_processes(histories(model, round(700 * share)))
@@ -113,12 +113,12 @@ def in_own_processes(all_operations: Iterator[list[Operation]]) -> Iterator[list
 
 @pytest.mark.slow
 @pytest.mark.parametrize("unique", [True, False])
-def test_longer_ones_with_lost_operations(unique: bool) -> None:
+def test_first_invalid_prefix_is_found_with_crashed_operations(unique: bool) -> None:
     model = by_name("cas-register")
     seen: Counter[bool] = Counter()
     for choose, shape in shapes(f"streaming {unique}", 60, size=60, processes=5, crash=0.1, unique=unique):
         shape.wrong = choose.choice([0, 0.1])
-        events = list(made(choose, shape).events())
+        events = list(register_history(choose, shape).events())
         expected, found = first_invalid_prefix(model, events), first_violation(model, events)
         assert (None if found is None else found[0]) == expected, events
         seen[found is not None] += 1
@@ -126,11 +126,11 @@ def test_longer_ones_with_lost_operations(unique: bool) -> None:
 
 
 @pytest.mark.slow
-def test_memory_is_that_of_what_is_open_and_what_was_lost() -> None:
+def test_memory_depends_only_on_open_and_crashed_operations() -> None:
     """Two thousand reads and writes by five processes of which a few crash."""
     model = by_name("register")
     choose = random.Random(1)
-    events = made(choose, RegisterShape(size=2_000, processes=5, cas=False, crash=0.01, refuse=0)).events()
+    events = register_history(choose, RegisterShape(size=2_000, processes=5, cas=False, crash=0.01, refuse=0)).events()
     streaming = Streaming(model)
     lost, most = 0, 0
     for event in events:
@@ -151,17 +151,19 @@ def test_a_key_with_too_many_configurations_is_given_up() -> None:
     assert streaming.feed(Completion(operation=8, process=0, outcome="ok", output=99, time=3)) is None
 
 
-def test_a_key_is_given_up_when_its_reserve_of_work_is_used(monkeypatch) -> None:
+def test_a_key_is_abandoned_when_its_work_budget_is_spent(monkeypatch) -> None:
     def events_followed(reserve: int) -> int:
         monkeypatch.setattr("splitbrain.checkers.linearizability.streaming.MAX_CREDIT_OPERATIONS", reserve)
         streaming = Streaming(by_name("cas-register"))
-        events = made(random.Random(1), RegisterShape(size=300, processes=6, crash=0.3, unique=False)).events()
+        events = register_history(
+            random.Random(1), RegisterShape(size=300, processes=6, crash=0.3, unique=False)
+        ).events()
         return sum(streaming.feed(event) is None and not streaming.given_up for event in events)
 
     assert 10 < events_followed(reserve=2) < events_followed(reserve=20) < 300
 
 
-def test_what_is_reported_is_said_once_and_by_key() -> None:
+def test_violations_are_reported_once_per_key() -> None:
     streaming = Streaming(by_name("register"))
     events: list[Event] = []
     for number, key in enumerate("abab"):

@@ -26,7 +26,7 @@ def step(balance: int, operation: Any) -> Any:
 ACCOUNT = Model("account", {"balance", "deposit"}, 0, step)
 
 
-def recorded(size: int, wrong: int) -> list[Operation]:
+def account_operations(size: int, wrong: int) -> list[Operation]:
     """Each operation overlaps its neighbours, and the `wrong` one reads -1."""
     random, balance, operations = Random(size), 0, []
     for at in range(size):
@@ -39,14 +39,14 @@ def recorded(size: int, wrong: int) -> list[Operation]:
     return operations
 
 
-def checked(operations: Sequence[Operation]) -> Verdict:
+def verdict_of(operations: Sequence[Operation]) -> Verdict:
     return linearizable(ACCOUNT).check(History(operations), Budget(seconds=None))
 
 
 @pytest.mark.parametrize(("size", "wrong"), [(30, 20), (100, 90), (400, 350)])
 def test_the_wrong_operation_is_named_with_its_possible_states(size: int, wrong: int) -> None:
-    operations = recorded(size, wrong)
-    verdict = checked(operations)
+    operations = account_operations(size, wrong)
+    verdict = verdict_of(operations)
     (evidence,) = verdict.evidence
     assert evidence.culprit == wrong
     assert len(verdict.explain(History(operations)).splitlines()) <= 15
@@ -68,7 +68,7 @@ def test_the_whole_history_is_searched_once(native: bool, monkeypatch: pytest.Mo
 
     monkeypatch.setattr(kernel, "NATIVE", native)
     monkeypatch.setattr(kernel, "search", counting)
-    assert checked(recorded(600, 550)).evidence[0].culprit == 550
+    assert verdict_of(account_operations(600, 550)).evidence[0].culprit == 550
     assert [size for size in sizes if size > 200] == [600]
 
 

@@ -20,7 +20,7 @@ from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.operation import Operation
 
 
-def test_verdicts_are_those_of_the_oracle(share: float) -> None:
+def test_verdicts_agree_with_the_oracle(share: float) -> None:
     model = counter()
     seen: Counter[bool] = Counter()
     for operations in histories(model, round(20_000 * share)):
@@ -35,7 +35,7 @@ def test_verdicts_are_those_of_the_oracle(share: float) -> None:
     assert min(seen.values()) > 1_000 * share
 
 
-def busy(seed: int, size: int = 300, *, sign: int = 1) -> list[Operation]:
+def contended_counter(seed: int, size: int = 300, *, sign: int = 1) -> list[Operation]:
     """Fifty clients at a counter, each operation taking effect at some moment while it is open."""
     choose = random.Random(seed)
     free = [(choose.random(), client) for client in range(50)]
@@ -61,12 +61,12 @@ def busy(seed: int, size: int = 300, *, sign: int = 1) -> list[Operation]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("sign", [1, -1])
-def test_many_clients_are_no_hindrance(sign: int) -> None:
+def test_many_clients_are_decided(sign: int) -> None:
     """The search for all models follows every sum that the open steps allow."""
     model = counter()
     given_up = 0
     for seed in range(6):
-        operations = busy(seed, sign=sign)
+        operations = contended_counter(seed, sign=sign)
         budget = Budget(seconds=None, configurations=200_000)
         result = decide(model, operations, budget)
         assert (result.engine, result.validity) == ("sums", Validity.VALID)
@@ -75,16 +75,16 @@ def test_many_clients_are_no_hindrance(sign: int) -> None:
     assert given_up > 3
 
 
-def test_limits_are_kept_to() -> None:
-    operations = busy(0)
+def test_limits_are_respected() -> None:
+    operations = contended_counter(0)
     with pytest.raises(LimitReachedError):
         search(counter(), operations, Limits(configurations=10))
     with pytest.raises(LimitReachedError):
         search(counter(), operations, Limits(seconds=0))
 
 
-def test_an_answer_that_is_no_number() -> None:
-    first, *others = busy(0, 10)
+def test_a_non_numeric_response_is_invalid() -> None:
+    first, *others = contended_counter(0, 10)
     read = replace(first, f="read", input=None, output="x")
     result = decide(counter(), [read, *others], Budget(), "sums")
     assert (result.engine, result.validity) == ("sums", Validity.INVALID)

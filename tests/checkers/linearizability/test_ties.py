@@ -46,7 +46,7 @@ def is_possible(rows: list[Row]) -> bool:
     )
 
 
-def drawn(random: Random) -> Iterator[Row]:
+def random_rows(random: Random) -> Iterator[Row]:
     for client in range(2 + random.randrange(2)):
         time = 0
         for _ in range(2):
@@ -61,7 +61,7 @@ def test_every_order_within_a_time_stamp_is_tried_and_each_client_keeps_its_own(
     random = Random(4)
     seen = {True: 0, False: 0}
     for _ in range(400):
-        rows = list(drawn(random))
+        rows = list(random_rows(random))
         possible = is_possible(rows)
         seen[possible] += 1
         passed = Validity.VALID if any(each["op"] == "read" for each in rows) else Validity.UNKNOWN  # or is vacuous
@@ -70,7 +70,7 @@ def test_every_order_within_a_time_stamp_is_tried_and_each_client_keeps_its_own(
 
 
 @pytest.mark.parametrize("last", [0, 1])
-def test_a_long_run_by_a_coarse_clock(last: int) -> None:
+def test_a_long_history_with_a_coarse_clock_is_decided(last: int) -> None:
     """Three clients on one register, one after the other in truth, all within few time stamps."""
     rows, value = [], 0
     for moment in range(240):

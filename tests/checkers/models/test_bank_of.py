@@ -20,7 +20,7 @@ UNLIMITED = Budget(seconds=None, configurations=None)
 
 
 @pytest.mark.parametrize("name", ["bank", "bank:3"])
-def test_no_part_of_a_linearizable_history_is_evidence(name: str, share: float) -> None:
+def test_no_part_of_a_linearizable_history_is_a_counterexample(name: str, share: float) -> None:
     model, choose, sound = KINDS[name].model, random.Random(name), 0
     for operations in histories(name, round(1_500 * share), most=5):
         if is_linearizable(model, operations):
@@ -33,7 +33,7 @@ def test_no_part_of_a_linearizable_history_is_evidence(name: str, share: float) 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["bank", "bank:3"])
-def test_what_is_invalid_comes_with_evidence(name: str) -> None:
+def test_invalid_histories_have_counterexamples(name: str) -> None:
     model, found = KINDS[name].model, 0
     for operations in histories(name, 300):
         verdict = linearizable(model).check(History(tuple(operations)), UNLIMITED)

@@ -16,7 +16,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 
-def drained(seed: int) -> History:
+def history_with_drains(seed: int) -> History:
     """Elements are enqueued one by one; then three processes drain the queue at the same time, element by element."""
     choose = random.Random(seed)
     count = choose.randint(1, 8)
@@ -46,9 +46,9 @@ def drained(seed: int) -> History:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["queue", "unordered-queue"])
-def test_several_may_drain_a_queue_at_once(name: str) -> None:
+def test_concurrent_drains_are_allowed(name: str) -> None:
     for seed in range(60):
-        history = drained(seed)
+        history = history_with_drains(seed)
         assert check(history, by_name(name)).validity == "valid"
         *others, last = history.operations
         full = next(each for each in (last, *others) if each.f == "drain" and each.output)
@@ -60,7 +60,7 @@ def test_several_may_drain_a_queue_at_once(name: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("twice", [False, True])
 @pytest.mark.parametrize(("name", "in_order"), [("queue", True), ("unordered-queue", False)])
-def test_verdicts_are_those_of_who_drains_element_by_element(name: str, in_order: bool, twice: bool) -> None:
+def test_verdicts_match_an_element_by_element_drain(name: str, in_order: bool, twice: bool) -> None:
     seen: Counter[bool] = Counter()
     for operations in drained_queues.histories(300, in_order=in_order, twice=twice):
         expected = drained_queues.is_possible(operations, in_order=in_order)
@@ -73,7 +73,7 @@ def test_verdicts_are_those_of_who_drains_element_by_element(name: str, in_order
 
 @pytest.mark.parametrize("name", ["queue", "unordered-queue"])
 @pytest.mark.parametrize("engine", ["search", "porcupine"])
-def test_every_engine_keeps_the_turns(name: str, engine: str) -> None:
+def test_all_engines_agree_on_drains(name: str, engine: str) -> None:
     for operations in drained_queues.histories(100, in_order=name == "queue", twice=False):
         model = by_name(name)
         adapted = model.adapt(model, History(tuple(operations)))
@@ -119,7 +119,7 @@ def test_an_unanswered_dequeue_beside_a_drain_changes_no_order() -> None:
         assert check(build([*steps, (0, "drain", None, found, "ok", 4, 6), pending])).validity == validity
 
 
-def test_who_drains_alone_finds_all_in_order() -> None:
+def test_a_single_drain_returns_all_elements_in_order() -> None:
     steps: list[Step] = [(0, "enqueue", 1, None, "ok", 0, 1), (0, "enqueue", 2, None, "ok", 2, 3)]
     for found, validity in (((1, 2), "valid"), ((2, 1), "invalid"), ((1,), "invalid"), ((), "invalid")):
         history = build([*steps, (1, "drain", None, found, "ok", 4, 5)])
@@ -137,7 +137,7 @@ def test_a_drain_of_unknown_outcome_may_have_taken_anything() -> None:
     assert check(build([*steps, empty])).validity == "invalid"
 
 
-def test_the_answer_of_a_wrong_drain_is_not_named_as_a_right_one() -> None:
+def test_an_invalid_drain_lists_no_allowed_responses() -> None:
     steps: list[Step] = [(0, "enqueue", 1, None, "ok", 0, 1), (0, "enqueue", 2, None, "ok", 2, 3)]
     verdict = check(
         build([*steps, (0, "drain", None, (2, 1), "ok", 4, 6), (1, "dequeue", None, None, "info", 5, None)])

@@ -21,7 +21,7 @@ A, R = "acquire", "release"
         ([(0, A, None), (0, R, None)], 1),
     ],
 )
-def test_names(steps: list[tuple[int, str, str | int | None]], locks: int) -> None:
+def test_values_can_name_separate_locks(steps: list[tuple[int, str, str | int | None]], locks: int) -> None:
     rows = [(process, f, value, None, "ok", 2 * at, 2 * at + 1) for at, (process, f, value) in enumerate(steps)]
     history = build(rows, key=None)  # type: ignore[arg-type]
     for name in ("mutex", "mutex:anybody", "reentrant-mutex", "fenced-mutex", "semaphore:2"):
@@ -46,7 +46,7 @@ def test_values_that_may_name_holders_do_not_hide_two_holders(steps, grade) -> N
     assert check(build(rows, key=None), "mutex").grade == grade
 
 
-def test_keys_are_names_already() -> None:
+def test_a_keyed_lock_history_is_not_adapted() -> None:
     model = by_name("mutex")
     history = build([(0, A, "id", None, "ok", 0, 1), (0, R, "id", None, "ok", 2, 3)], key="x")
     assert model.adapt(model, history).history is history

@@ -33,7 +33,7 @@ def operation(f: str, given: Value = None, output: Value = None, outcome: Outcom
     )
 
 
-def test_by_name_finds_each_model_and_names_them_all_otherwise() -> None:
+def test_by_name_finds_a_model_or_lists_all_names() -> None:
     assert [by_name(name).name for name in MODELS] == list(MODELS)
     with pytest.raises(
         UsageError, match="no model named 'tree': choose one of register, cas-register, kv, set, counter"
@@ -60,16 +60,16 @@ def test_by_name_finds_each_model_and_names_them_all_otherwise() -> None:
         (["acquire", "release"], "mutex"),
     ],
 )
-def test_infer_goes_by_the_functions(functions: list[str], name: str) -> None:
+def test_infer_uses_operation_names(functions: list[str], name: str) -> None:
     assert infer(History(tuple(operation(f) for f in functions))).name == name
 
 
 @pytest.mark.parametrize(("answer", "name"), [((1,), "set"), ((), "set"), (1, "counter"), (None, "set")])
-def test_infer_tells_a_set_from_a_counter_by_what_was_read(answer: Value, name: str) -> None:
+def test_infer_distinguishes_sets_from_counters_by_their_reads(answer: Value, name: str) -> None:
     assert infer(History((operation("add", 1), operation("read", output=answer)))).name == name
 
 
-def test_infer_does_not_take_what_cannot_have_been_added_for_elements() -> None:
+def test_infer_rejects_reads_that_do_not_match_the_writes() -> None:
     with pytest.raises(NoModelError, match="do not match the writes of"):
         infer(History((operation("add", 0), operation("read", output=((("value", 1),),)))))
 
@@ -79,7 +79,7 @@ def test_infer_sees_fencing_tokens(answer: Value, name: str) -> None:
     assert infer(History((operation("acquire", output=answer), operation("release")))).name == name
 
 
-def test_infer_says_what_no_model_knows() -> None:
+def test_infer_reports_unsupported_operations() -> None:
     with pytest.raises(NoModelError, match="no model supports the operations enqueue, read"):
         infer(History((operation("read"), operation("enqueue"))))
 
@@ -94,7 +94,7 @@ def test_infer_says_what_no_model_knows() -> None:
         [operation("add", 1), operation("read", output="1")],
     ],
 )
-def test_operations_that_do_not_tell_what_they_are_on_are_undecided(operations: list[Operation]) -> None:
+def test_ambiguous_operations_leave_the_model_undecided(operations: list[Operation]) -> None:
     history = History(tuple(replace(each, index=place) for place, each in enumerate(operations)))
     with pytest.raises(NoModelError, match="choose a model with --model"):
         infer(history)
@@ -229,5 +229,5 @@ def test_operations_are_described_in_a_line(done: Operation, text: str) -> None:
     assert by_name("register").describe(done) == text
 
 
-def test_show() -> None:
+def test_format_model_value() -> None:
     assert format_model_value((None, True, 'a"b', 2)) == '(nil, true, "a\\"b", 2)'

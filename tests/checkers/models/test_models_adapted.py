@@ -22,7 +22,9 @@ from splitbrain.histories.operation import Operation, Value
 Draw = Callable[[random.Random], tuple[str, Value]]
 
 
-def made(model: Model, draw: Draw, choose: random.Random, answer: Callable[[Operation, object], Value]) -> History:
+def random_history(
+    model: Model, draw: Draw, choose: random.Random, answer: Callable[[Operation, object], Value]
+) -> History:
     """What up to seven concurrent operations of the model answer, some of unknown outcome, a few answers exchanged."""
     begun = [choose.randrange(40) for _ in range(choose.randint(2, 7))]
     spans = [(call, call + choose.randint(0, 4), call + choose.randint(4, 9)) for call in begun]
@@ -44,7 +46,7 @@ def made(model: Model, draw: Draw, choose: random.Random, answer: Callable[[Oper
         if each.outcome == "ok" and others and choose.random() < 0.5:
             rows[place] = replace(each, output=choose.choice(others))
         elif each.f == "txn" and each.outcome == "ok" and choose.random() < 0.2:
-            rows[place] = replace(each, output=misread(each.output, choose))
+            rows[place] = replace(each, output=with_wrong_reads(each.output, choose))
     moments = sorted({*(2 * each.call for each in rows), *(2 * (each.return_ or 0) + 1 for each in rows)})
     ranked = [
         replace(
@@ -58,7 +60,7 @@ def made(model: Model, draw: Draw, choose: random.Random, answer: Callable[[Oper
     return History(tuple(replace(each, index=place) for place, each in enumerate(in_order)))
 
 
-def misread(answer: Value, choose: random.Random) -> Value:
+def with_wrong_reads(answer: Value, choose: random.Random) -> Value:
     """The answer of a transaction whose reads found other values, or lists without an element."""
     steps = cast("tuple[tuple[str, str, Value], ...]", answer)
     return tuple(
@@ -67,7 +69,7 @@ def misread(answer: Value, choose: random.Random) -> Value:
     )
 
 
-def agreed(model: Model, exact: Model, history: History) -> bool:
+def compare_with_oracle(model: Model, exact: Model, history: History) -> bool:
     """Whether the history is linearizable; what the model makes of it has to say the same, and show why not."""
     expected = is_linearizable(exact, list(history.operations))
     adapted = model.adapt(model, history)
@@ -82,7 +84,7 @@ def agreed(model: Model, exact: Model, history: History) -> bool:
     return expected
 
 
-def transaction(choose: random.Random) -> tuple[str, Value]:
+def register_transaction(choose: random.Random) -> tuple[str, Value]:
     steps: list[Value] = []
     for key in choose.sample("xyz", choose.choice((1, 1, 2))):
         value = None if choose.random() < 0.5 else choose.randint(1, 3)
@@ -90,14 +92,14 @@ def transaction(choose: random.Random) -> tuple[str, Value]:
     return "txn", tuple(steps)
 
 
-def lists(choose: random.Random) -> tuple[str, Value]:
+def list_transaction(choose: random.Random) -> tuple[str, Value]:
     keys = choose.sample("xy", choose.choice((1, 1, 2)))
     return "txn", tuple(
         ("r", key, None) if choose.random() < 0.5 else ("append", key, choose.randint(1, 9)) for key in keys
     )
 
 
-def filled(operation: Operation, found: object) -> Value:
+def transaction_output(operation: Operation, found: object) -> Value:
     """The steps of the transaction with what it read."""
     assert isinstance(operation.input, tuple)
     values = iter(found if isinstance(found, tuple) else ())
@@ -110,32 +112,38 @@ def filled(operation: Operation, found: object) -> Value:
     return tuple(answer)
 
 
-@pytest.mark.parametrize("draw", [transaction, lists])
-def test_transactions(draw: Draw) -> None:
+@pytest.mark.parametrize("draw", [register_transaction, list_transaction])
+def test_adapted_transactions_agree_with_brute_force(draw: Draw) -> None:
     model = by_name("multi-register")
-    seen = Counter(agreed(model, model, made(model, draw, random.Random(seed), filled)) for seed in range(80))
+    seen = Counter(
+        compare_with_oracle(model, model, random_history(model, draw, random.Random(seed), transaction_output))
+        for seed in range(80)
+    )
     assert min(seen[True], seen[False]) > 3
 
 
-def whole(choose: random.Random) -> tuple[str, Value]:
+def kv_request(choose: random.Random) -> tuple[str, Value]:
     f = choose.choice(("put", "get", "get", "delete"))
     return f, choose.choice((1, 2, "a", "")) if f == "put" else None
 
 
-def texts(choose: random.Random) -> tuple[str, Value]:
+def string_request(choose: random.Random) -> tuple[str, Value]:
     f = choose.choice(("put", "get", "get", "append", "delete"))
     return f, choose.choice(("a", "b", "")) if f in ("put", "append") else None
 
 
-def said(_: Operation, output: object) -> Value:
+def plain_output(_: Operation, output: object) -> Value:
     return None if output is ANY else cast(Value, output)
 
 
-@pytest.mark.parametrize("draw", [whole, texts])
+@pytest.mark.parametrize("draw", [kv_request, string_request])
 @pytest.mark.parametrize(
     ("name", "nothing"), [("kv", (None, "")), ("kv:null", (None,)), ('kv:""', ("",)), ("kv:0", (0,))]
 )
-def test_stores_of_any_values(draw: Draw, name: str, nothing: tuple[Value, ...]) -> None:
+def test_adapted_stores_agree_with_brute_force(draw: Draw, name: str, nothing: tuple[Value, ...]) -> None:
     exact = store(nothing)
-    seen = Counter(agreed(by_name(name), exact, made(exact, draw, random.Random(seed), said)) for seed in range(200))
+    seen = Counter(
+        compare_with_oracle(by_name(name), exact, random_history(exact, draw, random.Random(seed), plain_output))
+        for seed in range(200)
+    )
     assert min(seen[True], seen[False]) > 3

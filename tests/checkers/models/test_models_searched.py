@@ -20,7 +20,7 @@ from splitbrain.histories.operation import Operation, Outcome, Value
 LOCKS = ("mutex:anybody", "reentrant-mutex", "semaphore:2", "fenced-mutex")
 
 
-def compared(model: Model, operations: list[Operation]) -> bool:
+def compare_with_oracle(model: Model, operations: list[Operation]) -> bool:
     """Whether the operations, as the model understands them, are linearizable, of which all are to be of one mind."""
     adapted = model.adapt(model, History(tuple(operations)))
     operations = list(adapted.history.operations)
@@ -39,9 +39,9 @@ def compared(model: Model, operations: list[Operation]) -> bool:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", LOCKS)
-def test_locks(name: str) -> None:
+def test_locks_agree_with_brute_force(name: str) -> None:
     model = by_name(name)
-    seen = Counter(compared(model, operations) for operations in histories(model, 250))
+    seen = Counter(compare_with_oracle(model, operations) for operations in histories(model, 250))
     assert min(seen[True], seen[False]) > 20
 
 
@@ -72,7 +72,7 @@ def transfers(count: int) -> Iterator[list[Operation]]:
 
 
 @pytest.mark.slow
-def test_banks_of_which_nobody_says_what_they_held_at_first() -> None:
+def test_banks_with_unknown_initial_balances_agree_with_brute_force() -> None:
     """Some first balances explain the history exactly if the model says so."""
     unknown = by_name("bank")
     seen: Counter[bool] = Counter()
@@ -80,16 +80,16 @@ def test_banks_of_which_nobody_says_what_they_held_at_first() -> None:
         if operations:
             found = is_linearizable(unknown, operations)
             tried = any(
-                is_linearizable(unknown, [*_first(held), *operations])
+                is_linearizable(unknown, [*_initial_read(held), *operations])
                 for held in ((a, b, c) for a in range(6) for b in range(6) for c in range(6))
             )
             assert found == tried, operations
-            assert compared(unknown, operations) == found
+            assert compare_with_oracle(unknown, operations) == found
             seen[found] += 1
     assert min(seen.values()) > 4
 
 
-def _first(held: tuple[int, int, int]) -> list[Operation]:
+def _initial_read(held: tuple[int, int, int]) -> list[Operation]:
     """A read of all accounts before everything."""
     answer = tuple(zip(ACCOUNTS, held, strict=True))
     return [Operation(index=99, process=99, f="read", output=answer, outcome="ok", call=-2, return_=-1, invoked=0)]

@@ -48,7 +48,7 @@ def test_verdicts_agree_with_brute_force(share: float) -> None:
 @pytest.mark.parametrize("names", ["add remove contains", "insert delete contains", "SADD SREM SISMEMBER"])
 @pytest.mark.parametrize("truth", [bool, int])
 @pytest.mark.parametrize("found", [False, True])
-def test_other_names_and_numbers(names: str, truth: type, found: bool) -> None:
+def test_operation_aliases_and_numeric_booleans_are_accepted(names: str, truth: type, found: bool) -> None:
     results = map(truth, (True, True, found))
     records = [record(at, op, 5, next(results)) for at, op in enumerate(names.split())]
     assert check(History.from_records(records)).validity == ("invalid" if found else "valid")

@@ -26,7 +26,7 @@ def history_of(calls):
     return build(sorted(rows, key=lambda row: row[5]))
 
 
-def in_turn(*rows):
+def sequential_history(*rows):
     """Each row is f, input and output, where `...` is no answer."""
     return history_of(
         [
@@ -36,7 +36,7 @@ def in_turn(*rows):
     )
 
 
-def test_verdicts_are_those_of_a_brute_force(share):
+def test_verdicts_agree_with_brute_force(share):
     model, seen = by_name("objects"), Counter()
     for seed in range(20_000 if share == 1 else 600):
         calls = random_calls(random.Random(seed))
@@ -59,17 +59,17 @@ def test_an_observer_shares_a_mark_with_the_write():
     assert observed > 500
 
 
-def test_writes_without_answers_are_not_compared_with_every_operation():
+def test_writes_without_responses_are_not_compared_with_every_operation():
     model, asked = by_name("objects"), []
     rows = [
         row for n in range(200) for row in (("put", f"lost{n}", ...), ("put", n, f"t{n}"), ("get", None, (n, f"t{n}")))
     ]
     counting = replace(model, observes=lambda *pair: asked.append(pair) or model.observes(*pair))
-    assert len(simplify(counting, in_turn(*rows).operations)) == 400
+    assert len(simplify(counting, sequential_history(*rows).operations)) == 400
     assert len(asked) < len(rows)
 
 
-def test_each_violation_has_evidence(share):
+def test_each_violation_has_a_counterexample(share):
     for seed in range(int(1_500 * share)):
         calls = random_calls(random.Random(seed))
         if not is_linearizable(calls):
@@ -94,13 +94,13 @@ def test_each_violation_has_evidence(share):
     ],
 )
 def test_anomalies_have_names(anomaly, rows):
-    verdict = check(in_turn(*rows))
+    verdict = check(sequential_history(*rows))
     assert verdict.details["model"] == "objects"
     assert [each.anomaly for each in verdict.evidence] == ([anomaly] if anomaly else [])
     assert bool(verdict) == (not anomaly)
 
 
-def test_evidence_in_a_long_history_of_versions_and_deletes():
+def test_counterexample_in_a_long_history_of_versions_and_deletes():
     rows = []
     for n in range(1, 41):
         rows += [
@@ -109,24 +109,26 @@ def test_evidence_in_a_long_history_of_versions_and_deletes():
             ("put-if", (1, f"b{n}"), 2),
             ("get", None, (f"b{n}", 2)),
         ]
-    assert check(in_turn(*rows))
-    (evidence,) = check(in_turn(*rows, ("put-if", (1, "c"), 3)), budget="1h").evidence
+    assert check(sequential_history(*rows))
+    (evidence,) = check(sequential_history(*rows, ("put-if", (1, "c"), 3)), budget="1h").evidence
     assert [each.f for each in evidence.operations] == ["delete", "create", "put-if", "put-if"]
 
 
-def test_an_object_may_be_there_at_first():
-    history = in_turn(("get", None, ("a", "t0")), ("put-if", ("t0", "b"), "t1"), ("get", None, ("b", "t1")))
+def test_an_object_may_exist_initially():
+    history = sequential_history(("get", None, ("a", "t0")), ("put-if", ("t0", "b"), "t1"), ("get", None, ("b", "t1")))
     assert not check(history)
     assert check(history, 'objects:"a"')
     assert check(history, 'objects:["a", "t0"]')
     assert not check(history, 'objects:["a", "t9"]')
 
 
-def test_without_tags_no_answer_is_taken_for_one():
-    assert check(in_turn(("create", (1, 2), True), ("put", (3, 4), 1), ("put", (5, 6), 1), ("get", None, (5, 6))))
+def test_without_tags_no_response_is_mistaken_for_a_tag():
+    assert check(
+        sequential_history(("create", (1, 2), True), ("put", (3, 4), 1), ("put", (5, 6), 1), ("get", None, (5, 6)))
+    )
     with pytest.raises(HistoryError, match="not the content"):
-        check(in_turn(("create", "a", None), ("create", "b", "a")), "objects")
+        check(sequential_history(("create", "a", None), ("create", "b", "a")), "objects")
 
 
-def test_it_does_not_follow_a_run():
+def test_object_model_has_no_streaming_checker():
     assert not isinstance(linearizable("objects"), StreamedChecker)

@@ -26,7 +26,7 @@ def verdict(*rows: Row) -> str:
     return check(build(steps), transactions()).validity.value  # type: ignore[arg-type]
 
 
-def test_transactions_one_after_the_other() -> None:
+def test_serial_transactions_are_valid() -> None:
     rows: list[Row] = [
         ("multi_get", ("x", "y"), ("", ""), 0, 1),
         ("multi_put", (("x", "1"), ("y", "2")), None, 2, 3),
@@ -45,7 +45,7 @@ def test_transactions_one_after_the_other() -> None:
     ],
     ids=["fractured", "lost", "invented"],
 )
-def test_what_no_order_explains(last: Row) -> None:
+def test_non_serializable_transactions_are_invalid(last: Row) -> None:
     assert verdict(("multi_put", (("x", "1"), ("y", "2")), None, 0, 3), last) == "invalid"
 
 
@@ -62,12 +62,12 @@ def test_long_fork_is_not_serializable() -> None:
 @pytest.mark.parametrize(
     ("f", "given"), [("swap", ("x",)), ("swap", ("x", "x")), ("multi_get", "x"), ("multi_put", ("x", "y"))]
 )
-def test_inputs_of_another_form(f: str, given: Value) -> None:
+def test_malformed_inputs_are_rejected(f: str, given: Value) -> None:
     with pytest.raises(HistoryError, match=f"operation 0: the input of {f} must be"):
         verdict((f, given, None, 0, 1), ("multi_get", ("x",), ("",), 2, 3))
 
 
-def drawn(model: Model, choose: random.Random) -> list[Operation]:
+def random_operations(model: Model, choose: random.Random) -> list[Operation]:
     """A small history by the model: operations take effect while they are open, or crash; some answers are replaced."""
     state: State = model.initial
     operations: list[Operation] = []
@@ -109,7 +109,7 @@ def test_the_hints_change_no_verdict() -> None:
     bare = changed(model, is_read=lambda _: False, observes=lambda _operation, _mutator: True)
     verdicts = {True: 0, False: 0}
     for number in range(600):
-        operations = drawn(model, random.Random(f"transactions {number}"))
+        operations = random_operations(model, random.Random(f"transactions {number}"))
         expected = is_linearizable(bare, operations)
         verdicts[expected] += 1
         found = linearizable(model).check(History(tuple(operations)), Budget()).validity.value

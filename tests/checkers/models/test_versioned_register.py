@@ -37,12 +37,12 @@ def history(steps: list[Step]) -> History:
         ([("write", 1, 1), ("read", None, (None, None))], False),
     ],
 )
-def test_verdicts(steps: list[Step], valid: bool) -> None:
+def test_versioned_register_verdicts(steps: list[Step], valid: bool) -> None:
     model = by_name("versioned-register")
     found = linearizable(model).check(history(steps), Budget()).validity
     assert found is (Validity.VALID if valid else Validity.INVALID)
 
 
-def test_it_is_found_from_the_answers() -> None:
+def test_versioned_register_is_inferred_from_responses() -> None:
     assert infer(history([*BACK, ("read", None, (3, 1))])).name == "versioned-register"
     assert infer(history([("write", 1, None), ("read", None, 1)])).name == "register"

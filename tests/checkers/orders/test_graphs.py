@@ -18,7 +18,7 @@ NOTHING = Edges.of([])
 
 
 @pytest.fixture(params=["python", "native"])
-def code(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+def implementation(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     if request.param == "python":
         monkeypatch.setattr(kernel, "NATIVE", False)
     elif not kernel.NATIVE:
@@ -50,7 +50,7 @@ def is_cycle(graph: nx.DiGraph, nodes: list[int]) -> bool:
     return len(set(nodes)) == len(nodes) and nx.is_path(graph, [*nodes, *nodes[:1]])
 
 
-def test_components() -> None:
+def test_components_agree_with_networkx() -> None:
     for graph in graphs():
         expected = [sorted(each) for each in nx.strongly_connected_components(graph) if len(each) > 1]
         assert sorted(components(graph, graph.successors)) == sorted(expected)
@@ -90,7 +90,7 @@ def test_topological_orders_follow_the_ranks_and_stop_at_cycles() -> None:
         assert topological_order(lists(graph), ranks) == list(expected)
 
 
-def test_an_order_that_is_kept_up_refuses_exactly_the_edges_that_close_a_cycle() -> None:
+def test_incremental_order_rejects_exactly_the_edges_that_close_a_cycle() -> None:
     random = Random(3)
     for graph in graphs(acyclic=True):
         order = TopologicalOrder(lists(graph), [])
@@ -105,7 +105,7 @@ def test_an_order_that_is_kept_up_refuses_exactly_the_edges_that_close_a_cycle()
             assert all(order.position[one] < order.position[other] for one, other in graph.edges)
 
 
-@pytest.mark.usefixtures("code")
+@pytest.mark.usefixtures("implementation")
 @pytest.mark.parametrize("split", [False, True])
 def test_cycles_of_transactions(split: bool) -> None:
     random = Random(4)
@@ -124,7 +124,7 @@ def test_cycles_of_transactions(split: bool) -> None:
         assert is_cycle(graph, cycle)
 
 
-@pytest.mark.usefixtures("code")
+@pytest.mark.usefixtures("implementation")
 def test_paths_of_transactions_against_real_time() -> None:
     random = Random(5)
     for graph in graphs(acyclic=True):
@@ -144,7 +144,7 @@ def test_paths_of_transactions_against_real_time() -> None:
             assert len(path) - 1 == against[path[0], path[-1]] == min(against.values())
 
 
-@pytest.mark.usefixtures("code")
+@pytest.mark.usefixtures("implementation")
 def test_orders_of_transactions() -> None:
     random = Random(6)
     for graph in graphs(acyclic=True):

@@ -55,7 +55,7 @@ def hard_history(writers: int, first_client: int = 0, start: int = 0) -> list[Op
     return [*writes, read(first_client + writers, start + 20, start + 21, -1)]
 
 
-def test_the_surface() -> None:
+def test_all_exported_names_exist() -> None:
     assert porcupine.__version__
     assert all(hasattr(porcupine, name) for name in porcupine.__all__)
 
@@ -73,10 +73,10 @@ def test_stale_read_is_illegal() -> None:
 
 
 class TestTies:
-    def test_of_different_clients_are_concurrent(self) -> None:
+    def test_operations_of_different_clients_are_concurrent(self) -> None:
         assert check_operations(REGISTER, [write(0, 0, 5, 1), read(1, 5, 6, 0)]) == OK
 
-    def test_of_one_client_are_in_order(self) -> None:
+    def test_operations_of_one_client_are_ordered(self) -> None:
         assert check_operations(REGISTER, [write(0, 0, 5, 1), read(0, 5, 6, 0)]) == ILLEGAL
         assert check_operations(REGISTER, [write(0, 0, 5, 1), read(0, 5, 6, 1)]) == OK
         assert check_operations(REGISTER, [write(0, 5, 5, 1), write(0, 5, 5, 2), read(0, 5, 5, 1)]) == ILLEGAL
@@ -87,18 +87,18 @@ class TestTies:
 
 
 class TestPendingOperations:
-    def test_may_take_effect_late_or_never(self) -> None:
+    def test_pending_operations_may_take_effect_late_or_never(self) -> None:
         pending = write(0, 0, None, 7)
         assert check_operations(REGISTER, [pending, read(1, 1, 2, 0), read(1, 10, 11, 7)]) == OK
         assert check_operations(REGISTER, [pending, read(1, 1, 2, 0)]) == OK
 
-    def test_take_effect_once_and_not_before_their_call(self) -> None:
+    def test_pending_operations_take_effect_once_and_after_their_call(self) -> None:
         pending = write(0, 3, None, 7)
         assert check_operations(REGISTER, [read(1, 1, 2, 7), pending]) == ILLEGAL
         reads = [read(1, 4, 5, 7), write(1, 6, 7, 8), read(1, 8, 9, 7)]
         assert check_operations(REGISTER, [pending, *reads]) == ILLEGAL
 
-    def test_in_events_are_calls_without_a_return(self) -> None:
+    def test_a_call_event_without_a_return_is_pending(self) -> None:
         events = [
             Event(0, CALL, 7, 0),
             Event(1, CALL, None, 1),
@@ -112,12 +112,12 @@ class TestPendingOperations:
     def test_a_given_output_is_ignored(self) -> None:
         assert check_operations(REGISTER, [Operation(0, None, 0, 99, None)]) == OK
 
-    def test_many_of_them_do_not_hurt_an_illegal_history(self) -> None:
+    def test_many_pending_operations_do_not_slow_an_illegal_history(self) -> None:
         pending = [write(number, 0, None, 1) for number in range(40)]
         _, info = check_operations_verbose(REGISTER, [*pending, read(99, 1, 2, 5)], max_steps=10_000)
         assert info.partitions[0].result == ILLEGAL
 
-    def test_memory_does_not_grow_with_the_distance_to_one(self) -> None:
+    def test_memory_does_not_grow_with_the_age_of_a_pending_operation(self) -> None:
         history = [write(0, 0, None, 1)] + [write(1, 2 * time, 2 * time + 1, 2) for time in range(1, 2_000)]
         _, info = check_operations_verbose(REGISTER, history)
         assert info.statistics.configurations == len(history) - 1
@@ -143,7 +143,7 @@ def test_a_step_may_branch_on_an_unknown_output(branching_step: Callable[[Any, A
     assert check_operations(model, [*history, read(2, 5, 6, 1)]) == ILLEGAL
 
 
-def test_answers_about_an_unknown_output_are_consistent() -> None:
+def test_comparisons_with_an_unknown_output_are_consistent() -> None:
     def contradictory(state: Any, input: Any, output: Any) -> tuple[bool, Any]:
         if input is None:
             return output == state, state
@@ -190,7 +190,7 @@ class TestMalformedHistories:
             ([Operation("n1", None, 1, None, 2)], 0, "client_id is 'n1'"),  # type: ignore[arg-type]
         ],
     )
-    def test_of_operations(self, history: list[Operation], index: int, reason: str) -> None:
+    def test_malformed_operations_are_rejected(self, history: list[Operation], index: int, reason: str) -> None:
         with pytest.raises(HistoryError, match=reason) as caught:
             check_operations(REGISTER, history)
         assert caught.value.index == index
@@ -209,19 +209,19 @@ class TestMalformedHistories:
             ([Event(0, CALL, 1, "a")], 0, "must be integers"),  # type: ignore[arg-type]
         ],
     )
-    def test_of_events(self, history: list[Event], index: int, reason: str) -> None:
+    def test_malformed_events_are_rejected(self, history: list[Event], index: int, reason: str) -> None:
         with pytest.raises(HistoryError, match=reason) as caught:
             check_events(REGISTER, history)
         assert caught.value.index == index
 
-    def test_a_nondeterministic_model_is_not_taken_for_a_model(self) -> None:
+    def test_a_nondeterministic_model_is_not_mistaken_for_a_model(self) -> None:
         model = NondeterministicModel(init=lambda: [0, 1], step=lambda state, input, output: [True, state])
         with pytest.raises(TypeError, match="to_model"):
             check_operations(model, [read(0, 0, 1, 0)])  # type: ignore[arg-type]
 
 
 class TestBudgets:
-    def test_steps(self) -> None:
+    def test_max_steps_stops_the_search(self) -> None:
         result = check_operations(REGISTER, hard_history(8), max_steps=100)
         assert result == UNKNOWN
         assert result.reason == "max_steps reached in partition 0, after 100 steps"
@@ -230,7 +230,7 @@ class TestBudgets:
         assert result.statistics.partition == 0
         assert 0 < result.statistics.deepest <= 8
 
-    def test_configurations(self) -> None:
+    def test_max_configurations_stops_the_search(self) -> None:
         result, info = check_operations_verbose(REGISTER, hard_history(8), max_configurations=50)
         assert result == UNKNOWN
         assert info.reason is not None
@@ -238,7 +238,7 @@ class TestBudgets:
         assert info.statistics.configurations == 50
         assert info.partial_linearizations()[0]
 
-    def test_timeout_is_looked_at_before_every_step(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_timeout_is_checked_before_every_step(self, monkeypatch: pytest.MonkeyPatch) -> None:
         now = 100.0
         monkeypatch.setattr("splitbrain.checkers.porcupine.check.monotonic", lambda: now)
 
@@ -273,7 +273,7 @@ class TestBudgets:
         assert left[0] is not None
         assert 0 < left[0] <= 0.01
 
-    def test_nondeterministic_models_look_at_the_time_before_each_state(self) -> None:
+    def test_nondeterministic_models_check_the_timeout_before_each_state(self) -> None:
         calls = []
 
         def slow(context: StepContext, state: Any, input: Any, output: Any) -> list[Any]:
@@ -291,11 +291,11 @@ class TestBudgets:
             with pytest.raises(TypeError, match="needs step or step_context"):
                 model(init=lambda: [0])
 
-    def test_pending_operations_count(self) -> None:
+    def test_pending_operations_count_toward_max_steps(self) -> None:
         history = [write(number, 0, None, number) for number in range(12)] + [read(99, 1, 2, -1)]
         assert check_operations(REGISTER, history, max_steps=500) == UNKNOWN
 
-    def test_enough_is_enough(self) -> None:
+    def test_max_steps_is_exact(self) -> None:
         _, info = check_operations_verbose(REGISTER, hard_history(5))
         assert check_operations(REGISTER, hard_history(5), max_steps=info.statistics.steps) == ILLEGAL
         assert check_operations(REGISTER, hard_history(5), max_steps=info.statistics.steps - 1) == UNKNOWN
@@ -330,41 +330,41 @@ class TestPartitions:
     bad = (write(0, 0, 1, 1), read(0, 2, 3, 9))
     good = (write(10, 0, 1, 1), read(10, 2, 3, 1))
 
-    def test_are_all_to_be_linearizable(self) -> None:
+    def test_all_partitions_must_be_linearizable(self) -> None:
         assert check_operations(self.model, [*self.bad, *self.good]) == ILLEGAL
         assert check_operations(self.model, self.good) == OK
 
-    def test_the_first_illegal_one_ends_the_check(self) -> None:
+    def test_the_first_illegal_partition_ends_the_check(self) -> None:
         result, info = check_operations_verbose(self.model, [*self.bad, *self.good])
         assert result == ILLEGAL
         assert [partition.result for partition in info.partitions] == [ILLEGAL, None]
         assert info.partial_linearizations() == [[[0]], []]
         assert info.statistics.partition == 0
 
-    def test_others_are_searched_on_demand(self) -> None:
+    def test_all_partitions_are_searched_on_request(self) -> None:
         result, info = check_operations_verbose(self.model, [*self.bad, *self.good], all_partitions=True)
         assert result == ILLEGAL
         assert [partition.result for partition in info.partitions] == [ILLEGAL, OK]
         assert info.partial_linearizations_operations()[1] == [list(self.good)]
 
-    def test_a_hard_one_does_not_hide_an_illegal_one(self) -> None:
+    def test_a_hard_partition_does_not_hide_an_illegal_one(self) -> None:
         hard = hard_history(9)
         bad = [write(10, 0, 1, 1), read(10, 2, 3, 9)]
         assert check_operations(self.model, [*hard, *bad], max_steps=2_000) == ILLEGAL
         assert check_operations(self.model, [*hard, *self.good], max_steps=2_000) == UNKNOWN
         assert check_operations(self.model, [*hard, *bad], max_configurations=100) == ILLEGAL
 
-    def test_two_hard_ones_are_searched_to_the_end(self) -> None:
+    def test_two_hard_partitions_are_searched_completely(self) -> None:
         histories = [*hard_history(8), *hard_history(8, first_client=10)]
         _, info = check_operations_verbose(self.model, histories, all_partitions=True)
         assert [partition.result for partition in info.partitions] == [ILLEGAL, ILLEGAL]
 
-    def test_must_hold_the_whole_history(self) -> None:
+    def test_partitions_must_cover_the_whole_history(self) -> None:
         forgetful = replace(REGISTER, partition=lambda operations: [operations[:1]])
         with pytest.raises(ValueError, match="hold 1 operations, the history holds 2"):
             check_operations(forgetful, self.good)
 
-    def test_of_events_keep_the_positions_in_the_history(self) -> None:
+    def test_event_partitions_keep_history_positions(self) -> None:
         def by_client(events: Sequence[Event]) -> list[list[Event]]:
             clients = sorted({event.client_id for event in events})
             return [[event for event in events if event.client_id == client] for client in clients]
@@ -394,7 +394,7 @@ def test_every_operation_is_in_its_longest_partial_linearization() -> None:
 
 
 class TestStates:
-    def test_without_hash_need_equal(self) -> None:
+    def test_unhashable_states_need_an_equal_function(self) -> None:
         def push(state: list[Any], input: Any, output: Any) -> tuple[bool, list[Any]]:
             return output == len(state), [*state, input]
 
@@ -405,21 +405,21 @@ class TestStates:
         assert check_operations(equal, history) == OK
         assert check_operations(replace(equal, hash=len), history) == OK
 
-    def test_equal_overrules_python(self) -> None:
+    def test_custom_equal_overrides_python_equality(self) -> None:
         parity = Model(init=lambda: 0, step=lambda state, input, output: (output == -1, state + 1))
         history = [Operation(number, None, 0, None if number else 0, None if number else 5) for number in range(30)]
         model = replace(parity, equal=lambda a, b: a % 2 == b % 2)
         _, info = check_operations_verbose(model, history, max_steps=5_000)
         assert info.partitions[0].result == ILLEGAL
 
-    def test_of_a_long_history_do_not_recurse(self) -> None:
+    def test_a_long_history_needs_no_recursion(self) -> None:
         history = [write(0, 2 * time, 2 * time + 1, time) for time in range(20_000)]
         result, info = check_operations_verbose(REGISTER, history)
         assert result == OK
         assert info.partial_linearizations() == [[list(range(20_000))]]
 
 
-def test_what_step_raises_is_passed_on() -> None:
+def test_step_exceptions_propagate() -> None:
     def broken(state: Any, input: Any, output: Any) -> tuple[bool, Any]:
         raise KeyError("no such key")
 
@@ -436,7 +436,7 @@ def test_nondeterministic_initial_states() -> None:
     assert model.describe_state(model.init()) == "{'x', 'y'}"
 
 
-def test_works_when_copied_elsewhere(tmp_path: Path) -> None:
+def test_the_package_works_standalone(tmp_path: Path) -> None:
     shutil.copytree(Path(porcupine.__file__).parent, tmp_path / "porcupine")
     program = (
         "import sys, porcupine as p; m = p.Model(init=lambda: 0, step=lambda s, i, o: (o == s, s));"

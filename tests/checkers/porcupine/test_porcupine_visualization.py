@@ -54,7 +54,7 @@ HISTORY = [
 ]
 
 
-def test_says_what_happened() -> None:
+def test_page_data_has_the_result_operations_and_linearization() -> None:
     data = data_of(page_of(HISTORY))
     assert data["result"] == "Illegal"
     (partition,) = data["partitions"]
@@ -79,7 +79,7 @@ def test_points_lie_within_their_operations_in_order() -> None:
             assert start <= column <= end < len(partition["widths"])
 
 
-def test_nothing_from_the_history_becomes_html() -> None:
+def test_history_text_is_html_escaped() -> None:
     hostile = Model(
         init=lambda: 0,
         step=MODEL.step,
@@ -106,7 +106,7 @@ def test_the_script_sets_text_only() -> None:
     assert "default-src 'none'" in page
 
 
-def test_colours_are_only_colours() -> None:
+def test_annotation_colours_are_validated() -> None:
     Annotation(start=0, client_id=1, description="d", background_color="#ffcc00", text_color="rgb(0, 10, 20)")
     with pytest.raises(ValueError, match="colour"):
         Annotation(start=0, client_id=1, description="d", background_color="url(https://example.org/x)")

@@ -28,7 +28,7 @@ def test_a_timeout_does_not_hide_the_order_of_a_clients_broadcasts(delivered, gr
     assert causal_order.check(load(path), BUDGET).validity == grade
 
 
-def test_what_was_read_comes_before_what_is_said_then() -> None:
+def test_a_read_message_precedes_later_broadcasts_of_its_reader() -> None:
     steps: list[Step] = [
         (0, "add", "question", None, "ok", 0, 1),
         (1, "read", None, ("question",), "ok", 2, 3),
@@ -44,7 +44,7 @@ def test_what_was_read_comes_before_what_is_said_then() -> None:
     assert causal_order.check(build(late), BUDGET).validity is Validity.VALID
 
 
-def test_what_nobody_knew_of_may_come_in_any_order() -> None:
+def test_concurrent_messages_may_arrive_in_any_order() -> None:
     steps: list[Step] = [
         (0, "add", "a", None, "ok", 0, 1),
         (1, "add", "b", None, "info", 2, None),
@@ -55,7 +55,7 @@ def test_what_nobody_knew_of_may_come_in_any_order() -> None:
     assert causal_order.check(build(steps), BUDGET).validity is Validity.VALID
 
 
-def simulated(seed: int) -> tuple[list[Step], bool]:
+def random_deliveries(seed: int) -> tuple[list[Step], bool]:
     """Three processes that deliver in some order, and whether that order is causal by the definition: what a process
     had delivered when it said something is before that everywhere."""
     chance = random.Random(seed)
@@ -82,10 +82,10 @@ def simulated(seed: int) -> tuple[list[Step], bool]:
 
 
 @pytest.mark.slow
-def test_agrees_with_the_definition() -> None:
+def test_causal_order_matches_the_definition() -> None:
     verdicts = []
     for seed in range(2000):
-        steps, causal = simulated(seed)
+        steps, causal = random_deliveries(seed)
         verdicts.append(causal)
         expected = Validity.VALID if causal else Validity.INVALID
         assert causal_order.check(build(steps), BUDGET).validity is expected, seed
@@ -96,7 +96,7 @@ def test_agrees_with_the_definition() -> None:
     ("shown", "error", "validity"),
     [(10, 0, "valid"), (20, 0, "valid"), (5, 5, "valid"), (5, 4, "invalid"), (26, 6, "valid"), (26, 5, "invalid")],
 )
-def test_a_time_must_have_been_some_time_of_its_operation(shown: int, error: int, validity: str) -> None:
+def test_a_clock_reading_must_overlap_its_operation(shown: int, error: int, validity: str) -> None:
     steps: list[Step] = [(0, "time", None, (shown * MS, error * MS), "ok", 10, 20)]
     assert clock_bounds.check(build(steps), BUDGET).validity.value == validity
 
@@ -110,7 +110,7 @@ def test_a_time_must_have_been_some_time_of_its_operation(shown: int, error: int
         (500, 505, (3, 3), "invalid"),
     ],
 )
-def test_clocks_of_one_round_are_together(first: int, second: int, rounds: tuple[int, int], validity: str) -> None:
+def test_clocks_of_one_round_must_agree(first: int, second: int, rounds: tuple[int, int], validity: str) -> None:
     steps: list[Step] = [
         (0, "time", None, (first * MS, MS, rounds[0]), "ok", 100, 101),
         (1, "time", None, (second * MS, MS, rounds[1]), "ok", 120, 121),
@@ -118,6 +118,6 @@ def test_clocks_of_one_round_are_together(first: int, second: int, rounds: tuple
     assert clocks_together.check(build(steps), BUDGET).validity.value == validity
 
 
-def test_clocks_that_are_together_must_not_be_far_off() -> None:
+def test_synchronized_clocks_must_be_near_true_time() -> None:
     steps: list[Step] = [(0, "time", None, (3_600_000 * MS, MS, 1), "ok", 100, 101)]
     assert clocks_together.check(build(steps), BUDGET).validity is Validity.INVALID

@@ -30,7 +30,7 @@ UNRECORDED = (2, "poll", "[[:poll]], :poll-ms 1000", "ok", "[[:poll]], :poll-ms 
 
 
 @pytest.fixture
-def judged(tmp_path: Path):
+def verdict_of(tmp_path: Path):
     def judge(*operations) -> Verdict:
         lines = [
             f"{{:process {by}, :type :{kind}, :f :{f}, :value {value}}}\n"
@@ -68,8 +68,8 @@ def unanswered(f, value, outcome, by=3):
         ),
     ],
 )
-def test_a_correct_log_is_valid(judged, operations) -> None:
-    verdict = judged(*operations)
+def test_a_correct_log_is_valid(verdict_of, operations) -> None:
+    verdict = verdict_of(*operations)
     assert (verdict.checker, verdict.validity) == ("kafka", Validity.VALID), verdict.reason
 
 
@@ -98,8 +98,8 @@ def test_a_correct_log_is_valid(judged, operations) -> None:
         ("malformed answer", (*SENT, ALL, (0, "send", '[[:send "a" 1]]', "ok", '[[:send "a" ["x" 1]]]'))),
     ],
 )
-def test_each_anomaly_is_named(judged, anomaly: str, operations) -> None:
-    verdict = judged(*operations)
+def test_each_anomaly_is_named(verdict_of, anomaly: str, operations) -> None:
+    verdict = verdict_of(*operations)
     assert verdict.validity is Validity.INVALID
     assert verdict.details["findings"][0]["anomaly"].partition(" in log ")[0] == anomaly
     assert verdict.reason.startswith(anomaly_name(anomaly))
@@ -115,13 +115,13 @@ def test_each_anomaly_is_named(judged, anomaly: str, operations) -> None:
         (*SENT, assign("a"), poll((0, 7)), poll(), poll(), UNRECORDED),
     ],
 )
-def test_messages_that_were_asked_for_and_not_received_are_no_pass(judged, operations) -> None:
-    assert judged(*operations).validity is Validity.UNKNOWN
+def test_messages_that_were_asked_for_and_not_received_do_not_pass(verdict_of, operations) -> None:
+    assert verdict_of(*operations).validity is Validity.UNKNOWN
 
 
-def test_other_operations_are_refused(judged) -> None:
+def test_other_operations_are_refused(verdict_of) -> None:
     with pytest.raises(HistoryError, match="truncate"):
-        judged(*SENT, ALL, (0, "truncate", "1", "ok", "1"))
+        verdict_of(*SENT, ALL, (0, "truncate", "1", "ok", "1"))
 
 
 def session(random: Random) -> list:
@@ -145,9 +145,9 @@ def session(random: Random) -> list:
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_a_random_session_is_valid_until_a_poll_drops_a_message(judged, seed: int) -> None:
+def test_a_random_session_is_valid_until_a_poll_drops_a_message(verdict_of, seed: int) -> None:
     *operations, last = session(Random(seed))
-    assert judged(*operations, last).validity is Validity.VALID
+    assert verdict_of(*operations, last).validity is Validity.VALID
     pairs = json.loads(last[-1].partition('"b" ')[2].removesuffix("}]]"))
     assert len(pairs) >= 3
-    assert judged(*operations, poll(pairs[0], *pairs[2:], log="b", by=9)).validity is Validity.INVALID
+    assert verdict_of(*operations, poll(pairs[0], *pairs[2:], log="b", by=9)).validity is Validity.INVALID

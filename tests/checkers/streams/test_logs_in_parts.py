@@ -11,10 +11,10 @@ from splitbrain.histories.operation import Value
 
 def validity(checker: Checker, *calls: tuple[str, Value, Value]) -> Validity:
     """The verdict on operations (f, input, output) on one log, one after the other."""
-    return judged(checker, *((f, "x", value, output) for f, value, output in calls))
+    return validity_of_calls(checker, *((f, "x", value, output) for f, value, output in calls))
 
 
-def judged(checker: Checker, *calls: tuple[str, Value, Value, Value]) -> Validity:
+def validity_of_calls(checker: Checker, *calls: tuple[str, Value, Value, Value]) -> Validity:
     """The verdict on operations (f, key, input, output), one after the other."""
     events: list[Event] = []
     for number, (f, key, value, output) in enumerate(calls):
@@ -34,12 +34,12 @@ def test_a_poll_may_end_early_only_where_parts_are_allowed() -> None:
         assert validity(log, *SENT, ("poll", 0, output)) is Validity.INVALID
 
 
-def test_what_a_poll_skips_is_lost() -> None:
+def test_a_message_skipped_by_a_poll_is_lost() -> None:
     for output in (((0, 7), (2, 9)), ((1, 8),)):
         assert validity(log_in_parts, *SENT, ("poll", 0, output)) is Validity.INVALID
 
 
-def test_an_offset_is_given_once() -> None:
+def test_offsets_must_be_unique() -> None:
     assert validity(log_in_parts, ("send", 7, 0), ("send", 8, 0), ("poll", 0, ())) is Validity.INVALID
 
 
@@ -55,8 +55,11 @@ def test_operations_on_several_logs_count_for_each_of_them() -> None:
 
     def judge(y: Value) -> Validity:
         both = ("poll", None, (("x", 0), ("y", 0)), (("x", ((0, 7),)), ("y", y)))
-        return judged(log_in_parts, *sent, both, ("commit", None, (("x", 0), ("y", 1)), None))
+        return validity_of_calls(log_in_parts, *sent, both, ("commit", None, (("x", 0), ("y", 1)), None))
 
     assert judge(((0, 8), (1, 9))) is Validity.VALID
     assert judge(((1, 9),)) is Validity.INVALID
-    assert judged(log_in_parts, *sent, ("committed", None, ("x", "y"), (("x", 0), ("y", 5)))) is Validity.INVALID
+    assert (
+        validity_of_calls(log_in_parts, *sent, ("committed", None, ("x", "y"), (("x", 0), ("y", 5))))
+        is Validity.INVALID
+    )

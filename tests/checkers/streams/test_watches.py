@@ -19,7 +19,7 @@ A, GONE, B = (2, "x", 10), (5, "x", None), (6, "x", 20)
 WRITES = [("put", 10, 2), ("delete", None, 5), ("put", 20, 6)]
 
 
-def judged(*steps: tuple[Any, ...]) -> Verdict:
+def verdict_of(*steps: tuple[Any, ...]) -> Verdict:
     """Operations one after the other: f, input, output, and the outcome unless it is ok."""
     timed: list[Any] = [
         (n, step[0], step[1], step[2], (*step, "ok")[3], 2 * n, 2 * n + 1) for n, step in enumerate(steps)
@@ -53,8 +53,8 @@ def judged(*steps: tuple[Any, ...]) -> Verdict:
         ([("watch", 1, "what")], "operation 3 (watch) does not match the format in"),
     ],
 )
-def test_cases(steps: Sequence[tuple[Any, ...]], reason: str) -> None:
-    assert judged(*WRITES, *steps).reason.startswith(reason)
+def test_watch_histories_get_the_expected_reason(steps: Sequence[tuple[Any, ...]], reason: str) -> None:
+    assert verdict_of(*WRITES, *steps).reason.startswith(reason)
 
 
 @pytest.mark.parametrize(("watched", "validity"), [("x", "valid"), (None, "valid"), ("y", "invalid")])
@@ -63,7 +63,7 @@ def test_a_stream_delivers_only_its_key(watched: str | None, validity: str) -> N
     assert watches().check(history, Budget()).validity == validity
 
 
-def explained(puts: Sequence[Step], reads: Sequence[Any]) -> bool:
+def has_matching_log(puts: Sequence[Step], reads: Sequence[Any]) -> bool:
     """Whether some assignment of revisions to puts gives all the answers."""
     for revisions in permutations([1, 2, 3, 4, 0, 0, 0], len(puts)):
         if any(put[4] == "ok" and put[3] != revision for revision, put in zip(revisions, puts, strict=True)):
@@ -79,7 +79,7 @@ def explained(puts: Sequence[Step], reads: Sequence[Any]) -> bool:
     return False
 
 
-def test_against_a_search_through_all_logs(share: float) -> None:
+def test_watch_verdicts_agree_with_brute_force(share: float) -> None:
     outcomes: Counter[bool] = Counter()
     for seed in range(round(3000 * share)):
         random = Random(seed)
@@ -94,7 +94,7 @@ def test_against_a_search_through_all_logs(share: float) -> None:
             if random.random() < 0.15:
                 rows.insert(random.randint(0, len(rows)), (random.randint(1, 4), "x", random.randint(0, 2)))
             reads.append((n, "watch", start, tuple(rows), "ok", 0, 2 * random.randint(3, 9) + 1))
-        expected = explained(puts, reads)
+        expected = has_matching_log(puts, reads)
         history = build(sorted([*puts, *reads], key=lambda step: step[5]))
         assert (watches().check(history, Budget()).validity is not Validity.INVALID) == expected, seed
         outcomes[expected] += 1

@@ -183,7 +183,7 @@ def test_a_tangle_has_only_the_constraints_of_its_level(history: str, violated: 
 @pytest.mark.parametrize(
     "history", ["w x 1 | r x 1, w x 2 | r x 2", "w x 5 | delete x nil | r x nil | delete x nil", "a x 1 | r x (1,)"]
 )
-def test_a_serial_history_is_no_tangle(history: str) -> None:
+def test_a_serial_history_is_not_a_tangle(history: str) -> None:
     assert not has_no_order(history, "strict-serializable")
 
 

@@ -35,7 +35,7 @@ def cases(name: str) -> list[Any]:
 
 
 @pytest.mark.slow
-def test_files() -> None:
+def test_verdicts_match_the_published_corpora() -> None:
     compared = 0
     for row in (TRANSACTIONS / "corpora.tsv").read_text().splitlines():
         _, _, file, *_, published, _, kept = row.split("\t")

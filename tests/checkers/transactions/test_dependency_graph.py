@@ -23,7 +23,7 @@ def edges(history: History) -> set[tuple]:
     return {(a, b, data["kind"], *data["keys"]) for a, b, data in dependency_graph(history).edges(data=True)}
 
 
-def test_lists() -> None:
+def test_list_appends_give_the_expected_edges() -> None:
     history = serial(
         [("append", "x", 1), ("append", "y", 1)],
         [("r", "x", (1,)), ("r", "y", (1,)), ("append", "x", 2)],
@@ -60,7 +60,7 @@ def test_only_transactions_that_took_effect_are_nodes() -> None:
     assert dict(dependency_graph(history).nodes(data="outcome")) == {1: "info", 3: "ok"}
 
 
-def test_nodes_are_places_in_a_history_with_other_operations() -> None:
+def test_nodes_are_history_indexes_even_among_other_operations() -> None:
     write, read = (("w", "x", 1),), (("r", "x", 1),)
     rows = [(0, "init", 5, None, "ok", 0, 1), (0, "txn", write, write, "ok", 2, 3)]
     assert edges(build([*rows, (0, "txn", (("r", "x", None),), read, "ok", 4, 5)])) == {(1, 2, "wr", "x")}

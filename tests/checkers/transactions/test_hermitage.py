@@ -128,7 +128,7 @@ LEVELS = dict(zip(PREVENTED, ("monotonic-atomic-view", "snapshot-isolation", "se
 """The rows of PostgreSQL in the table of Hermitage: the anomalies that each setting prevents, and its actual level."""
 
 
-def checked(folder: Path, scenario: str, level: str, *, occurs: bool):
+def check_scenario(folder: Path, scenario: str, level: str, *, occurs: bool):
     lines = [line.strip().split(" ", 1) for line in SCENARIOS[scenario].strip().splitlines()]
     records = [{"session": session, "statement": "begin"} for session in sorted({each[0] for each in lines})]
     for session, line in lines:
@@ -147,10 +147,10 @@ def checked(folder: Path, scenario: str, level: str, *, occurs: bool):
 @pytest.mark.parametrize("setting", PREVENTED)
 def test_a_level_forbids_the_anomalies_that_postgres_prevents(setting: str, scenario: str, tmp_path: Path) -> None:
     is_prevented = scenario.split()[0] in PREVENTED[setting].split()
-    assert checked(tmp_path, scenario, LEVELS[setting], occurs=True).validity == (
+    assert check_scenario(tmp_path, scenario, LEVELS[setting], occurs=True).validity == (
         "invalid" if is_prevented else "valid"
     )
-    assert checked(tmp_path, scenario, LEVELS[setting], occurs=False).validity == "valid"
+    assert check_scenario(tmp_path, scenario, LEVELS[setting], occurs=False).validity == "valid"
 
 
 @pytest.mark.parametrize(
@@ -170,9 +170,9 @@ def test_a_level_forbids_the_anomalies_that_postgres_prevents(setting: str, scen
 )
 def test_anomalies_have_the_names_of_hermitage(scenario: str, title: str, tmp_path: Path) -> None:
     level = "monotonic-atomic-view" if scenario == "OTV" else "serializable"
-    assert checked(tmp_path, scenario, level, occurs=True).evidence[0].anomaly == title
+    assert check_scenario(tmp_path, scenario, level, occurs=True).evidence[0].anomaly == title
 
 
 @pytest.mark.parametrize(("scenario", "validity"), [("PMP", "valid"), ("G2", "valid"), ("G2-item", "invalid")])
 def test_the_repeatable_read_of_adya_allows_only_phantoms(scenario: str, validity: str, tmp_path: Path) -> None:
-    assert checked(tmp_path, scenario, "adya-repeatable-read", occurs=True).validity == validity
+    assert check_scenario(tmp_path, scenario, "adya-repeatable-read", occurs=True).validity == validity

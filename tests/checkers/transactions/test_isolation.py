@@ -20,7 +20,7 @@ def txn(process: int, *found: tuple[str, Value, Value], outcome: Outcome = "ok")
     return process, "txn", asked, found if outcome == "ok" else None, outcome, 0, 9
 
 
-def forbidden(*steps: Step) -> str:
+def weakest_violated_level(*steps: Step) -> str:
     """The weakest level that forbids the history, and why."""
     history = build(steps)
     for level in (each for each in EVERY if each not in ITEM_LEVELS):
@@ -64,21 +64,21 @@ WRITES = ("append", "w")
         ([txn(0, ("w", "x", 1), outcome="info"), txn(1, ("r", "x", 1)), txn(2, ("r", "x", None))], ""),
     ],
 )
-def test_the_weakest_level_that_forbids_it(steps: list[Step], found: str) -> None:
-    assert forbidden(*steps) == found
+def test_each_anomaly_has_its_weakest_forbidding_level(steps: list[Step], found: str) -> None:
+    assert weakest_violated_level(*steps) == found
 
 
 @pytest.mark.parametrize("write", WRITES)
 def test_write_skew_and_lost_update(write: str) -> None:
     skew = [txn(0, ("r", "x", None), (write, "y", 1)), txn(1, ("r", "y", None), (write, "x", 1))]
-    assert forbidden(*skew) == "serializable: (write skew)"
+    assert weakest_violated_level(*skew) == "serializable: (write skew)"
     lost = [txn(0, ("r", "x", None), (write, "x", 1)), txn(1, ("r", "x", None), (write, "x", 2))]
-    assert forbidden(*lost) == "snapshot-isolation: (lost update)"
+    assert weakest_violated_level(*lost) == "snapshot-isolation: (lost update)"
 
 
 @pytest.mark.parametrize("write", WRITES)
 @pytest.mark.parametrize("seed", range(30))
-def test_transactions_one_after_the_other_break_no_level(write: str, seed: int) -> None:
+def test_serial_transactions_satisfy_every_level(write: str, seed: int) -> None:
     draw = random.Random(seed)
     held: dict[str, Value] = {}
     steps = []
@@ -101,7 +101,7 @@ def test_transactions_one_after_the_other_break_no_level(write: str, seed: int) 
     assert isolation().check(build(steps), Budget()).validity is Validity.VALID
 
 
-def test_nothing_is_known_if_nothing_was_ok() -> None:
+def test_a_history_without_successes_is_unknown() -> None:
     judged = isolation("serializable").check(build([txn(0, ("w", "x", 1), outcome="fail")]), Budget())
     assert judged.validity is Validity.UNKNOWN
 

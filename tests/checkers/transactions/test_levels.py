@@ -9,7 +9,7 @@ from splitbrain.checkers.verdict import Validity
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
-def test_levels_are_judged_as_every_order_says(kind: str) -> None:
+def test_levels_agree_with_brute_force(kind: str) -> None:
     found = compare(0, 150, kind)
     assert min(found[Validity.VALID], found[Validity.INVALID]) > 100
 
@@ -17,7 +17,7 @@ def test_levels_are_judged_as_every_order_says(kind: str) -> None:
 @pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
-def test_many_more_histories(kind: str) -> None:
+def test_levels_agree_with_brute_force_on_many_histories(kind: str) -> None:
     found = compare(1, 20_000 if kind in ("lists", "registers") else 1_000, kind)
     assert min(found[Validity.VALID], found[Validity.INVALID]) > 1_000
 

@@ -9,7 +9,7 @@ from splitbrain.checkers.transactions import isolation, judge, transactions_of
 from splitbrain.checkers.transactions.verification import is_confirmed
 
 
-def each(f, keys, value):
+def steps_on_keys(f, keys, value):
     return tuple((f, key, value) for key in keys)
 
 
@@ -21,18 +21,28 @@ def anomalies(size):
     """By the name of its anomaly, a few transactions with this many steps; `info` marks one without an answer."""
     keys, values = range(size), tuple(range(1, size + 1))
     return {
-        "fractured read": [each("w", keys, 1), each("r", keys[:-1], 1) + each("r", keys[-1:], None)],
-        "lost update": [each("w", keys, 1), *(each("r", keys, 1) + each("w", keys, value) for value in (2, 3))],
-        "stale read": [each("w", keys, 1), each("w", keys, 2), each("r", keys, 1)],
-        "G-single-realtime": [("info", *each("w", keys, 1)), each("r", keys[-1:], 1), each("r", keys[-1:], None)],
-        "duplicate elements": [appends(0, values), each("r", [0], (*values, size))],
-        "incompatible order": [appends(0, values), each("r", [0], (*values[:-2], size, size - 1))],
-        "intermediate read": [appends(0, (*values, -1)), each("r", [0], values)],
-        "internal": [appends(0, values) + each("r", [0], values[:-1])],
+        "fractured read": [
+            steps_on_keys("w", keys, 1),
+            steps_on_keys("r", keys[:-1], 1) + steps_on_keys("r", keys[-1:], None),
+        ],
+        "lost update": [
+            steps_on_keys("w", keys, 1),
+            *(steps_on_keys("r", keys, 1) + steps_on_keys("w", keys, value) for value in (2, 3)),
+        ],
+        "stale read": [steps_on_keys("w", keys, 1), steps_on_keys("w", keys, 2), steps_on_keys("r", keys, 1)],
+        "G-single-realtime": [
+            ("info", *steps_on_keys("w", keys, 1)),
+            steps_on_keys("r", keys[-1:], 1),
+            steps_on_keys("r", keys[-1:], None),
+        ],
+        "duplicate elements": [appends(0, values), steps_on_keys("r", [0], (*values, size))],
+        "incompatible order": [appends(0, values), steps_on_keys("r", [0], (*values[:-2], size, size - 1))],
+        "intermediate read": [appends(0, (*values, -1)), steps_on_keys("r", [0], values)],
+        "internal": [appends(0, values) + steps_on_keys("r", [0], values[:-1])],
     }
 
 
-def one_after_another(transactions):
+def serial_history(transactions):
     operations = []
     for t, given in enumerate(transactions):
         outcome, steps = ("info", given[1:]) if given[0] == "info" else ("ok", given)
@@ -45,7 +55,7 @@ def one_after_another(transactions):
 
 def lines_run(name, size):
     """How many lines of Python the check runs."""
-    history, lines = one_after_another(anomalies(size)[name]), 0
+    history, lines = serial_history(anomalies(size)[name]), 0
 
     def count(*_):
         nonlocal lines
@@ -70,7 +80,7 @@ def test_four_times_the_steps_take_about_four_times_the_work(name):
 
 def test_a_search_that_is_out_of_time_confirms_nothing(monkeypatch):
     monkeypatch.setattr("splitbrain.checkers.transactions.inference.inferred_cycle", lambda *_, **__: ())
-    given = transactions_of(one_after_another(anomalies(2)["stale read"]))
+    given = transactions_of(serial_history(anomalies(2)["stale read"]))
     tangle = judge(given).levels["strict-serializable"].anomaly
     assert tangle.tangle
     assert is_confirmed(given, tangle, tangle.level)

@@ -13,7 +13,7 @@ from splitbrain.checkers.transactions.levels import EVERY
 pytestmark = pytest.mark.skipif(not kernel.NATIVE, reason="there is no native code here")
 
 
-def both(ask: Callable[[], object]) -> object:
+def native_and_python_result(ask: Callable[[], object]) -> object:
     """What native code answers, which is also what Python does."""
     found = ask()
     with pytest.MonkeyPatch.context() as patch:
@@ -27,8 +27,8 @@ def test_dependencies_verdicts_and_anomalies_are_the_same(seed: int) -> None:
     random = Random(seed)
     for _ in range(25):
         given = transactions_of(history_of(tiny(random, lists=random.random() < 0.8, most=random.choice((5, 12, 60)))))
-        both(lambda given=given: kernel.dependencies(given))  # type: ignore[misc]
-        both(lambda given=given: judge(given, EVERY).levels)  # type: ignore[misc]
+        native_and_python_result(lambda given=given: kernel.dependencies(given))  # type: ignore[misc]
+        native_and_python_result(lambda given=given: judge(given, EVERY).levels)  # type: ignore[misc]
 
 
 def test_orders_near_real_time_are_the_same() -> None:
@@ -39,4 +39,4 @@ def test_orders_near_real_time_are_the_same() -> None:
         judged.check(["read-committed"])
         if judged.holds["read-committed"]:
             graph = judged.graph("read-committed")
-            both(lambda graph=graph, given=given: kernel.chronological(graph, given.return_))  # type: ignore[misc]
+            native_and_python_result(lambda graph=graph, given=given: kernel.chronological(graph, given.return_))  # type: ignore[misc]

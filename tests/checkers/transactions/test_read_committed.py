@@ -27,7 +27,7 @@ def r(key: str, value: Value = None) -> tuple[str, str, Value]:
     return ("read", key, value)
 
 
-def last(start: int, **found: Value) -> Step:
+def final_reads(start: int, **found: Value) -> Step:
     """The last reads of server s1."""
     keys = list(found)
     return txn(9, start, tuple(r(key, "s1") for key in keys), tuple(r(key, found[key]) for key in keys))
@@ -39,34 +39,36 @@ def verdict(*steps: Step) -> tuple[Validity, str]:
 
 
 def test_a_clean_history() -> None:
-    steps = [txn(0, 0, (w("x", 1), w("y", 1))), txn(1, 2, (r("x"),), (r("x", 1),)), last(4, x=1, y=1)]
+    steps = [txn(0, 0, (w("x", 1), w("y", 1))), txn(1, 2, (r("x"),), (r("x", 1),)), final_reads(4, x=1, y=1)]
     assert verdict(*steps)[0] is Validity.VALID
 
 
 def test_an_aborted_read() -> None:
     aborted: Step = (0, "txn", (w("x", 1), ("abort", None, None)), None, "fail", 0, 1)
-    validity, reason = verdict(aborted, txn(1, 2, (r("x"),), (r("x", 1),)), last(4, x=None))
+    validity, reason = verdict(aborted, txn(1, 2, (r("x"),), (r("x", 1),)), final_reads(4, x=None))
     assert validity is Validity.INVALID
     assert reason.endswith("violated (aborted read)")
 
 
 def test_an_intermediate_read() -> None:
-    validity, reason = verdict(txn(0, 0, (w("x", 1), w("x", 2))), txn(1, 2, (r("x"),), (r("x", 1),)), last(4, x=2))
+    validity, reason = verdict(
+        txn(0, 0, (w("x", 1), w("x", 2))), txn(1, 2, (r("x"),), (r("x", 1),)), final_reads(4, x=2)
+    )
     assert validity is Validity.INVALID
     assert reason.endswith("violated (intermediate read)")
 
 
-def test_reading_what_one_is_about_to_replace_oneself_is_fine() -> None:
+def test_reading_a_value_before_overwriting_it_is_valid() -> None:
     own = txn(0, 0, (w("x", 1), r("x"), w("x", 2)), (w("x", 1), r("x", 1), w("x", 2)))
-    assert verdict(own, last(4, x=2))[0] is Validity.VALID
+    assert verdict(own, final_reads(4, x=2))[0] is Validity.VALID
 
 
 def test_writes_that_replace_each_other_one_on_each_key() -> None:
     both = [txn(0, 0, (w("x", 1), w("y", 1))), txn(1, 0, (w("x", 2), w("y", 2)))]
-    validity, reason = verdict(*both, last(4, x=1, y=2))
+    validity, reason = verdict(*both, final_reads(4, x=1, y=2))
     assert validity is Validity.INVALID
     assert reason.startswith("G0 (dirty write)")
-    assert verdict(*both, last(4, x=2, y=2))[0] is Validity.VALID
+    assert verdict(*both, final_reads(4, x=2, y=2))[0] is Validity.VALID
 
 
 def test_transactions_that_read_each_other() -> None:
@@ -74,25 +76,25 @@ def test_transactions_that_read_each_other() -> None:
         txn(0, 0, (w("x", 1), r("y")), (w("x", 1), r("y", 2))),
         txn(1, 0, (w("y", 2), r("x")), (w("y", 2), r("x", 1))),
     ]
-    validity, reason = verdict(*circle, last(4, x=1, y=2))
+    validity, reason = verdict(*circle, final_reads(4, x=1, y=2))
     assert validity is Validity.INVALID
     assert reason.endswith("violated (circular information flow)")
 
 
-def test_a_value_of_nobody_and_servers_that_differ() -> None:
-    assert verdict(txn(1, 2, (r("x"),), (r("x", 7),)), last(4, x=None))[1].endswith("(value never written)")
+def test_unwritten_values_and_diverged_servers_are_reported() -> None:
+    assert verdict(txn(1, 2, (r("x"),), (r("x", 7),)), final_reads(4, x=None))[1].endswith("(value never written)")
     other = txn(8, 4, (r("x", "s2"),), (r("x", None),))
-    assert "differ" in verdict(txn(0, 0, (w("x", 1),)), last(4, x=1), other)[1]
+    assert "differ" in verdict(txn(0, 0, (w("x", 1),)), final_reads(4, x=1), other)[1]
 
 
 @pytest.mark.parametrize("outcome", ["fail", "info"])
-def test_without_last_reads_it_is_not_known(outcome: Outcome) -> None:
+def test_a_history_without_final_reads_is_unknown(outcome: Outcome) -> None:
     asked: Step = (9, "txn", (r("x", "s1"),), None, outcome, 4, 5)
     assert verdict(txn(0, 0, (w("x", 1),)), asked)[0] is Validity.UNKNOWN
 
 
 @pytest.mark.slow
-def test_what_commits_at_once_is_always_read_committed() -> None:
+def test_atomic_commits_always_satisfy_read_committed() -> None:
     """Transactions that take effect one by one at their commit, over reads of any committed state on the way."""
     for seed in range(1500):
         chance = random.Random(seed)
@@ -122,7 +124,7 @@ def test_what_commits_at_once_is_always_read_committed() -> None:
             if took_effect:
                 state = {**state, **mine}
                 past.append(state)
-        judged = verdict(*steps, last(50, **{key: state.get(key) for key in "xyz"}))
+        judged = verdict(*steps, final_reads(50, **{key: state.get(key) for key in "xyz"}))
         assert judged[0] is Validity.VALID, (seed, judged)
 
 
@@ -134,6 +136,6 @@ def test_a_final_read_that_omits_a_key_is_inconclusive() -> None:
 
 def test_a_final_value_with_two_writers_is_inconclusive() -> None:
     writes = [txn(0, 0, (w("x", 2),)), txn(0, 2, (w("x", 1),)), txn(0, 4, (w("x", 1),))]
-    validity, reason = verdict(*writes, last(6, x=1))
+    validity, reason = verdict(*writes, final_reads(6, x=1))
     assert validity is Validity.UNKNOWN
     assert "values must be unique" in reason

@@ -30,11 +30,11 @@ def serial(*txns: Any) -> History:
     return history_of([Txn(t, "ok", tuple(steps), 2 * t, 2 * t + 1) for t, steps in enumerate(txns)])
 
 
-def judged(history: History) -> IsolationVerdict:
+def verdict_of(history: History) -> IsolationVerdict:
     return judge(transactions_of(history))
 
 
-def test_levels_are_judged_as_every_order_says(share: float) -> None:
+def test_levels_agree_with_brute_force(share: float) -> None:
     count = round(4000 * share)
     found = compare(0, count)
     assert found["unknown"] <= count / 100
@@ -53,8 +53,8 @@ def test_shuffled_transactions_need_guesses_to_be_reversed(share: float) -> None
     assert min(found["valid"], found["invalid"]) > 60 * share
 
 
-def test_two_inserts_into_an_empty_range_tell_repeatable_read_from_serializable() -> None:
-    found = judged(concurrent([EMPTY, ("w-if-empty", 1, 1)], [EMPTY, ("w-if-empty", 2, 1)]))
+def test_two_inserts_into_an_empty_range_separate_repeatable_read_from_serializable() -> None:
+    found = verdict_of(concurrent([EMPTY, ("w-if-empty", 1, 1)], [EMPTY, ("w-if-empty", 2, 1)]))
     assert found.headline == (
         "strong snapshot isolation and repeatable read (PL-2.99) hold; "
         "serializable is violated (write skew through a range)"
@@ -62,7 +62,7 @@ def test_two_inserts_into_an_empty_range_tell_repeatable_read_from_serializable(
     assert [*found.anomalies] == ["G2"]
 
 
-def test_a_conditional_write_after_a_scan_with_rows_is_none() -> None:
+def test_a_conditional_write_is_skipped_after_a_nonempty_scan() -> None:
     steps = [("w", 1, 1)], [("scan", (0, 10), ((1, 1),)), ("w-if-empty", 2, 1)]
     assert check(serial(*steps, [("r", 2, None)])).validity == "valid"
     assert check(serial(*steps, [("r", 2, 1)])).validity == "invalid"
@@ -79,7 +79,7 @@ def test_a_delete_that_found_nothing_is_a_read() -> None:
     assert check(serial([("delete", 1, False)], [("w", 1, 1)], [("delete", 1, True)], [EMPTY])).validity == "valid"
 
 
-def test_a_delete_without_an_answer_may_explain_an_absence() -> None:
+def test_a_delete_without_a_response_may_explain_an_absence() -> None:
     steps: Any = (("w", 1, 1),), (("delete", 1, None),), (EMPTY,)
     write, delete, scan = (Txn(t, "ok", each, 2 * t, 2 * t + 1) for t, each in enumerate(steps))
     assert check(history_of([write, replace(delete, outcome="info", end=NEVER), scan])).validity == "valid"
@@ -87,7 +87,7 @@ def test_a_delete_without_an_answer_may_explain_an_absence() -> None:
 
 
 def test_each_delete_that_would_explain_a_missing_row_is_ruled_out() -> None:
-    found = judged(serial([("delete", 1, None)], [("w", 1, 5)], [EMPTY], [("delete", 1, None)]))
+    found = verdict_of(serial([("delete", 1, None)], [("w", 1, 5)], [EMPTY], [("delete", 1, None)]))
     assert found.weakest_violated == "strong-snapshot-isolation"
     lines = found.explain()
     assert [line.strip() for line in lines if "deleted" in line] == [
@@ -164,7 +164,7 @@ def test_a_predicate_that_cannot_be_evaluated_is_named_and_no_pass(where: str, v
         ("value>=3", [3, 4]),
     ],
 )
-def test_predicates_mean_what_they_do_in_sql(text: str, matching: list[int]) -> None:
+def test_predicates_follow_sql_semantics(text: str, matching: list[int]) -> None:
     predicate = parse(text)
     assert predicate
     assert [each for each in range(-4, 5) if meets(predicate.of_value, each)] == matching

@@ -34,7 +34,7 @@ def serial(*txns: Any) -> History:
     return history_of([Txn(t, "ok", tuple(steps), 2 * t, 2 * t + 1) for t, steps in enumerate(txns)])
 
 
-def judged(history: History) -> IsolationVerdict:
+def verdict_of(history: History) -> IsolationVerdict:
     return judge(transactions_of(history))
 
 
@@ -42,7 +42,7 @@ STALE = serial([("w", "x", 1)], [("w", "x", 2)], [("r", "x", 1)])
 
 
 def test_a_stale_read_is_a_cycle_with_the_reason_for_the_order_of_writes() -> None:
-    assert judged(STALE).explain()[2:] == (
+    assert verdict_of(STALE).explain()[2:] == (
         "  T1 completed before T2 was invoked, so T1 comes before T2.",
         "  But T1 wrote 2 to x. T2 read the older value 1, which T3 wrote, so T2 comes before T1.",
         "  Why 1 is older than 2 in x: T3 completed before T1 was invoked, so T3 comes before T1.",
@@ -50,10 +50,10 @@ def test_a_stale_read_is_a_cycle_with_the_reason_for_the_order_of_writes() -> No
 
 
 def test_a_transaction_that_contradicts_itself_is_shown_with_its_steps_on_the_key() -> None:
-    found = judged(serial([("w", "x", 1), ("r", "y", None), ("r", "x", None)]))
+    found = verdict_of(serial([("w", "x", 1), ("r", "y", None), ("r", "x", None)]))
     assert found.explain()[-1] == "  T1 wrote 1 to x, then read null from x."
     appends = [("append", "x", 1)], [("append", "x", 2)]
-    lines = judged(serial(*appends, [("r", "x", (1, 2)), ("r", "x", (2, 1))])).explain()
+    lines = verdict_of(serial(*appends, [("r", "x", (1, 2)), ("r", "x", (2, 1))])).explain()
     assert lines[0] == "incompatible order: T1 read x as two lists, neither of which is a prefix of the other."
 
 
@@ -65,7 +65,7 @@ def test_long_transactions_are_shown_with_the_steps_that_matter() -> None:
 
 
 def test_a_cycle_is_confirmed_only_with_its_proofs_and_for_a_level_that_forbids_it() -> None:
-    found = judged(STALE)
+    found = verdict_of(STALE)
     (anomaly,) = found.anomalies.values()
     assert is_confirmed(found.transactions, anomaly, "strict-serializable")
     assert not is_confirmed(found.transactions, anomaly, "serializable")
@@ -78,11 +78,11 @@ def test_a_violation_that_needs_both_orders_of_two_writes_is_found() -> None:
     writes = [("x", 1), ("x", 2), ("y", 1), ("y", 2)]
     writers = [[("w", k, v), ("w", f"{k}{v}", 1)] for k, v in writes]
     readers = [[("r", k, v), *(("r", f"{on}{w}", 1) for on, w in writes if on != k)] for k, v in writes]
-    assert judged(history_of(concurrent(*writers, *readers))).headline.endswith("isolation is violated (no order)")
-    assert judged(history_of(concurrent(*writers, *readers[1:]))).headline == "strict serializable holds"
+    assert verdict_of(history_of(concurrent(*writers, *readers))).headline.endswith("isolation is violated (no order)")
+    assert verdict_of(history_of(concurrent(*writers, *readers[1:]))).headline == "strict serializable holds"
 
 
-def test_shuffled_transactions_are_judged_as_every_order_says(share: float, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_shuffled_transactions_agree_with_brute_force(share: float, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(refutation, "MAX_STEPS", 200)  # where there is an order, it uses all its steps
     random, verdicts = Random(1), set[str]()
     for _ in range(round(600 * share)):
@@ -95,7 +95,7 @@ def test_shuffled_transactions_are_judged_as_every_order_says(share: float, monk
             for key in written:
                 values[key].append(t)
         txns = concurrent(*random.sample(steps, len(steps)))
-        found = {name: each.validity for name, each in judged(history_of(txns)).levels.items()}
+        found = {name: each.validity for name, each in verdict_of(history_of(txns)).levels.items()}
         assert found["serializable"] == ("valid" if is_serializable(txns) else "invalid"), txns
         given = transactions_of(history_of(txns))
         for level in ("snapshot-isolation", "serializable"):
@@ -112,7 +112,9 @@ def test_shuffled_transactions_are_judged_as_every_order_says(share: float, monk
 def test_versions_order_the_writes(old: Any, new: Any) -> None:
     def headline(first: Any, second: Any) -> str:
         reader = [("r", "x", 1, first), ("r", "y", 1)]
-        return judged(history_of(concurrent([("w", "x", 1)], [("w", "x", 2, second), ("w", "y", 1)], reader))).headline
+        return verdict_of(
+            history_of(concurrent([("w", "x", 1)], [("w", "x", 2, second), ("w", "y", 1)], reader))
+        ).headline
 
     assert headline(old, new).endswith("read atomic is violated (fractured read)")
     assert headline(new, old) == "strict serializable holds"
@@ -157,14 +159,14 @@ def test_files_with_unusual_values(
 
 def test_an_initial_value_needs_no_writer_but_does_not_come_back() -> None:
     steps = [("r", "x", 0)], [("w", "x", 1)]
-    assert judged(History(serial(*steps).operations, initial=0)).weakest_violated is None
-    assert "stale read" in judged(History(serial(*steps[::-1]).operations, initial=0)).headline
+    assert verdict_of(History(serial(*steps).operations, initial=0)).weakest_violated is None
+    assert "stale read" in verdict_of(History(serial(*steps[::-1]).operations, initial=0)).headline
 
 
 def test_equal_times_of_a_coarse_clock_order_only_within_a_process() -> None:
     tied = [replace(each, invoked=0, completed=0) for each in STALE.operations]
-    assert judged(History(tied, coarse=True)).weakest_violated is None
-    assert "stale read" in judged(History([replace(each, process=0) for each in tied], coarse=True)).headline
+    assert verdict_of(History(tied, coarse=True)).weakest_violated is None
+    assert "stale read" in verdict_of(History([replace(each, process=0) for each in tied], coarse=True)).headline
 
 
 def test_a_spent_budget_ends_the_search() -> None:
@@ -188,7 +190,7 @@ def test_strict_verdicts_equal_those_of_the_multi_register_model(initial: int | 
 
 
 @pytest.mark.parametrize("native", {kernel.NATIVE, False})
-def test_an_answer_may_have_only_the_reads(native: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_response_may_have_only_the_reads(native: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(kernel, "NATIVE", native)
     first, second = serial([("r", "x", None), ("append", "x", 1)], [("r", "x", (1,))]).operations
     for output, validity in (((("r", "x", None),), "valid"), (None, "unknown")):

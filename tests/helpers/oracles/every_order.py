@@ -74,9 +74,9 @@ def levels_of(txns: Sequence[Txn], versions: Keeps = ORDERS[""]) -> dict[str, bo
     found = {}
     for prefix, keeps in zip(ORDERS, map(both, ORDERS.values()), strict=True):
         found[f"{prefix}read-committed"] = any(all(_reads_before(order)) for order in _orders(txns, keeps))
-        found[f"{prefix}snapshot-isolation"] = any(_has_snapshots(each, keeps) for each in _worlds(txns))
+        found[f"{prefix}snapshot-isolation"] = any(_has_snapshots(each, keeps) for each in _possible_commit_sets(txns))
         found["strict-serializable" if prefix == "strong-" else f"{prefix}serializable"] = any(
-            _runs({}, frozenset(each), keeps) for each in _worlds(txns)
+            _runs({}, frozenset(each), keeps) for each in _possible_commit_sets(txns)
         )
     found["monotonic-atomic-view"] = any(map(_nothing_vanishes, _orders(txns, versions)))
     inner = all(map(_agrees_with_itself, txns))
@@ -91,10 +91,10 @@ def levels_of(txns: Sequence[Txn], versions: Keeps = ORDERS[""]) -> dict[str, bo
 
 def is_serializable(txns: Sequence[Txn], prefix: str = "") -> bool:
     """Whether the transactions can run one after the other. Values need not be unique."""
-    return any(_runs({}, frozenset(each), ORDERS[prefix]) for each in _worlds(txns))
+    return any(_runs({}, frozenset(each), ORDERS[prefix]) for each in _possible_commit_sets(txns))
 
 
-def _worlds(txns: Sequence[Txn]) -> Iterator[list[Txn]]:
+def _possible_commit_sets(txns: Sequence[Txn]) -> Iterator[list[Txn]]:
     """The transactions that took effect, in every way that is possible."""
     certain = [each for each in txns if each.outcome == "ok"]
     open_ = [each for each in txns if each.outcome == "info" and each.writes]
@@ -104,7 +104,7 @@ def _worlds(txns: Sequence[Txn]) -> Iterator[list[Txn]]:
 
 
 def _orders(txns: Sequence[Txn], keeps: Keeps) -> Iterator[tuple[Txn, ...]]:
-    for world in _worlds(txns):
+    for world in _possible_commit_sets(txns):
         for order in permutations(world):
             if not any(keeps(later, earlier) for earlier, later in combinations(order, 2)):
                 yield order

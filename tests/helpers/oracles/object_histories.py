@@ -117,7 +117,7 @@ OBJECTS: Final = {
 }
 
 
-def drawn(name: str, random: Random, options: Options) -> tuple[list[Call], bool]:
+def random_history(name: str, random: Random, options: Options) -> tuple[list[Call], bool]:
     """A history of such an object, by the time of the calls, and whether it is linearizable."""
     wanted = random.random() < 0.5
     for _ in range(8):
@@ -143,7 +143,7 @@ def _recorded(what: Object, random: Random, options: Options, stale: float) -> I
         if idle and left and random.random() < 0.6 / (1 + len(running)):
             left -= 1
             client = idle.pop(random.randrange(len(idle)))
-            call = _asked(what, random, options, client, states, values)
+            call = _random_call(what, random, options, client, states, values)
             running.append((replace(call, called=time), False))
             continue
         if not running:
@@ -158,10 +158,10 @@ def _recorded(what: Object, random: Random, options: Options, stale: float) -> I
             running.append((replace(call, answer=answer), True))
             continue
         idle.append(call.client)
-        yield _ended(what, replace(call, returned=time), options, random.random() < options.unknown)
+        yield _with_outcome(what, replace(call, returned=time), options, random.random() < options.unknown)
 
 
-def _asked(
+def _random_call(
     what: Object, random: Random, options: Options, client: int, states: dict[Any, list[State]], values: list[Any]
 ) -> Call:
     key = random.choice(options.keys)
@@ -185,7 +185,7 @@ def _asked(
     return Call(client, f, key, value)
 
 
-def _ended(what: Object, call: Call, options: Options, unanswered: bool) -> Call:
+def _with_outcome(what: Object, call: Call, options: Options, unanswered: bool) -> Call:
     """The operation as its client recorded it."""
     if unanswered and what.step is not _lock:
         return replace(call, answer=None, outcome="info")

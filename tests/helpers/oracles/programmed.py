@@ -39,7 +39,7 @@ class Kind:
     wrong: tuple[Value, ...]
 
 
-def asked(**inputs: tuple[Value, ...]) -> Ask:
+def random_request(**inputs: tuple[Value, ...]) -> Ask:
     """One of the functions, with one of its inputs."""
     return lambda choose: (f := choose.choice(sorted(inputs)), choose.choice(inputs[f]))
 
@@ -60,26 +60,34 @@ def steps(choose: random.Random) -> tuple[str, Value]:
 
 
 ACCOUNTS: Final = ((0, 1, 2), (0, 1, 1), (1, 0, 4), (2, 1, 0), (1, 1, 3), (0, 2, -1))
-CHANGES: Final = asked(add=(1, 2, -1, 0), inc=(None, 2), decr=(None, 1), read=(None,))
+CHANGES: Final = random_request(add=(1, 2, -1, 0), inc=(None, 2), decr=(None, 1), read=(None,))
 FOUND: Final = (((0, 3), (1, 3)), ((1, 0),), ((0, 5), (1, 1), (2, 3)), ())
 VERSIONS: Final = (None, (0, None), (1, 0), (2, 1), (2, None), 1)
 
 KINDS: Final[Mapping[str, Kind]] = {
     "counter": Kind(by_name("counter"), CHANGES, (0, 1, 2, None, True)),
-    "queue": Kind(by_name("queue"), asked(enqueue=(1, 2, True), dequeue=(None,)), (1, 2, True, None)),
-    "unordered-queue": Kind(by_name("unordered-queue"), asked(enqueue=(1, 2), dequeue=(None,)), (1, 2, 3, None)),
-    "kv": Kind(by_name("kv"), asked(put=TEXTS, append=TEXTS, get=(None,)), ("", "a", "ab", "ba", None, 1)),
-    "bank of three": Kind(bank(3, 3), asked(transfer=ACCOUNTS, read=((0, 1, 2), (1, 1), (2,))), ((3, 3, 3), (3,), 3)),
-    "bank:3": Kind(by_name("bank:3"), asked(transfer=ACCOUNTS, read=(None,)), FOUND),
-    "bank": Kind(by_name("bank"), asked(transfer=ACCOUNTS, read=(None,)), FOUND),
-    "bank:overdraft": Kind(by_name("bank:overdraft"), asked(transfer=ACCOUNTS, read=(None,)), (*FOUND, ((1, -1),))),
+    "queue": Kind(by_name("queue"), random_request(enqueue=(1, 2, True), dequeue=(None,)), (1, 2, True, None)),
+    "unordered-queue": Kind(
+        by_name("unordered-queue"), random_request(enqueue=(1, 2), dequeue=(None,)), (1, 2, 3, None)
+    ),
+    "kv": Kind(by_name("kv"), random_request(put=TEXTS, append=TEXTS, get=(None,)), ("", "a", "ab", "ba", None, 1)),
+    "bank of three": Kind(
+        bank(3, 3), random_request(transfer=ACCOUNTS, read=((0, 1, 2), (1, 1), (2,))), ((3, 3, 3), (3,), 3)
+    ),
+    "bank:3": Kind(by_name("bank:3"), random_request(transfer=ACCOUNTS, read=(None,)), FOUND),
+    "bank": Kind(by_name("bank"), random_request(transfer=ACCOUNTS, read=(None,)), FOUND),
+    "bank:overdraft": Kind(
+        by_name("bank:overdraft"), random_request(transfer=ACCOUNTS, read=(None,)), (*FOUND, ((1, -1),))
+    ),
     "transactions": Kind(by_name("transactions"), on_keys, (("",), ("", ""), (1, "a"), (True,), None)),
     "versioned": Kind(
-        by_name("versioned"), asked(put=((1, 0), (2, 1), (1, 2), (2, 0)), get=(None,)), (True, False, *VERSIONS)
+        by_name("versioned"),
+        random_request(put=((1, 0), (2, 1), (1, 2), (2, 0)), get=(None,)),
+        (True, False, *VERSIONS),
     ),
     "versioned-register": Kind(
         by_name("versioned-register"),
-        asked(write=(1, 2), cas=((None, 1), (1, 2), (2, 2)), read=(None,)),
+        random_request(write=(1, 2), cas=((None, 1), (1, 2), (2, 2)), read=(None,)),
         (True, False, 2, *VERSIONS),
     ),
     "multi-register": Kind(by_name("multi-register"), steps, ((("r", "x", 1),), (("r", "x", (1,)), ("r", "y", None)))),

@@ -103,7 +103,7 @@ CONTAINERS = (
 )
 
 
-def made(kind: Kind, size: int, clients: int = 10, seed: int = 1) -> list[Operation]:
+def linearizable_operations(kind: Kind, size: int, clients: int = 10, seed: int = 1) -> list[Operation]:
     """A linearizable history: each operation takes effect at some moment between its call and its return."""
     choose = random.Random(seed)
     idle = list(range(clients))
@@ -146,7 +146,7 @@ def made(kind: Kind, size: int, clients: int = 10, seed: int = 1) -> list[Operat
     return operations
 
 
-def broken(kind: Kind, operations: Sequence[Operation]) -> list[Operation]:
+def with_wrong_response(kind: Kind, operations: Sequence[Operation]) -> list[Operation]:
     """The same with one answer near the end taken from an earlier operation, so that no order explains it."""
     for place in range(len(operations) * 98 // 100, len(operations)):
         late = operations[place]

@@ -36,7 +36,7 @@ def build(
     return History.from_events([event for _, _, event in events])
 
 
-def judge(history: History, anomaly: str, indexes: Sequence[int]) -> Verdict:
+def invalid_verdict(history: History, anomaly: str, indexes: Sequence[int]) -> Verdict:
     """An invalid verdict whose evidence is these operations; the last of them is the culprit."""
     operations = tuple(history.operations[index] for index in indexes)
     evidence = Evidence(operations[-1].key, operations, anomaly, indexes[-1])

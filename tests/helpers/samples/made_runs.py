@@ -16,10 +16,10 @@ from splitbrain.reports.events.rows import row_of
 from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.reports.traffic.transfer import Transfer
 
-from .handmade import MS, judge, record
+from .handmade import MS, invalid_verdict, record
 
 
-class MadeRun:
+class RunBuilder:
     def __init__(self, *servers: str) -> None:
         self.servers = ServerRecord(names=servers, asked={}, roles=(), logs=())
         self.events, self.transfers, self.calls, self.effects, self.units = [], [], [], [], []
@@ -56,7 +56,7 @@ class MadeRun:
     def failed(self, *, minimal: bool = False, blamed: int = 0, changes: tuple = (), **recorded: Any) -> FailedRun:
         """All operations are the evidence of a stale read, unless `recorded` has another failure."""
         history = History.from_events(sorted(self.events, key=lambda each: each.time))
-        verdicts = [] if recorded else [judge(history, "stale read", range(len(history)))]
+        verdicts = [] if recorded else [invalid_verdict(history, "stale read", range(len(history)))]
         made = record(**{"findings": (), "effects": tuple(self.effects), "ended_at": 10_000 * MS, **recorded})
         trace = RuntimeLog(
             transfers=sorted(self.transfers, key=lambda each: each.arrived),

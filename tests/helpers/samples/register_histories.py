@@ -54,7 +54,7 @@ def shapes(seed: str, count: int, **changed: object) -> Iterator[tuple[random.Ra
         yield choose, shape
 
 
-def made(choose: random.Random, shape: Shape) -> History:
+def register_history(choose: random.Random, shape: Shape) -> History:
     """A history of registers on which operations take effect while they are open: linearizable, but for `wrong`."""
     events: list[Event] = []
     states: dict[int, Value] = {}

@@ -101,7 +101,7 @@ LIKE = {
 }
 
 
-def in_turn(calls) -> History:
+def sequential_history(calls) -> History:
     """The history of one client that makes these calls, each with its name, input and output."""
     history = build([(0, *call, "ok", 2 * place, 2 * place + 1) for place, call in enumerate(calls)])
     several = {"poll", "commit", "committed"}
@@ -109,13 +109,13 @@ def in_turn(calls) -> History:
 
 
 def of_model(name: str) -> History:
-    return in_turn(OF_MODELS[name])
+    return sequential_history(OF_MODELS[name])
 
 
 @cache
 def of_workload(name: str) -> History:
     if name in OF_WORKLOADS:
-        return in_turn(OF_WORKLOADS[name])
+        return sequential_history(OF_WORKLOADS[name])
     if name == "stale_reads":
         steps = [(0, "write", 1, None, "ok", 0, 1), (0, "read", None, 1, "ok", 40_000, 40_001)]
         return build(steps, nemesis=[NemesisEvent(what="heal", time=10**9)])

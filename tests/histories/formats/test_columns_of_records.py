@@ -172,7 +172,7 @@ RECORDERS: Final[dict[str, Callable[[list[Done]], str]]] = {
 
 
 @pytest.mark.parametrize("name", RECORDERS)
-def test_the_verdict_is_right(name: str, check_lines: Command) -> None:
+def test_each_recorder_gets_the_correct_verdict(name: str, check_lines: Command) -> None:
     for last, code in ((2, 0), (1, 1)):
         done = [Done(0, "write", 1, 0, 5), Done(1, "read", 1, 10, 15), Done(0, "write", 2, 20, 25)]
         assert check_lines(RECORDERS[name]([*done, Done(1, "read", last, 30, 35)])).exit_code == code
@@ -189,12 +189,12 @@ def test_the_verdict_is_right(name: str, check_lines: Command) -> None:
     ],
     ids=["sets of Python", "not whole", "past midnight", "past 12 AM", "past 12 PM"],
 )
-def test_tables(rows: str, codes: dict[str, int], check_lines: Command) -> None:
+def test_csv_tables_get_the_correct_verdict(rows: str, codes: dict[str, int], check_lines: Command) -> None:
     for found, code in codes.items():
         assert check_lines(f"client,op,value,start,end\n{rows.format(found)}").exit_code == code
 
 
-def test_runs_in_one_file_are_apart(check_lines: Command) -> None:
+def test_runs_in_one_file_are_checked_separately(check_lines: Command) -> None:
     """Each begins with nothing, and again at 0."""
     for found, code in ((None, 0), (1, 1)):
         rows: Iterable[Any] = [(1, "read", None, 0), (1, "write", 1, 10), (2, "read", found, 0), (2, "write", 2, 20)]
@@ -212,20 +212,20 @@ def test_runs_in_one_file_are_apart(check_lines: Command) -> None:
         ("remark", "", "SocketTimeoutException"),
     ],
 )
-def test_columns_that_tell_what_failed(name: str, done: str, failed: str, check_lines: Command) -> None:
+def test_failure_columns_are_recognized(name: str, done: str, failed: str, check_lines: Command) -> None:
     if_not_applied = 2 if name == "remark" else 0  # A remark may describe an earlier attempt.
     for found, code in ((1, if_not_applied), (3, 1)):
         rows = f"write,1,{done},0,5\nwrite,2,{failed},10,15\nread,{found},{done},20,25"
         assert check_lines(f"op,value,{name},start,end\n{rows}").exit_code == code
 
 
-def test_what_a_status_says_of_a_read(check_lines: Command) -> None:
+def test_not_found_status_is_an_empty_read(check_lines: Command) -> None:
     for found, code in (("a,OK", 0), (",NOT_FOUND", 1)):
         rows = f"get,,NOT_FOUND,0,5\nput,a,OK,10,15\nget,{found},20,25"
         assert check_lines(f"op,value,status,start,end\n{rows}").exit_code == code
 
 
-def test_what_a_read_found_may_be_called_old(check_lines: Command) -> None:
+def test_old_value_column_may_hold_the_read_result(check_lines: Command) -> None:
     for found, code in ((2, 0), (1, 1)):
         text = f"op,old_value,new_value,start,end\nwrite,,1,0,5\nwrite,1,2,10,15\nread,{found},,20,25"
         result = check_lines(text)
@@ -233,7 +233,7 @@ def test_what_a_read_found_may_be_called_old(check_lines: Command) -> None:
         assert "output=old_value" in result.stdout
 
 
-def test_workers_with_equal_numbers_on_two_machines(check_lines: Command) -> None:
+def test_equal_worker_ids_on_two_machines_are_different_clients(check_lines: Command) -> None:
     for holder, code in (("a", 0), ("b", 1)):
         rows = [("a", "lock"), (holder, "unlock"), ("b", "lock")]
         records = (
@@ -248,7 +248,9 @@ def test_workers_with_equal_numbers_on_two_machines(check_lines: Command) -> Non
         ([{"start": 1714564800.5, "end": None}, {"start": 1714564800500000000}], "times are in different units"),
     ],
 )
-def test_what_is_refused(more: list[dict[str, Any]], why: str, check_lines: Command) -> None:
+def test_unsupported_records_are_rejected_with_a_reason(
+    more: list[dict[str, Any]], why: str, check_lines: Command
+) -> None:
     records = (
         {"client": 0, "op": "write", "value": at, "start": at, "end": None} | each for at, each in enumerate(more)
     )

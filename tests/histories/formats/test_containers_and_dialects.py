@@ -85,7 +85,7 @@ def lines(*records: dict[str, object]) -> str:
         ),
     ],
 )
-def test_verdicts(right: str, wrong: str, tmp_path: Path) -> None:
+def test_each_container_format_gets_the_correct_verdict(right: str, wrong: str, tmp_path: Path) -> None:
     for text, code in ((right, 0), (wrong, 1)):
         (tmp_path / "history").write_text(text)
         assert run(["check", str(tmp_path / "history")]) == code
@@ -105,7 +105,7 @@ def test_owners_of_locks_on_several_hosts(tmp_path: Path, capsys: pytest.Capture
     assert run(["check", str(file), "--fields", "node="]) == 1
 
 
-def test_documents_in_which_there_is_no_history(tmp_path: Path) -> None:
+def test_documents_without_a_single_history_are_rejected(tmp_path: Path) -> None:
     file = tmp_path / "trace.json"
     for document, why in (({"spans": {"a": [1]}}, "write one line"), ({"x": STORE, "y": STORE}, "several lists")):
         file.write_text(json.dumps(document, indent=1))
@@ -115,7 +115,7 @@ def test_documents_in_which_there_is_no_history(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", DIALECTS)
-def test_dialects(name: str, tmp_path: Path) -> None:
+def test_each_dialect_gets_the_correct_verdict(name: str, tmp_path: Path) -> None:
     header, line = DIALECTS[name]
     for last, code in ((2, 0), (7, 1)):
         rows = (line(who, f, given, last if f == "read" else None, 2 * at) for at, (who, f, given) in enumerate(CALLS))
@@ -123,7 +123,7 @@ def test_dialects(name: str, tmp_path: Path) -> None:
         assert run(["check", str(tmp_path / "history")]) == code
 
 
-def test_zeros_at_the_end(tmp_path: Path) -> None:
+def test_trailing_nul_bytes_are_reported(tmp_path: Path) -> None:
     (tmp_path / "history").write_text(lines(*STORE) + "\n" + "\0" * 100)
     with pytest.raises(splitbrain.HistoryError, match=":4: not JSON: NUL bytes, possibly left by a power failure"):
         splitbrain.load(tmp_path / "history")
@@ -132,7 +132,7 @@ def test_zeros_at_the_end(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("done", "not_done"), [("OK", None), ("OK", ""), (1, 0), (0, -1), ("STORED", "NOT_STORED"), (None, "rollback")]
 )
-def test_writes_that_did_not_get_the_answer_of_others(done: object, not_done: object) -> None:
+def test_an_unusual_write_response_is_not_assumed_to_be_a_success(done: object, not_done: object) -> None:
     calls = [("write", 1, done), ("write", 2, not_done), ("read", None, 1)]
     records = [
         {"client": 1, "op": f, "arg": given, "result": found, "start": 2 * at, "end": 2 * at + 1}
@@ -154,7 +154,7 @@ def test_writes_that_did_not_get_the_answer_of_others(done: object, not_done: ob
         ("status", 0, -1),
     ],
 )
-def test_what_stands_beside_an_answer_is_not_passed_over(field: str, done: object, not_done: object) -> None:
+def test_status_fields_next_to_a_response_are_not_ignored(field: str, done: object, not_done: object) -> None:
     """Events that say `return` do not say how it ended."""
     records: list[dict[str, object]] = []
     for f, given, found in (("write", 1, None), ("write", 2, None), ("read", None, 1)):
@@ -168,7 +168,7 @@ GOT = [("OK", None), (7, None), ("yes", "no"), ("locked", "already locked"), ("L
 
 
 @pytest.mark.parametrize(("got", "refused"), GOT)
-def test_who_did_not_get_a_lock(got: object, refused: object) -> None:
+def test_failed_lock_acquisitions_are_recognized(got: object, refused: object) -> None:
     for second, valid in ((refused, True), (got, False)):
         calls = [(1, "acquire", got), (2, "acquire", second), (1, "release", None), (2, "acquire", got)]
         records = [

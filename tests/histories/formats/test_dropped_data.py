@@ -64,7 +64,7 @@ def check(check_text):
 
 @pytest.mark.parametrize("notation", NOTATIONS)
 @pytest.mark.parametrize("name", ["zork", "ttl", "revision"])
-def test_a_field_that_only_writes_have_is_a_question(notation, name, check):
+def test_a_field_that_only_writes_have_is_ambiguous(notation, name, check):
     text = notation(records(f"client,op,key,value,{name} 0,write,x,1,* 1,write,x,2,* 2,read,x,2,-"))
     result = check(text)
     assert (result.exit_code, f"It depends on what `{name}` is" in result.output, "as a cas" in result.output) == (
@@ -85,12 +85,12 @@ def test_a_field_that_only_writes_have_is_a_question(notation, name, check):
         "client,op,key,value,old,new 0,write,x,1,-,- 1,write,x,2,9,- 0,cas,x,-,2,3",
     ],
 )
-def test_other_conditions(text, check):
+def test_possible_write_conditions_are_reported(text, check):
     result = check(records(text))
     assert (result.exit_code, "a write condition" in result.output) == (2, True)
 
 
-def test_a_condition_is_not_taken_for_the_written_value(check):
+def test_a_condition_is_not_mistaken_for_the_written_value(check):
     assert check(records("client,op,key,value,args 0,put,x,1,NX 1,put,x,2,NX 2,get,x,2,-")).exit_code == 2
 
 
@@ -104,7 +104,7 @@ LOST_UPDATE = "client,op,key,value,{} 1,write,x,5,{} 2,read,x,5,{} 3,read,x,5,{}
 
 @pytest.mark.parametrize("notation", NOTATIONS)
 @pytest.mark.parametrize("cells", ["zork 7 8 9 8 9", "zork - 8 9 8 9", "my_txn 1 1 1 1 1", "unit 1 2 1 2 1"])
-def test_a_field_that_groups_the_operations_of_a_client_is_a_question(notation, cells, check):
+def test_a_field_that_groups_the_operations_of_a_client_is_ambiguous(notation, cells, check):
     text = notation(records(LOST_UPDATE.format(*cells.split())))
     result = check(text)
     assert (result.exit_code, "a transaction id" in result.output) == (2, True)
@@ -123,7 +123,7 @@ def test_a_known_name_does_not_hide_groups(notation, check):
     assert "a transaction id" in check(notation(records(text))).output
 
 
-def test_a_doubt_is_in_the_json_and_in_python(check, tmp_path):
+def test_an_ambiguity_appears_in_json_and_python(check, tmp_path):
     found = json.loads(check(records(LOST_UPDATE.format(*["job", "s", "A", "B", "A", "B"])), "--json").output)[
         "depends_on"
     ]
@@ -135,7 +135,7 @@ def test_a_doubt_is_in_the_json_and_in_python(check, tmp_path):
     assert splitbrain.check(tmp_path / "history").validity == "unknown"
 
 
-def test_two_inserts_of_one_key_are_a_question(check):
+def test_two_inserts_of_one_key_are_ambiguous(check):
     twice = records("client,op,key,value 0,insert,x,1 1,insert,x,2 0,read,x,2")
     assert (check(twice).exit_code, check(twice, "--f insert=write").exit_code) == (2, 0)
     assert check(records("client,op,key,value 0,insert,x,1 1,insert,y,2 0,read,x,1")).exit_code == 0
@@ -161,13 +161,13 @@ def reads(change, written, answers, **more):
         (reads("write", [4], ["timeout", 4]), 0),
     ],
 )
-def test_the_answer_of_a_read_is_kept_or_asked_about(rows, code, check):
+def test_the_response_of_a_read_is_kept_or_asked_about(rows, code, check):
     assert check(rows).exit_code == code
 
 
 @pytest.mark.parametrize("document", [{"n": 3}, {"name": "a", "status": "new"}])
 @pytest.mark.parametrize(("written", "read"), [("value", "output"), ("value", "result"), ("input", "value")])
-def test_documents_as_answers(document, written, read, check):
+def test_documents_as_responses(document, written, read, check):
     other = dict.fromkeys(document, "other")
     for order, code in (((other, document), 0), ((document, other), 1)):
         rows = [{"op": "write", written: each} for each in order] + [{"op": "read", read: document}] * 2
@@ -177,28 +177,28 @@ def test_documents_as_answers(document, written, read, check):
         )
 
 
-def test_some_answers_in_another_field(check):
+def test_some_responses_in_another_field(check):
     rows = records("client,op,value,zork 0,read,-,7 0,write,1,- 1,read,1,-")
     assert "It depends on what `zork` is" in check(rows).output
 
 
-def test_a_write_without_an_outcome_among_others_is_a_question(check):
+def test_a_write_without_an_outcome_among_others_is_ambiguous(check):
     assert check(records("client,op,value,status 0,write,1,ok 0,write,2,- 1,read,1,ok")).exit_code == 2
 
 
-def test_an_answer_beside_not_found(check):
+def test_a_response_beside_not_found(check):
     rows = [row | {"found": False} for row in records("client,op,value 0,read,7 0,write,1")]
     assert "It depends on what `found` is" in check(rows).output
 
 
 @pytest.mark.parametrize("separator", [", ", ",\nE    "])
 @pytest.mark.parametrize("show", [repr, json.dumps])
-def test_words_before_a_list_are_no_outcome(separator, show, check):
+def test_words_before_a_list_are_not_an_outcome(separator, show, check):
     rows = records("client,op,value 1,write,1 1,write,2 2,read,1")
     assert check(f"E   AssertionError: [{separator.join(map(show, rows))}]").exit_code == 1
 
 
-def test_a_word_before_the_first_record_alone_is_a_question(check):
+def test_a_word_before_the_first_record_alone_is_ambiguous(check):
     rows = records("client,op,value 1,write,1 1,write,2 2,read,1")
     assert check("AssertionError: " + "\n".join(map(repr, rows))).exit_code == 2
 
@@ -219,7 +219,7 @@ def test_an_option_that_changes_nothing_is_an_error(option, check):
     )
 
 
-def test_the_same_from_python():
+def test_an_option_without_effect_raises_in_python():
     with pytest.raises(splitbrain.UsageError, match="has no effect"):
         splitbrain.History.from_records(PLAIN, answers="Zork=fail")
 
@@ -239,6 +239,6 @@ def test_an_error_beside_a_type_gets_the_given_meaning(check):
     assert (check(rows).exit_code, check(rows, "--answers cas:Mismatch=false").exit_code) == (0, 1)
 
 
-def test_an_option_for_an_answer_leaves_the_type_alone(check):
+def test_an_option_for_a_response_leaves_the_type_alone(check):
     rows = [*events(records("client,op,value 0,write,1 0,write,2 1,read,1 1,read,ok"))]
     assert check(rows, "--fields client=process --answers read:ok=info").exit_code == 1

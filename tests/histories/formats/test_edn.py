@@ -13,7 +13,7 @@ from splitbrain.histories.formats.parsers.edn import CutOffError, Keyword, Tagge
 from splitbrain.histories.operation import Value
 
 
-def one(text: str) -> Any:
+def parse_one(text: str) -> Any:
     (form,) = read("f", 1, text)
     return form
 
@@ -71,13 +71,13 @@ def refusal(text: str) -> str:
         ('#object[a.B 0x1f "a"]', Tagged("#object", ("a.B", 31, "a"))),
     ],
 )
-def test_forms(text: str, form: object) -> None:
-    found = one(text)
+def test_edn_forms_are_parsed(text: str, form: object) -> None:
+    found = parse_one(text)
     assert found == form
     assert type(found) is type(form)
 
 
-def test_keywords_are_told_from_other_texts() -> None:
+def test_keywords_are_distinguished_from_strings() -> None:
     keyword, symbol, string, character = read("f", 1, ':a a "a" \\a')
     assert [type(each) for each in (keyword, symbol, string, character)] == [Keyword, str, str, str]
     assert str(keyword) == ":a"
@@ -95,7 +95,7 @@ def test_a_form_has_the_line_on_which_it_begins() -> None:
 
 
 @pytest.mark.parametrize("text", ["[{:a 1}\n{:a 2}]", "({:a 1}\n{:a 2}\n) ;", "; c\n#_ 0 [{:a 1}\n #_{} {:a 2}]\n"])
-def test_the_elements_of_a_vector_stand_in_place_of_it(text: str) -> None:
+def test_a_top_level_vector_is_unwrapped(text: str) -> None:
     assert [form for _, form in elements("f", text)] == [{":a": 1}, {":a": 2}]
 
 
@@ -134,7 +134,7 @@ def test_only_the_first_vector_is_opened() -> None:
         ("{" * 300, "f:1: not EDN: nested deeper than 200"),
     ],
 )
-def test_line_and_reason(text: str, message: str) -> None:
+def test_errors_give_line_and_reason(text: str, message: str) -> None:
     assert refusal(text) == message
 
 
@@ -152,7 +152,7 @@ def test_line_and_reason(text: str, message: str) -> None:
         ("{:a 1 :", "f:1: cut off: a colon without a name"),
     ],
 )
-def test_text_that_is_cut_off(text: str, message: str) -> None:
+def test_truncated_text(text: str, message: str) -> None:
     with pytest.raises(CutOffError) as raised:
         list(elements("f", text))
     assert str(raised.value) == message
@@ -161,8 +161,8 @@ def test_text_that_is_cut_off(text: str, message: str) -> None:
 @given(VALUES)
 @settings(max_examples=300)
 @pytest.mark.slow
-def test_what_is_written_is_read_again(value: Value) -> None:
-    found = one(write(value))
+def test_edn_round_trips(value: Value) -> None:
+    found = parse_one(write(value))
     assert found == value
     assert repr(found) == repr(value)
     assert "\n" not in write(value)
@@ -202,7 +202,7 @@ HOSTILE = {
 
 @pytest.mark.timeout(20)
 @pytest.mark.parametrize("name", HOSTILE)
-def test_hostile_text_ends_soon(name: str) -> None:
+def test_hostile_text_is_handled_quickly(name: str) -> None:
     try:
         for _ in elements("f", HOSTILE[name]):
             pass

@@ -110,7 +110,7 @@ class Store:
         return folder
 
 
-def recorded(seed: int) -> Store:
+def random_store(seed: int) -> Store:
     """Clients that overlap on a store that is right, of whom some get no answers."""
     random, store = Random(seed), Store()
     free = dict.fromkeys(range(4), 0)
@@ -139,12 +139,12 @@ LOST: Final = {"Error": "context deadline exceeded", "Revision": 0}
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_what_a_right_store_answers_is_valid(seed: int, tmp_path: Path) -> None:
-    assert run(["check", str(recorded(seed).save(tmp_path / "report"))]) == 0
+def test_responses_of_a_correct_store_are_valid(seed: int, tmp_path: Path) -> None:
+    assert run(["check", str(random_store(seed).save(tmp_path / "report"))]) == 0
 
 
-def test_what_is_not_judged_is_said(tmp_path: Path) -> None:
-    assert any("are not checked" in warning for warning in load(recorded(0).save(tmp_path / "report")).warnings)
+def test_unchecked_data_is_reported(tmp_path: Path) -> None:
+    assert any("are not checked" in warning for warning in load(random_store(0).save(tmp_path / "report")).warnings)
 
 
 def test_a_stale_read_and_a_revision_that_goes_back(tmp_path: Path) -> None:
@@ -158,7 +158,7 @@ def test_a_stale_read_and_a_revision_that_goes_back(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("answered", [True, False])
-def test_two_that_replace_the_same_revision(answered: bool, tmp_path: Path) -> None:
+def test_two_transactions_cannot_replace_the_same_revision(answered: bool, tmp_path: Path) -> None:
     store = Store()
     store.record(0, 0, 1, 2, store.txn([put("a", "1")]))
     first, answer = store.txn([put("a", "2")], condition("a", 2))
@@ -171,7 +171,7 @@ def test_two_that_replace_the_same_revision(answered: bool, tmp_path: Path) -> N
     assert run(["check", str(store.save(tmp_path / "report"))]) == (1 if answered else 0)
 
 
-def test_what_one_client_did_is_not_judged_alone(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_client_files_of_a_report_are_checked_together(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     store = Store()
     store.record(0, 0, 1, 2, store.txn([put("a", "1")]))
     store.record(1, 1, 3, 4, store.range("a"))
@@ -186,7 +186,7 @@ def test_what_one_client_did_is_not_judged_alone(tmp_path: Path, capsys: pytest.
         assert "holds for 2 transactions" in capsys.readouterr().out
 
 
-def test_what_certainly_was_not_done_and_what_was(tmp_path: Path) -> None:
+def test_rejected_and_persisted_requests_have_definite_outcomes(tmp_path: Path) -> None:
     refused, persisted = {"ClientError": "etcdserver: too many operations"}, {"Persisted": True, "PersistedRevision": 3}
     for answer, found, code in (
         (refused, "2", 1),
@@ -204,8 +204,8 @@ def test_what_certainly_was_not_done_and_what_was(tmp_path: Path) -> None:
         assert run(["check", str(store.save(tmp_path / f"{next(iter(answer))}-{found}"))]) == code, (answer, found)
 
 
-def test_watches_are_not_passed_over_in_silence(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    report = recorded(0).save(tmp_path / "report")
+def test_watches_are_not_silently_ignored(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    report = random_store(0).save(tmp_path / "report")
     (report / "client-2" / "watch.json").write_text('{"Request": {"Key": "a"}, "Responses": [{"Revision": 2}]}')
     with ZipFile(tmp_path / "report.zip", "w") as archive:
         for file in report.rglob("*.json"):

@@ -34,7 +34,7 @@ def test_elle_explains_a_write_skew_among_values_of_others(check, text):
     assert "only an excerpt" in check(text, level="snapshot-isolation").reason
 
 
-def test_elle_tells_when_a_transaction_was_invoked(check):
+def test_elle_output_gives_invocation_times(check):
     text = """Let:
   T1 = {:type :ok, :f :txn, :value [[:r 1 nil]], :process 0, :index 9}
   T2 = {:type :ok, :f :txn, :value [[:append 1 4]], :process 1, :index 5}
@@ -47,7 +47,7 @@ Then:
         check(text + text.replace("1 4", "1 5"))
 
 
-def test_elle_tells_the_order_of_appends_that_none_of_them_read(check):
+def test_elle_output_gives_the_order_of_unread_appends(check):
     text = """Let:
   T1 = {:type :ok, :f :txn, :value [[:append :a 6] [:append :a 7] [:append :b 3]], :process 0, :index 9}
   T2 = {:type :ok, :f :txn, :value [[:r :a [4]] [:append :a 5] [:r :b [3]]], :process 1, :index 5}
@@ -118,7 +118,7 @@ def completions(text, order):
 
 
 @pytest.mark.parametrize("order", ["index", "time", ""])
-def test_completions_alone(check, order):
+def test_completions_without_invocations_are_checked(check, order):
     assert check(completions("0w1 0r2 1w2 1r1", order)).validity == "invalid"
     assert check(completions("0w1 0w2 1r1", order))
     assert check(completions("1r1 0w1", order))

@@ -85,7 +85,7 @@ Loaded = Callable[[str], History]
 
 
 @each_notation
-def test_operations_in_our_words(notation: Notation, loaded: Loaded) -> None:
+def test_jepsen_operations_are_normalized(notation: Notation, loaded: Loaded) -> None:
     history = loaded(
         notation(
             (0, "invoke", "read", None),
@@ -124,7 +124,7 @@ def test_operations_in_our_words(notation: Notation, loaded: Loaded) -> None:
 
 
 @each_notation
-def test_a_process_that_goes_on_gets_a_fresh_number(notation: Notation, loaded: Loaded) -> None:
+def test_a_process_that_continues_gets_a_fresh_number(notation: Notation, loaded: Loaded) -> None:
     history = loaded(
         notation(
             (0, "invoke", "write", 1),
@@ -201,7 +201,7 @@ def test_a_field_for_the_key(loaded: Loaded) -> None:
 
 
 @each_notation
-def test_the_nemesis(notation: Notation, loaded: Loaded) -> None:
+def test_nemesis_events_are_parsed(notation: Notation, loaded: Loaded) -> None:
     def twice(f: str, value: Value = None) -> list[Line]:
         return [("nemesis", "info", f, value)] * 2
 
@@ -256,7 +256,7 @@ def test_values_and_errors_of_all_kinds(loaded: Loaded) -> None:
     assert history.operations[1].node == "n1"
 
 
-def test_a_torn_end_is_left_out(loaded: Loaded) -> None:
+def test_a_truncated_end_is_ignored(loaded: Loaded) -> None:
     whole = as_edn((0, "invoke", "read", None), (0, "ok", "read", 5))
     for text in (whole[:-5], "[" + whole[:-5]):
         history = loaded(text)
@@ -267,7 +267,7 @@ def test_a_torn_end_is_left_out(loaded: Loaded) -> None:
         assert [op.outcome for op in loaded(whole[:end])] == ["info"]
 
 
-def test_the_end_of_a_log(loaded: Loaded) -> None:
+def test_last_log_line_is_ignored_only_if_truncated(loaded: Loaded) -> None:
     log = as_log((0, "invoke", "read", None), (0, "ok", "read", 15))
     history = loaded(log.rstrip("\n"))
     assert [op.output for op in history] == [15]
@@ -289,7 +289,7 @@ def test_processes_with_names(loaded: Loaded) -> None:
     assert [(op.process, op.f, op.output) for op in history] == [(0, "write", None), (1, "read", 1)]
 
 
-def test_what_clients_threw(loaded: Loaded) -> None:
+def test_client_exceptions_are_parsed(loaded: Loaded) -> None:
     history = loaded(
         "0\t:invoke\t:write\t4\n"
         "0\t:info\t:write\t4\tindeterminate: Read timed out {:a\n"
@@ -383,7 +383,7 @@ GOOD_LOG = "1\t:invoke\t:read\tnil\n"
         ),
     ],
 )
-def test_line_and_reason(text: str, message: str, tmp_path: Path) -> None:
+def test_errors_give_line_and_reason(text: str, message: str, tmp_path: Path) -> None:
     path = tmp_path / "history"
     path.write_text(text)
     with pytest.raises(HistoryError) as raised:
@@ -403,7 +403,7 @@ def test_a_log_without_operations() -> None:
         jepsen_log.read("h", b"INFO  jepsen.core - starting\n")
 
 
-def test_bytes_that_are_no_text() -> None:
+def test_undecodable_bytes() -> None:
     for format in (jepsen, jepsen_log):
         with pytest.raises(HistoryError, match="h:2: not UTF-8 text: save it as UTF-8"):
             format.read("h", GOOD.encode() + b"\xff")
@@ -414,7 +414,7 @@ def test_bytes_that_are_no_text() -> None:
 @pytest.mark.slow
 @given(histories())
 @settings(max_examples=200)
-def test_what_is_written_as_edn_loads_equal(history: History) -> None:
+def test_histories_round_trip_through_edn(history: History) -> None:
     loaded = records_in("h", jepsen.write(history), "jepsen", {})
     assert isinstance(loaded, History)
     assert loaded.operations == history.operations
@@ -422,7 +422,7 @@ def test_what_is_written_as_edn_loads_equal(history: History) -> None:
     assert repr(loaded.operations) == repr(history.operations)  # 1, 1.0 and True are equal
 
 
-def test_what_knossos_reads(tmp_path: Path) -> None:
+def test_written_edn_uses_the_knossos_format(tmp_path: Path) -> None:
     def invoked(operation: int, f: str, input: Value = None) -> Event:
         return Invocation(operation=operation, process=operation, f=f, key="x", input=input, time=operation)
 
@@ -453,7 +453,7 @@ def test_what_knossos_reads(tmp_path: Path) -> None:
     ]
 
 
-def test_what_cannot_be_written(tmp_path: Path) -> None:
+def test_unwritable_histories_and_formats_are_rejected(tmp_path: Path) -> None:
     surrogate = NemesisEvent(what="start", time=0, detail="\ud800")
     with pytest.raises(HistoryError, match="contains an unpaired Unicode surrogate"):
         jepsen.write(History(nemesis=(surrogate,)))

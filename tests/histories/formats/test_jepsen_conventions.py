@@ -43,7 +43,7 @@ def lines(*ops: str) -> str:
     return "".join(f"{{:process {p}, :type :{t}, :f :{f}, :value {value}}}\n" for p, t, f, value in words)
 
 
-def told(history: History) -> list[tuple[object, ...]]:
+def summary_of(history: History) -> list[tuple[object, ...]]:
     return [(op.f, op.key, op.input, op.output) for op in history]
 
 
@@ -60,7 +60,7 @@ def test_keys_of_any_type(loaded: Loaded) -> None:
             *["0 invoke read [1.5 nil]", "0 ok read [1.5 nil]"],
         )
     )
-    assert told(history) == [
+    assert summary_of(history) == [
         ("write", (("id", "a"), ("shard", 1)), 3, None),
         ("read", "true", None, 1),
         ("read", (1, 2), None, (5, 6)),
@@ -68,15 +68,15 @@ def test_keys_of_any_type(loaded: Loaded) -> None:
     ]
 
 
-def test_answers_without_a_key(loaded: Loaded) -> None:
+def test_responses_without_a_key(loaded: Loaded) -> None:
     history = loaded(
         lines("0 invoke write [7 3]", "0 ok write nil", "1 invoke read [7 nil]", "1 ok read 3")
         + lines("1 invoke read [8 nil]", "1 ok read [7 3]")
     )
-    assert told(history) == [("write", 7, 3, None), ("read", 7, None, 3), ("read", 8, None, (7, 3))]
+    assert summary_of(history) == [("write", 7, 3, None), ("read", 7, None, 3), ("read", 8, None, (7, 3))]
 
 
-def test_what_only_asks_without_a_key_changes_nothing(loaded: Loaded) -> None:
+def test_keyless_operations_without_effect_are_harmless(loaded: Loaded) -> None:
     asked = lines("0 invoke write [7 3]", "0 ok write [7 3]", "1 invoke read [7 nil]", "1 ok read [7 3]")
     history = loaded(asked + lines("2 invoke read nil", "2 info read nil", "3 invoke write nil", "3 fail write nil"))
     assert [op.key for op in history] == [7, 7, None, None]
@@ -104,7 +104,7 @@ def test_registers_with_versions(loaded: Loaded) -> None:
         *["1 invoke read [0 [nil nil]]", "1 ok read [0 [2 6]]"],
     )
     history = loaded(text)
-    assert told(history) == [
+    assert summary_of(history) == [
         ("write", 0, 5, 1),
         ("cas", 0, (5, 6), 2),
         ("write", 0, 5, None),
@@ -116,21 +116,21 @@ def test_registers_with_versions(loaded: Loaded) -> None:
         assert not is_valid(loaded(text.replace("[2 6]", stale)))
 
 
-def test_a_register_whose_versions_nobody_told(loaded: Loaded) -> None:
+def test_a_register_with_unreported_versions(loaded: Loaded) -> None:
     history = loaded(
         lines("0 invoke write [nil 5]", "0 info write [nil 5]", "1 invoke read [nil nil]", "1 ok read [1 5]")
     )
-    assert told(history) == [("write", None, 5, None), ("read", None, None, 5)]
+    assert summary_of(history) == [("write", None, 5, None), ("read", None, None, 5)]
     assert is_valid(history)
 
 
 @pytest.mark.parametrize("name", ["inc", "decr", "bump!"])
-def test_an_ok_that_repeats_the_input(name: str, loaded: Loaded) -> None:
+def test_an_echoed_input_is_not_an_output(name: str, loaded: Loaded) -> None:
     history = loaded(lines(f"0 invoke {name} 2", f"0 ok {name} 2", f"0 invoke {name} 3", f"0 ok {name} 3"))
     assert [op.output for op in history] == [None, None]
 
 
-def test_an_ok_that_answers(loaded: Loaded) -> None:
+def test_an_ok_with_a_result_keeps_its_output(loaded: Loaded) -> None:
     history = loaded(
         lines("0 invoke inc 2", "0 ok inc 2", "0 invoke inc 2", "0 ok inc 4", "0 invoke read 5", "0 ok read 5")
     )
@@ -142,7 +142,7 @@ def test_transactions_under_any_name(loaded: Loaded) -> None:
         lines("0 invoke insert [[:w 1 9]]", "0 ok insert [[:w 1 9]]")
         + lines("0 invoke read [[:r 1 nil] [:r 2 nil]]", "0 ok read [[:r 1 9] [:r 2 nil]]")
     )
-    assert told(history) == [
+    assert summary_of(history) == [
         ("txn", None, (("w", 1, 9),), (("w", 1, 9),)),
         ("read", None, (("r", 1, None), ("r", 2, None)), (("r", 1, 9), ("r", 2, None))),
     ]
@@ -167,7 +167,7 @@ def test_other_names_of_fields(asked: str, answered: str, loaded: Loaded) -> Non
         f"{{:process 0, :type :invoke, :f :write, {asked}, :link 4}}\n{{:process 0, :type :ok, :f :write, {asked}}}\n"
         f"{{:process 0, :type :invoke, :f :read}}\n{{:process 0, :type :ok, :f :read, {answered}, :hue 1}}\n"
     )
-    assert told(history) == [("write", None, 3, None), ("read", None, None, 3)]
+    assert summary_of(history) == [("write", None, 3, None), ("read", None, None, 3)]
     assert "none=link+hue" in str(history.reading)
 
 
@@ -219,7 +219,7 @@ VALUES = (
 )
 
 
-def recorded(random: Random) -> str:
+def random_edn(random: Random) -> str:
     """What a test may record: values of every kind, fields that others have not, times and indices or none."""
     text: list[str] = []
     open_: dict[int, tuple[str, str]] = {}
@@ -253,7 +253,7 @@ IN_JSON: tuple[object, ...] = (
 )
 
 
-def recorded_in_json(random: Random) -> str:
+def random_json(random: Random) -> str:
     """The same in JSON: an array, or one object per line."""
     ops: list[dict[str, object]] = []
     open_: dict[int, tuple[str, object]] = {}
@@ -284,7 +284,7 @@ def recorded_in_json(random: Random) -> str:
     return random.choice((in_lines, in_lines + "\n", f"[{', '.join(lines)}]", f"[{','.join(lines)}\n]\n"))
 
 
-def same_natively(texts: list[bytes], format: str) -> int:
+def compare_native_reader(texts: list[bytes], format: str) -> int:
     """How many of the texts native code reads. All of them are read alike without it."""
     found = 0
     for text in texts:
@@ -300,18 +300,18 @@ def same_natively(texts: list[bytes], format: str) -> int:
 @pytest.mark.slow
 def test_native_code_reads_the_same_json() -> None:
     random = Random(2)
-    texts = [recorded_in_json(random).encode() for _ in range(700)]
+    texts = [random_json(random).encode() for _ in range(700)]
     texts += [damaged(random, [JSON.encode(), texts[0], texts[1]]) for _ in range(200)]
-    assert same_natively(texts, "elle") > 60
+    assert compare_native_reader(texts, "elle") > 60
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
 def test_native_code_reads_the_same_edn() -> None:
     random = Random(1)
-    texts = [recorded(random).encode() for _ in range(260)]
+    texts = [random_edn(random).encode() for _ in range(260)]
     texts += [damaged(random, [EDN.encode(), texts[0], texts[1]]) for _ in range(200)]
-    assert same_natively(texts, "jepsen") > 60
+    assert compare_native_reader(texts, "jepsen") > 60
 
 
 @pytest.mark.parametrize("asked", ['["k" nil]', "nil"])

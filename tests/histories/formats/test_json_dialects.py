@@ -64,12 +64,12 @@ def kotlin(done: Done) -> object:
 
 
 @pytest.mark.parametrize("recorder", [java, csharp, python, elixir, go, kotlin])
-def test_records_of_programs(recorder: Recorder, check_lines: Command) -> None:
+def test_json_from_each_language_gets_the_correct_verdict(recorder: Recorder, check_lines: Command) -> None:
     for done, code in ((FRESH, 0), (STALE, 1), (LOST, 0)):
         assert check_lines("\n".join(json.dumps(recorder(each)) for each in done)).exit_code == code
 
 
-def test_events_of_rust(check_lines: Command) -> None:
+def test_rust_enum_events_get_the_correct_verdict(check_lines: Command) -> None:
     for done, code in ((FRESH, 0), (STALE, 1)):
         rows = []
         for at, who, f, given, found, _ in done:
@@ -83,7 +83,7 @@ NAMES: Final = ("client", "op", "input", "output", "start", "end")
 
 
 @pytest.mark.parametrize(("done", "code"), [(FRESH, 0), (STALE, 1)])
-def test_tables(done: list[Done], code: int, check_lines: Command) -> None:
+def test_table_layouts_get_the_correct_verdict(done: list[Done], code: int, check_lines: Command) -> None:
     rows = [(who, f, given, found, 9 * at, 9 * at + 5) for at, who, f, given, found, _ in done]
     by_name = {name: [row[place] for row in rows] for place, name in enumerate(NAMES)}
     cells = [[str(cell) if cell is not None else "" for cell in row] for row in rows]
@@ -98,7 +98,7 @@ def test_tables(done: list[Done], code: int, check_lines: Command) -> None:
 
 
 @pytest.mark.parametrize("name", ["item", "element", "payload", "value", "arg"])
-def test_one_field_for_what_is_put_in_and_taken_out(name: str, check_lines: Command) -> None:
+def test_one_field_may_hold_enqueued_and_dequeued_values(name: str, check_lines: Command) -> None:
     for taken in (1, 2):
         rows = [("enqueue", 1), ("enqueue", 2), ("dequeue", taken)]
         text = "\n".join(
@@ -115,7 +115,7 @@ def test_durations_in_the_unit_of_the_clock(check_lines: Command) -> None:
         assert check_lines("\n".join(("client,method,value,start,duration_ms", *rows))).exit_code == code
 
 
-def test_a_last_line_that_is_whole_and_wrong_is_no_torn_one(check_lines: Command) -> None:
+def test_a_complete_malformed_last_line_is_not_treated_as_truncated(check_lines: Command) -> None:
     line = '{"process":0,"type":"%s","f":"write","value":1,"time":%s}'
     result = check_lines("\n".join((line % ("invoke", 1), line % ("ok", "2,"))))
     assert result.exit_code == BAD_INPUT

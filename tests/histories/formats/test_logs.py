@@ -40,7 +40,7 @@ BEFORE = [
 
 
 @pytest.mark.parametrize("before", BEFORE)
-def test_objects_after_what_a_logger_writes(before: str, check_text: Command) -> None:
+def test_objects_after_a_log_prefix(before: str, check_text: Command) -> None:
     for found, code in ((2, 0), (1, 1)):
         assert check_text(objects(found, before)).exit_code == code
         assert check_text(f"3 nodes are up\n{objects(found, before)}done in 5 s\n").exit_code == code
@@ -71,7 +71,7 @@ def test_words_beside_a_record_may_say_that_it_failed(failed: str, tmp_path: Pat
     assert check_text(everywhere).exit_code == 1  # it is what the logger is called
 
 
-def test_a_damaged_record_is_not_passed_over(tmp_path: Path) -> None:
+def test_a_damaged_record_is_not_ignored(tmp_path: Path) -> None:
     first, second, third = objects(2, "INFO ").splitlines()
     file = tmp_path / "history"
     file.write_text("\n".join((first, second[:40], third)))
@@ -83,13 +83,13 @@ HEADERS = ['{"run": "abc", "started": "2024-05-01", "nodes": ["a", "b"]}\n', '{"
 
 
 @pytest.mark.parametrize("header", HEADERS)
-def test_a_header_and_a_summary_are_no_operations(header: str, check_text: Command) -> None:
+def test_a_header_and_a_summary_are_not_operations(header: str, check_text: Command) -> None:
     for found, code in ((2, 0), (1, 1)):
         assert check_text(header + objects(found)).exit_code == code
         assert check_text(objects(found) + '{"summary": true, "ops": 3}\n').exit_code == code
 
 
-def test_a_state_among_events_is_no_operation(tmp_path: Path, check_text: Command) -> None:
+def test_a_state_among_events_is_not_an_operation(tmp_path: Path, check_text: Command) -> None:
     lines = ['{"action":"dump","proc":0,"data":{"state":[]}}']
     for client, f, value in (*ROWS[:2], (2, "read", 0)):
         lines.append(json.dumps({"action": "invoke", "proc": client, "data": {"Op": f, "Val": value}}))

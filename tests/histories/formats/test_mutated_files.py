@@ -13,7 +13,7 @@ from splitbrain.bench.exit_codes import BAD_INPUT, OWN_ERROR
 
 
 @pytest.mark.parametrize("name", mutated_files.SAMPLES)
-def test_each_sample_is_judged(name, tmp_path, monkeypatch):
+def test_each_sample_is_checked(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     _, error, grade, *_ = mutated_files.outcome(name, mutated_files.SAMPLES[name])
     assert (grade in ("valid", "invalid", "vacuous"), error) == (True, "")

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from notations import judged, written
+from notations import check_files, generate_file
 from oracles.object_histories import OBJECTS, Call, is_linearizable
 from recorders.notation_texts import CONTAINERS
 
@@ -18,9 +18,11 @@ FILES = 250
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("held_back", "wrong", "right"), [(False, 0, 223), (True, 0, 147)])
-def test_verdicts(held_back: bool, wrong: int, right: int) -> None:
+def test_verdict_accuracy_meets_its_thresholds(held_back: bool, wrong: int, right: int) -> None:
     """At most so many verdicts are wrong, and at least so many right."""
-    results = Counter(each.result for each in judged(written(f"ci.{number}", held_back) for number in range(FILES)))
+    results = Counter(
+        each.result for each in check_files(generate_file(f"ci.{number}", held_back) for number in range(FILES))
+    )
     assert results["wrong"] <= wrong
     assert results["right"] >= right
 
@@ -28,15 +30,17 @@ def test_verdicts(held_back: bool, wrong: int, right: int) -> None:
 def test_notations_that_are_easily_misread() -> None:
     seeds = (2585, 6408, 8342, 11112, 16774, 19396, 19789)
     assert [
-        each.written.seed for each in judged(written(f"1.{seed}") for seed in seeds) if each.result == "wrong"
+        each.written.seed
+        for each in check_files(generate_file(f"1.{seed}") for seed in seeds)
+        if each.result == "wrong"
     ] == []
 
 
 @pytest.mark.slow
 @pytest.mark.long
-def test_many_verdicts() -> None:
+def test_verdict_accuracy_on_a_large_sample() -> None:
     results = Counter(
-        each.result for each in judged(written(f"many.{number}", number % 4 == 0) for number in range(4000))
+        each.result for each in check_files(generate_file(f"many.{number}", number % 4 == 0) for number in range(4000))
     )
     assert results["wrong"] <= 4
     assert results["right"] >= 3000
@@ -53,7 +57,7 @@ def test_printed_options_give_the_printed_verdicts(
         return json.loads(capsys.readouterr().out or "null")
 
     for number in range(int(800 * share)):
-        path.write_text(written(f"back.{number}", number % 2 == 0).text)
+        path.write_text(generate_file(f"back.{number}", number % 2 == 0).text)
         if (found := checked()) is None:
             continue
         asked += bool(found["depends_on"])
@@ -75,7 +79,7 @@ def test_a_word_that_is_taken_literally_is_printed_if_it_was_in_doubt(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = tmp_path / "history"
-    path.write_text(written("back.223", False).text)
+    path.write_text(generate_file("back.223", False).text)
     run(["check", str(path), "--json"])
     asked = json.loads(capsys.readouterr().out)
     assert "release:fail=fail" in asked["reading"]["options"]
@@ -85,16 +89,16 @@ def test_a_word_that_is_taken_literally_is_printed_if_it_was_in_doubt(
 
 
 @pytest.mark.slow
-def test_notations_differ_and_repeat() -> None:
+def test_generated_notations_are_varied_and_deterministic() -> None:
     """The same seed writes the same file; all objects and containers occur, with valid histories and invalid ones."""
-    files = [written(f"ci.{number}") for number in range(600)]
-    assert files[:50] == [written(f"ci.{number}") for number in range(50)]
+    files = [generate_file(f"ci.{number}") for number in range(600)]
+    assert files[:50] == [generate_file(f"ci.{number}") for number in range(50)]
     elements = {element for each in files for element in each.elements}
     assert elements >= {f"model={name}" for name in OBJECTS} | {f"container={name}" for name in CONTAINERS}
     assert 240 < sum(each.valid for each in files) < 360
 
 
-def test_what_is_right() -> None:
+def test_the_oracle_allows_an_old_value_only_during_a_write() -> None:
     """A stale read is none where the write may still be under way."""
     write = Call(0, "write", None, 1, called=1, returned=4)
     again = Call(0, "write", None, 2, called=5, returned=8)

@@ -29,18 +29,18 @@ def named(op: str, value: str = "", **more: object) -> Row:
     return {"Op": op, "Key": "x", "Value": value, **more}
 
 
-def answer(value: str = "", version: int = 0, err: str = "OK") -> Row:
+def response(value: str = "", version: int = 0, err: str = "OK") -> Row:
     return {"Value": value, "Version": version, "Err": err}
 
 
 PUT_A: Final = (0, named("put", "a"), {"Value": "", "Found": False})
 REPLACED: Final = [
-    (0, numbered(0, version=0), answer(err="ErrNoKey")),
-    (0, numbered(1, "a", 0), answer()),
-    (1, numbered(1, "b", 0), answer(err="ErrVersion")),
-    (1, numbered(0, version=0), answer("a", 1)),
-    (1, numbered(1, "c", 1), answer(err="ErrMaybe")),
-    (0, numbered(0, version=0), answer("c", 2)),
+    (0, numbered(0, version=0), response(err="ErrNoKey")),
+    (0, numbered(1, "a", 0), response()),
+    (1, numbered(1, "b", 0), response(err="ErrVersion")),
+    (1, numbered(0, version=0), response("a", 1)),
+    (1, numbered(1, "c", 1), response(err="ErrMaybe")),
+    (0, numbered(0, version=0), response("c", 2)),
 ]
 
 
@@ -88,9 +88,9 @@ REPLACED: Final = [
             id="a lost append",
         ),
         pytest.param(REPLACED, 0, id="versions"),
-        pytest.param([*REPLACED, (0, numbered(0, version=0), answer("a", 1))], 1, id="an old version"),
-        pytest.param([REPLACED[1], (1, numbered(1, "b", 0), answer())], 1, id="a version replaced twice"),
-        pytest.param([*REPLACED[1:3], (1, numbered(0, version=0), answer("b", 1))], 1, id="refused, yet visible"),
+        pytest.param([*REPLACED, (0, numbered(0, version=0), response("a", 1))], 1, id="an old version"),
+        pytest.param([REPLACED[1], (1, numbered(1, "b", 0), response())], 1, id="a version replaced twice"),
+        pytest.param([*REPLACED[1:3], (1, numbered(0, version=0), response("b", 1))], 1, id="refused, yet visible"),
     ],
 )
 def test_structs_of_go(done: list[tuple[int, Row, Row]], code: int, tmp_path: Path) -> None:

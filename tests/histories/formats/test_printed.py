@@ -105,7 +105,7 @@ class Done:
         lambda done: repr([{**asdict(each), "result": each.result and {*each.result}} for each in done]),
     ],
 )
-def test_what_python_prints(shown: Callable[[list[Done]], str], tmp_path: Path) -> None:
+def test_python_reprs_are_parsed(shown: Callable[[list[Done]], str], tmp_path: Path) -> None:
     at = [datetime(2024, 5, 1, 12, 0, second, 500) for second in range(6)]
     file = tmp_path / "printed"
     for last, code in (([1], 0), ([], 1)):

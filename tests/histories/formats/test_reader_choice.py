@@ -9,7 +9,7 @@ from random import Random
 
 import pytest
 from checker_suite.notations import Record, edn_lines, json_lines
-from late_surprises import surprise, use_small_samples
+from late_mutations import mutate_late_record, use_small_samples
 from msgspec.structs import replace
 from unusual_lines import CASES, events, registers, transactions
 
@@ -236,7 +236,7 @@ def mutated(random: Random, syntax: Callable) -> bytes:
         rows = [{name: value for name, value in row.items() if name != "index"} for row in rows]
     match random.randrange(3):
         case 0:
-            surprise(random, rows)
+            mutate_late_record(random, rows)
             return syntax(rows)
         case 1:
             row = random.choice(rows[-8:])

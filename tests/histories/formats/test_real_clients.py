@@ -46,7 +46,7 @@ def grade_of(records: list[dict[str, Any]], folder: Path) -> str:
         return "unknown"
 
 
-def ways(random: Random) -> Iterator[tuple[str, str, tuple[str, ...]]]:
+def notation_variants(random: Random) -> Iterator[tuple[str, str, tuple[str, ...]]]:
     """Each way to write errors and each way to write times, twice, in random company."""
     errors, times = (random.sample([*each] * 2, 2 * len(each)) for each in (real.ERRORS, real.TIMES))
     for place, time in enumerate(times):
@@ -56,7 +56,7 @@ def ways(random: Random) -> Iterator[tuple[str, str, tuple[str, ...]]]:
 def test_no_wrong_verdict_and_few_questions(recordings: Recordings, tmp_path: Path) -> None:
     random, asked, count = Random(1), Counter[str](), 0
     for (client, right), done in recordings.items():
-        for way in ways(random):
+        for way in notation_variants(random):
             grade, count = grade_of(real.records(done, *way), tmp_path), count + 1
             assert grade in (right, "unknown"), (client, way)
             asked[f"{client}, {right}, {way[0]}, {way[1]}"] += grade != right
@@ -66,7 +66,7 @@ def test_no_wrong_verdict_and_few_questions(recordings: Recordings, tmp_path: Pa
 def test_an_unknown_name_never_gives_the_opposite_verdict(recordings: Recordings, tmp_path: Path) -> None:
     random = Random(2)
     for (client, right), done in recordings.items():
-        for way in random.sample([*ways(random)], 2):
+        for way in random.sample([*notation_variants(random)], 2):
             records = real.records(done, *way)
             for field in sorted({name for record in records for name in record}):
                 renamed = [{"zorb" if name == field else name: v for name, v in each.items()} for each in records]

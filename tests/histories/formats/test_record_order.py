@@ -80,7 +80,7 @@ TIMES = st.integers(0, 6)
 
 
 @given(st.lists(st.tuples(st.integers(0, 2), TIMES, TIMES | st.none()), min_size=1, max_size=9))
-def test_precedence_is_that_of_closed_intervals(drawn: list[tuple[int, int, int | None]]) -> None:
+def test_precedence_uses_closed_intervals(drawn: list[tuple[int, int, int | None]]) -> None:
     rows = [row(client, call, None if last is None else max(call, last)) for client, call, last in drawn]
     for number, entry in enumerate(rows):
         entry["in"] = number
@@ -101,7 +101,7 @@ def test_precedence_is_that_of_closed_intervals(drawn: list[tuple[int, int, int 
                 assert first.precedes(second)
 
 
-def test_a_client_never_has_two_operations_open_or_goes_on_after_an_unknown_one() -> None:
+def test_a_client_never_has_two_operations_open_or_continues_after_an_unknown_one() -> None:
     history = from_paired(row(0, 1, 9), row(0, 2, 3), row(0, 4, None), row(0, 10, 11), row("a", 1, 2))
     assert [(op.process, op.invoked) for op in history] == [(0, 1), (1, 1), (2, 2), (2, 4), (0, 10)]
     assert history.warnings == (
@@ -116,7 +116,7 @@ def test_a_client_never_has_two_operations_open_or_goes_on_after_an_unknown_one(
     )
 
 
-def test_paired_values_in_our_words() -> None:
+def test_paired_records_are_normalized() -> None:
     history = from_paired(
         row("a", 1, 2, op="cas", **{"in": [None, 2], "out": True}, node=3),
         row("a", 3, 4, op="cas", **{"in": [1, 2], "out": False}),
@@ -131,7 +131,7 @@ def test_paired_values_in_our_words() -> None:
     assert history.operations[0].node == "3"
 
 
-def test_events_in_our_words() -> None:
+def test_events_are_normalized() -> None:
     history = from_events(
         line("a", "invoke", [1, 2], f="cas", node=3, t=1),
         line("nemesis", "fault", "kill -9 n1", f="kill-leader", t=2),
@@ -185,7 +185,7 @@ def test_sorted_lines_of_different_processes_at_one_time_are_concurrent() -> Non
     assert sequence(history) == ["c0", "c1", "c2", "r0", "r1", "r2"]
 
 
-def test_open_operations_of_one_process_are_told_apart_by_what_completes_them() -> None:
+def test_open_operations_of_one_process_are_matched_by_their_completions() -> None:
     history = from_events(
         line(0, "invoke", 1),
         line(0, "invoke", 2),
@@ -206,7 +206,7 @@ def test_open_operations_of_one_process_are_told_apart_by_what_completes_them() 
     )
 
 
-def test_a_process_that_goes_on_after_an_unknown_outcome_is_split() -> None:
+def test_a_process_that_continues_after_an_unknown_outcome_is_split() -> None:
     history = from_events(line(3, "invoke", 1), line(3, "info", 1), line(3, "invoke", 2), line(3, "ok", 2))
     assert [op.process for op in history] == [3, 4]
     assert history.warnings == (
@@ -256,7 +256,7 @@ def test_a_process_that_goes_on_after_an_unknown_outcome_is_split() -> None:
         ),
     ],
 )
-def test_line_and_reason(format: str, lines: list[dict[str, object]], message: str) -> None:
+def test_errors_give_line_and_reason(format: str, lines: list[dict[str, object]], message: str) -> None:
     assert refusal(format, *lines) == message
 
 
@@ -311,7 +311,7 @@ def _in_register_words(op: Operation) -> bool:
     return (op.f == "read" and op.input is None) or (op.f == "write" and op.output is None)
 
 
-def test_who_used_a_lock_stays_the_same_after_an_unknown_outcome(tmp_path: Path) -> None:
+def test_a_lock_owner_is_unchanged_after_an_unknown_outcome(tmp_path: Path) -> None:
     rows = [row(0, 0, 10, op="acquire"), row(0, 20, None, op="release"), row(0, 30, 40, op="release")]
     history = from_paired(*(each | {"in": None} for each in rows))
     assert [op.process for op in history] == [0, 0, 0]

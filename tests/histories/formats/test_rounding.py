@@ -31,20 +31,20 @@ def correct_run(random: Random, longest: int) -> list[Done]:
     return sorted(done, key=lambda each: each.end)
 
 
-def checked(written: list[dict[str, Any]], folder: Path, **options: str) -> Any:
+def verdict_of(written: list[dict[str, Any]], folder: Path, **options: str) -> Any:
     (path := folder / "history.jsonl").write_text(as_lines(written))
     return splitbrain.check(splitbrain.load(path, **options))
 
 
 @pytest.mark.parametrize("times", TIMES)
-def test_the_verdict_is_that_of_the_true_times(times: str, tmp_path: Path, share: float) -> None:
+def test_rounded_times_give_the_verdict_of_the_exact_times(times: str, tmp_path: Path, share: float) -> None:
     for seed in range(round(10 * share)):
         random = Random(f"{times}.{seed}")
         done = correct_run(random, random.choice((MS // 2, 3 * MS)))
-        assert checked(records(done, "text", times, NAMES[0]), tmp_path).grade in ("valid", "unknown"), seed
+        assert verdict_of(records(done, "text", times, NAMES[0]), tmp_path).grade in ("valid", "unknown"), seed
         late = done[-1].end + 10 * MS
         stale = Done(0, "get", "a", None, None, late, late + MS // 3)
-        assert checked(records([*done, stale], "text", times, NAMES[0]), tmp_path).grade == "invalid", seed
+        assert verdict_of(records([*done, stale], "text", times, NAMES[0]), tmp_path).grade == "invalid", seed
 
 
 def operation(client: int, f: str, value: str, start: float, duration: float) -> dict[str, Any]:
@@ -55,24 +55,24 @@ def operation(client: int, f: str, value: str, start: float, duration: float) ->
 def test_a_duration_of_zero(reader: int, start: int, grade: str, tmp_path: Path) -> None:
     """The second put ended before 22. Its own client cannot have read before that end."""
     puts = [operation(0, "put", "a", 10, 0), operation(0, "put", "b", 20, 0)]
-    assert checked([*puts, operation(reader, "get", "a", start, 0)], tmp_path).grade == grade
+    assert verdict_of([*puts, operation(reader, "get", "a", start, 0)], tmp_path).grade == grade
 
 
-def test_ends_that_are_cut_beside_exact_starts(tmp_path: Path) -> None:
+def test_truncated_end_times_with_exact_starts_are_ambiguous(tmp_path: Path) -> None:
     times = [("put", "a", "009100", "010"), ("put", "b", "019100", "020"), ("get", "a", "020300", "022")]
     written = [
         {"client": n, "op": f, "value": value, "start": f"10:00:00.{start}", "end": f"10:00:00.{end}"}
         for n, (f, value, start, end) in enumerate(times)
     ]
-    assert checked(written, tmp_path).grade == "unknown"
-    assert checked(written, tmp_path, fields="rounded=end").grade == "valid"
+    assert verdict_of(written, tmp_path).grade == "unknown"
+    assert verdict_of(written, tmp_path, fields="rounded=end").grade == "valid"
 
 
 def test_few_times_may_be_exact(tmp_path: Path) -> None:
     written = [operation(0, "put", "a", 10, 2), operation(0, "put", "b", 20, 2), operation(1, "get", "a", 23, 2)]
-    assert "whether the times are rounded" in checked(written, tmp_path).reason
-    assert checked(written, tmp_path, fields="rounded=").grade == "invalid"
-    assert checked(written, tmp_path, fields="rounded=start_ms+duration_ms").grade == "valid"
+    assert "whether the times are rounded" in verdict_of(written, tmp_path).reason
+    assert verdict_of(written, tmp_path, fields="rounded=").grade == "invalid"
+    assert verdict_of(written, tmp_path, fields="rounded=start_ms+duration_ms").grade == "valid"
 
 
 @pytest.mark.parametrize(
@@ -90,5 +90,5 @@ def test_few_times_may_be_exact(tmp_path: Path) -> None:
         (["0:00:01.25"], 1, 1, 10 * MS),
     ],
 )
-def test_resolution(times: list[Any], unit: int, zeros: int, expected: int) -> None:
+def test_clock_resolution_is_inferred(times: list[Any], unit: int, zeros: int, expected: int) -> None:
     assert resolution(times, unit, zeros) == expected

@@ -8,8 +8,8 @@ from random import Random
 import pytest
 from checker_suite import notations
 from checker_suite.clients import Load, records
-from late_surprises import surprise, use_small_samples
-from notations import written
+from late_mutations import mutate_late_record, use_small_samples
+from notations import generate_file
 
 import splitbrain
 from splitbrain import History, HistoryError
@@ -121,12 +121,12 @@ def test_options_and_indented_json(small_samples: None) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("layout", LAYOUTS)
-def test_random_late_surprises(layout: Callable, small_samples: None, share: float) -> None:
+def test_random_late_irregular_records(layout: Callable, small_samples: None, share: float) -> None:
     count, taken = round(300 * share), 0
     for seed in range(count):
         random = Random(f"{layout.__name__} {seed}")
         rows = generated(layout, random.choice(("kv", "cas", "unique", "counter", "set")), seed=seed)
-        surprise(random, rows)
+        mutate_late_record(random, rows)
         data = bytearray(random.choice(SYNTAXES)(rows))
         if seed % 6 == 0:
             data[-random.randrange(1, 500)] = random.choice(b'\n\r\t\0\xff ",:.-e0\\{}[]')
@@ -135,9 +135,9 @@ def test_random_late_surprises(layout: Callable, small_samples: None, share: flo
 
 
 @pytest.mark.slow
-def test_other_recorders_and_the_examples_of_all_rules(share: float) -> None:
+def test_sampled_and_general_readers_agree_on_all_examples(share: float) -> None:
     files = [path.read_bytes() for path in sorted((Path(__file__).parents[1] / "rules").glob("*/*"))]
-    files += [written(f"sampled.{number}").text.encode() for number in range(round(2_000 * share))]
+    files += [generate_file(f"sampled.{number}").text.encode() for number in range(round(2_000 * share))]
     assert sum(map(is_read_alike, files)) > len(files) / 5
 
 
@@ -161,7 +161,9 @@ def loaded(path: Path) -> object:
     ],
     ids=["status", "unit", "null time", "null value", "repeated id", "truncated"],
 )
-def test_a_late_surprise_in_a_large_file(change: dict | None, expected: str, tmp_path: Path, monkeypatch) -> None:
+def test_a_late_irregular_record_in_a_large_file(
+    change: dict | None, expected: str, tmp_path: Path, monkeypatch
+) -> None:
     rows = generated(with_faults, "unique", 4_499)
     write = rows[-1] | {"op": "write", "key": "k9", "arg": 77, "result": None, "seq": 9000}
     data = notations.json_lines([*rows, write, write | {"seq": 9001} | (change or {})])

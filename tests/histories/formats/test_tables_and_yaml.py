@@ -45,7 +45,7 @@ def test_cells_that_are_spelled_differently_stay_apart(one, other, tmp_path):
         [(1, "write", "1", 1), (2, "write", "1.0", 2), (1, "read", "1", 1)],
     ],
 )
-def test_spellings_that_may_be_one_are_a_question(rows, tmp_path):
+def test_possibly_equal_spellings_are_ambiguous(rows, tmp_path):
     assert check(table(tmp_path, *rows)).reason.startswith("It depends on what")
 
 
@@ -55,13 +55,13 @@ def test_pairs_in_a_log_stay_apart_too(tmp_path):
     assert check(saved(tmp_path, "".join(lines)))
 
 
-def test_the_fractions_of_pandas_and_several_words_for_nothing_are_no_question(tmp_path):
+def test_pandas_floats_and_null_synonyms_are_unambiguous(tmp_path):
     rows = (1, "read", "x", "None"), (1, "read", "x", ""), (1, "write", "x", "1"), (1, "read", "x", "1.0")
     assert check(table(tmp_path, *rows))
 
 
 @pytest.mark.parametrize("value", ["a\u2028b", "a\x85b", "a\nb", "a" * 300_000], ids=lambda value: ascii(value[:3]))
-def test_odd_cells(value, tmp_path):
+def test_unusual_cell_values_are_preserved(value, tmp_path):
     assert load(table(tmp_path, (1, "write", "x", value), (1, "read", "x", value))).operations[1].output == value
 
 
@@ -97,7 +97,7 @@ STALE = [
     ],
     ids=str,
 )
-def test_what_pyyaml_writes(around, style, tmp_path):
+def test_pyyaml_output_is_parsed(around, style, tmp_path):
     history = load(saved(tmp_path, yaml.safe_dump(around | {"history": STALE} if around else STALE, **style)))
     assert [(each.key, each.input, each.output) for each in history] == [
         ("NA", "None", None),
@@ -110,7 +110,7 @@ def test_a_document_for_each_operation(tmp_path):
     assert check(saved(tmp_path, yaml.safe_dump_all(STALE))).validity == "invalid"
 
 
-def test_what_python_prints_is_no_yaml(tmp_path):
+def test_python_reprs_are_not_parsed_as_yaml(tmp_path):
     printed = repr([{"client": 0, "op": "read", "value": None, "start": 1, "end": 2}])
     assert not load(saved(tmp_path, printed)).reading.answers
 

@@ -20,7 +20,7 @@ Row = dict[str, Any]
 HISTORIES = 30
 
 
-def drawn(number: int) -> list[Row]:
+def random_rows(number: int) -> list[Row]:
     """Operations of three clients on a register, each on one of two keys, as a system with stale reads answers."""
     random = Random(number)
     rows: list[Row] = []
@@ -118,7 +118,7 @@ def with_time_for_t(rows: list[Row]) -> bytes:
     return lines([{("time" if name == "t" else name): value for name, value in row.items()} for row in events(rows)])
 
 
-def in_other_words(rows: list[Row]) -> bytes:
+def with_synonyms(rows: list[Row]) -> bytes:
     names = {"process": "worker", "type": "event", "f": "action", "value": "val", "t": "timestamp"}
     words = {"invoke": "call", "ok": "return"}
     return lines(
@@ -149,12 +149,12 @@ VARIATIONS: dict[str, Callable[[list[Row]], bytes]] = {
         sorted(events(rows), key=lambda row: str(row["process"]))
     ),
     "events in Jepsen's words": with_time_for_t,
-    "events in other words": in_other_words,
+    "events in other words": with_synonyms,
     "EDN": as_edn,
 }
 
 
-def judged(path: Path, data: bytes) -> object:
+def check_file(path: Path, data: bytes) -> object:
     path.write_bytes(data)
     verdict = check(load(path), cas_register())
     return verdict.validity, verdict.reason, [each.operations for each in verdict.evidence]
@@ -162,11 +162,11 @@ def judged(path: Path, data: bytes) -> object:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("variation", VARIATIONS)
-def test_the_same_verdict_and_evidence(tmp_path: Path, variation: str) -> None:
+def test_format_variations_keep_the_verdict_and_counterexample(tmp_path: Path, variation: str) -> None:
     verdicts = set()
     for number in range(HISTORIES):
-        rows = drawn(number)
-        plain = judged(tmp_path / "plain", lines(rows))
-        assert judged(tmp_path / "varied", VARIATIONS[variation](rows)) == plain, number
+        rows = random_rows(number)
+        plain = check_file(tmp_path / "plain", lines(rows))
+        assert check_file(tmp_path / "varied", VARIATIONS[variation](rows)) == plain, number
         verdicts.add(str(plain)[:40])
     assert len(verdicts) > 1

@@ -15,7 +15,7 @@ from splitbrain.histories.transactions.reader import NATIVE, read
 pytestmark = pytest.mark.skipif(not NATIVE, reason="there is no native code here")
 
 
-def same(one: Transactions, other: Transactions) -> None:
+def assert_same_transactions(one: Transactions, other: Transactions) -> None:
     """Both have the same columns, and the same texts behind them."""
     names = [name for name in one.__struct_fields__ if isinstance(getattr(one, name), Iterable)]
     for name in names:
@@ -27,18 +27,18 @@ def same(one: Transactions, other: Transactions) -> None:
         assert list(one.elements_of(k)) == list(other.elements_of(k))
 
 
-def written(history: History, path: Path) -> bytes:
+def saved_bytes(history: History, path: Path) -> bytes:
     store.save(history, path)
     return path.read_bytes()
 
 
-def test_our_own_format(tmp_path: Path) -> None:
+def test_splitbrain_format_is_read_natively(tmp_path: Path) -> None:
     random = Random(3)
     for _ in range(60):
         history = history_of(tiny(random, most=20))
-        found = read(written(history, tmp_path / "history.jsonl"))
+        found = read(saved_bytes(history, tmp_path / "history.jsonl"))
         assert found is not None
-        same(found, transactions_of(history))
+        assert_same_transactions(found, transactions_of(history))
 
 
 @pytest.mark.slow
@@ -49,11 +49,11 @@ def test_edn_and_registers(lists: bool, tmp_path: Path) -> None:
     for _ in range(60):
         history = history_of(tiny(random, lists=lists, most=20))
         path = tmp_path / "history.edn"
-        for text in written(history, path), written(history, tmp_path / "history.jsonl"):
+        for text in saved_bytes(history, path), saved_bytes(history, tmp_path / "history.jsonl"):
             found = read(text)
             if found is not None:
                 plain += 1
-                same(found, transactions_of(general_reader.read("", path.read_bytes(), None, {})))
+                assert_same_transactions(found, transactions_of(general_reader.read("", path.read_bytes(), None, {})))
     assert plain > 100
 
 
@@ -78,7 +78,7 @@ def test_edn_and_registers(lists: bool, tmp_path: Path) -> None:
         '{"type":"nemesis","what":"start","time":2,"targets":[1 2]}',
     ],
 )
-def test_what_is_not_plain_is_left_to_others(line: str) -> None:
+def test_unusual_input_falls_back_to_other_readers(line: str) -> None:
     begin = '{"format":"splitbrain","version":1}\n'
     begin += '{"type":"invoke","operation":0,"process":0,"time":1,"f":"txn","input":[["r","x",null]]}\n'
     assert read(begin.encode()) is not None
@@ -100,6 +100,6 @@ def test_spaces_commas_and_longer_lists(tmp_path: Path) -> None:
     found = transactions_of(general_reader.read("", path.read_bytes(), None, {}))
     plain = read(path.read_bytes())
     assert plain is not None
-    same(plain, found)
+    assert_same_transactions(plain, found)
     assert list(found.place) == [1, 3, 2, 1, 2, 3]
     assert "G1b" in judge(found).anomalies

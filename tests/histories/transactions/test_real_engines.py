@@ -61,7 +61,7 @@ def _grade(path: Path, text: str, level: str) -> str:
 
 
 @pytest.mark.parametrize("journal", ["wal", "delete"])
-def test_sqlite(journal: str, share: float, tmp_path: Path) -> None:
+def test_sqlite_logs_get_correct_verdicts(journal: str, share: float, tmp_path: Path) -> None:
     compare(sql_engines.sqlite(tmp_path, journal), journal, "strict-serializable", round(100 * share), tmp_path)
 
 
@@ -88,7 +88,7 @@ def test_sqlite_in_the_default_mode_of_python(share: float, tmp_path: Path) -> N
         assert check(load(path, answers=answers)).grade == "valid", text
 
 
-def test_logs_that_lack_counts_or_the_answer_to_a_commit(share: float, tmp_path: Path) -> None:
+def test_logs_that_lack_counts_or_the_response_to_a_commit(share: float, tmp_path: Path) -> None:
     engine, path, found = sql_engines.sqlite(tmp_path, "wal"), tmp_path / "log", Counter[str]()
     for seed in range(round(100 * share)):
         random = Random(seed)
@@ -110,19 +110,19 @@ def test_logs_that_lack_counts_or_the_answer_to_a_commit(share: float, tmp_path:
 
 
 @pytest.fixture(scope="module")
-def _wanted(pytestconfig: pytest.Config) -> None:
+def _require_servers_marker(pytestconfig: pytest.Config) -> None:
     if "servers" not in pytestconfig.option.markexpr:
         pytest.skip("`pytest -m servers` starts PostgreSQL and MariaDB")
 
 
 @pytest.fixture(scope="module")
-def postgres(_wanted: None) -> Iterator[Engine]:
+def postgres(_require_servers_marker: None) -> Iterator[Engine]:
     with sql_engines.postgres() as engine:
         yield engine
 
 
 @pytest.fixture(scope="module")
-def mariadb(_wanted: None) -> Iterator[Engine]:
+def mariadb(_require_servers_marker: None) -> Iterator[Engine]:
     with sql_engines.mariadb() as engine:
         yield engine
 
@@ -137,7 +137,7 @@ def mariadb(_wanted: None) -> Iterator[Engine]:
         pytest.param("read committed", "monotonic-atomic-view", marks=pytest.mark.long),
     ],
 )
-def test_postgres(setting: str, promised: str, postgres: Engine, tmp_path: Path) -> None:
+def test_postgres_logs_get_correct_verdicts(setting: str, promised: str, postgres: Engine, tmp_path: Path) -> None:
     for workload, runs in RUNS:
         compare(postgres, setting, promised, runs, tmp_path, workload)
 
@@ -152,6 +152,6 @@ def test_postgres(setting: str, promised: str, postgres: Engine, tmp_path: Path)
         pytest.param("read uncommitted", "read-uncommitted", marks=pytest.mark.long),
     ],
 )
-def test_mariadb(setting: str, promised: str, mariadb: Engine, tmp_path: Path) -> None:
+def test_mariadb_logs_get_correct_verdicts(setting: str, promised: str, mariadb: Engine, tmp_path: Path) -> None:
     for workload, runs in RUNS:
         compare(mariadb, setting, promised, runs, tmp_path, workload)

@@ -80,7 +80,7 @@ def test_a_doubtful_spelling_names_its_column(column, written, read, check):
     )
 
 
-def test_a_log_without_commits_says_how_it_was_taken(check):
+def test_a_log_without_commits_reports_its_interpretation(check):
     assert "each statement counts as a transaction" in check([*SETUP, select(10)])
     locking = [*SETUP, statement("select * from t where id = 1 for no key update of t nowait", rows=[[1, 10]])]
     assert "It depends on whether statements without a `begin`" in check(locking)
@@ -118,7 +118,7 @@ def test_optimistic_locking_rolls_back_a_conflict(check):
         ("2026-03-04 10:00:00,000 INFO sqlalchemy.engine.Engine SELECT t.v FROM t\n", "has no results"),
     ],
 )
-def test_refusals(log, reason, check):
+def test_unsupported_logs_are_rejected_with_a_reason(log, reason, check):
     assert reason in check(log)
 
 
@@ -130,7 +130,7 @@ def test_times_that_cannot_be_read_give_no_weaker_check(field, reason, check):
     assert reason in check("\n".join(map(json.dumps, log)))
 
 
-def test_the_days_of_a_spreadsheet_are_not_taken_for_seconds(check):
+def test_the_days_of_a_spreadsheet_are_not_mistaken_for_seconds(check):
     log = (each | {"start": 46085.4 + i / 86400, "duration_ms": 2.5} for i, each in enumerate([*SETUP, select(10)]))
     assert "may count days" in check("\n".join(map(json.dumps, log)))
 

@@ -49,7 +49,7 @@ def recordings(record: Record, seeds: int, folder: Path) -> Iterator[tuple[Recor
             yield recording, grade
 
 
-def graded(path: Path, text: str, level: str | None = None) -> str:
+def grade_of(path: Path, text: str, level: str | None = None) -> str:
     path.write_text(text)
     return check(path, level=level).grade
 
@@ -60,25 +60,25 @@ def compare(record: Record, share: float, folder: Path, level: str | None = None
     for recording, right in recordings(record, max(round(4 * share), 1), folder):
         for way in range(max(round(15 * share), 3)):
             text = (as_lines, as_table)[way % 2](records_of(recording, recording.random))
-            found[right, grade := graded(folder / "log", text, level)] += 1
+            found[right, grade := grade_of(folder / "log", text, level)] += 1
             assert grade in (right, "unknown"), text
     print(record.__name__, dict(found))  # noqa: T201
     assert found["valid", "valid"] + found["invalid", "invalid"] >= 0.85 * found.total()
 
 
 @pytest.mark.parametrize("record", [with_sqlite3, with_sqlalchemy])
-def test_sqlite(record: Record, share: float, tmp_path: Path) -> None:
+def test_sqlite_client_logs_get_correct_verdicts(record: Record, share: float, tmp_path: Path) -> None:
     compare(record, share, tmp_path)
 
 
 @pytest.mark.slow
-def test_duckdb(tmp_path: Path) -> None:
+def test_duckdb_client_logs_get_correct_verdicts(tmp_path: Path) -> None:
     compare(with_duckdb, 1, tmp_path, "strong-snapshot-isolation")
 
 
 @pytest.mark.slow
 @pytest.mark.servers
-def test_psycopg(pytestconfig: pytest.Config, tmp_path: Path) -> None:
+def test_psycopg_client_logs_get_correct_verdicts(pytestconfig: pytest.Config, tmp_path: Path) -> None:
     if "servers" not in pytestconfig.option.markexpr:
         pytest.skip("`pytest -m servers` starts PostgreSQL")
 
@@ -104,6 +104,6 @@ def test_an_unknown_word_never_turns_a_verdict_into_its_opposite(share: float, t
             word = random.choice([*(f'"{name}":' for name in {n: 0 for each in records for n in each}), *errors * 3])
             text = as_lines(records).replace(word, "zork" if word in errors else '"zork":')
             try:
-                assert graded(tmp_path / "log", text) in (right, "unknown"), text
+                assert grade_of(tmp_path / "log", text) in (right, "unknown"), text
             except HistoryError as error:
                 assert error.line or "--fields" in error.reason  # noqa: PT017

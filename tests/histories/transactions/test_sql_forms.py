@@ -102,7 +102,7 @@ WIDE = (
         ),
     ],
 )
-def test_the_last_answer_decides(text: str, right: str, wrong: str, grade: Grade) -> None:
+def test_each_sql_form_is_checked_against_its_last_result(text: str, right: str, wrong: str, grade: Grade) -> None:
     assert (grade(text + right), grade(text + wrong)) == ("valid", "invalid")
 
 
@@ -131,7 +131,7 @@ def test_the_last_answer_decides(text: str, right: str, wrong: str, grade: Grade
         'select a from t where id = 1 => [["X "]]',
     ],
 )
-def test_what_cannot_be_judged_is_refused_with_its_line(last: str, grade: Grade) -> None:
+def test_unsupported_sql_is_rejected_with_its_line(last: str, grade: Grade) -> None:
     assert grade(f"{WIDE} | 1 {last}") == "line 3"
 
 
@@ -193,7 +193,7 @@ def test_a_delete_that_cascades_is_refused(grade: Grade) -> None:
     assert grade(f"{create} | {TWO} | 0 insert into u values (1, 1) | 1 delete from t where id = 1 => 1") == "line 4"
 
 
-def test_increments_are_judged_by_a_guess_that_only_proves_validity(grade: Grade) -> None:
+def test_increments_are_checked_by_a_guess_that_only_proves_validity(grade: Grade) -> None:
     text = f"{TWO} | 1 update t set v = v + 1 where id = 1 => 1 | 2 update t set v = v + 5 where id = 1 => 1"
     assert grade(f"{text} | 3 select v from t where id = 1 => 16") == "valid"
     assert grade(f"{text} | 3 select v from t where id = 1 => 15") == "asks"

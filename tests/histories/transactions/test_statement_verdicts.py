@@ -15,7 +15,7 @@ SETUP = "0 insert into t values (1, 10), (2, 20) => 2"
 
 
 @pytest.fixture
-def of_records(tmp_path: Path) -> Grade:
+def check_records(tmp_path: Path) -> Grade:
     """The grade of records that follow each other in time. It is `asks` for a question, or `refused`."""
 
     def grade(*records: dict[str, Any], **options: Any) -> str:
@@ -32,7 +32,7 @@ def of_records(tmp_path: Path) -> Grade:
 
 
 @pytest.fixture
-def of_sql(of_records: Grade) -> Grade:
+def check_sql(check_records: Grade) -> Grade:
     """The same for `SESSION SQL`, with `=> RESULT` in JSON or `!! ERROR`, and with `|` between statements."""
 
     def record(line: str) -> dict[str, Any]:
@@ -41,7 +41,7 @@ def of_sql(of_records: Grade) -> Grade:
         session, sql = rest.split(" ", 1)
         return {"session": session, "sql": sql, "result": json.loads(result or "null"), "error": error or None}
 
-    return lambda text, **options: of_records(*map(record, f"{SETUP} | {text}".split(" | ")), **options)
+    return lambda text, **options: check_records(*map(record, f"{SETUP} | {text}".split(" | ")), **options)
 
 
 @pytest.mark.parametrize(
@@ -80,8 +80,8 @@ def of_sql(of_records: Grade) -> Grade:
         ("1 select * from t where id = 1 => [[1, 10], [1, 10]]", "invalid"),
     ],
 )
-def test_a_change_also_reads(text: str, grade: str, of_sql: Grade) -> None:
-    assert of_sql(text) == grade
+def test_a_change_also_reads(text: str, grade: str, check_sql: Grade) -> None:
+    assert check_sql(text) == grade
 
 
 @pytest.mark.parametrize(
@@ -98,8 +98,8 @@ def test_a_change_also_reads(text: str, grade: str, of_sql: Grade) -> None:
         ("1 update t set v = 90 where id = 9 | 1 select * from t where id = 9 => []", "refused"),
     ],
 )
-def test_a_change_without_a_count_needs_other_evidence(text: str, grade: str, of_sql: Grade) -> None:
-    assert of_sql(text) == grade
+def test_a_change_without_a_count_needs_other_evidence(text: str, grade: str, check_sql: Grade) -> None:
+    assert check_sql(text) == grade
 
 
 @pytest.mark.parametrize(
@@ -138,11 +138,11 @@ def test_a_change_without_a_count_needs_other_evidence(text: str, grade: str, of
         ),
     ],
 )
-def test_the_reader_asks_if_the_verdict_depends_on_the_engine(text: str, answer: str, of_sql: Grade) -> None:
+def test_the_reader_asks_if_the_verdict_depends_on_the_engine(text: str, answer: str, check_sql: Grade) -> None:
     other = answer.replace("true", "false") if "true" in answer else answer.replace("false", "true")
-    assert of_sql(text) == "asks"
-    assert of_sql(text, answers=answer) == "invalid"
-    assert of_sql(text, answers=other) in ("valid", "asks")
+    assert check_sql(text) == "asks"
+    assert check_sql(text, answers=answer) == "invalid"
+    assert check_sql(text, answers=other) in ("valid", "asks")
 
 
 @pytest.mark.parametrize(
@@ -155,32 +155,34 @@ def test_the_reader_asks_if_the_verdict_depends_on_the_engine(text: str, answer:
         ("ERROR 1213 (40001): Deadlock found when trying to get lock", "[[1, 10], [2, 20]]"),
     ],
 )
-def test_the_error_of_a_known_engine_says_what_it_undoes(error: str, rows: str, of_sql: Grade) -> None:
+def test_the_error_of_a_known_engine_says_what_it_undoes(error: str, rows: str, check_sql: Grade) -> None:
     text = f"1 begin | 1 update t set v = 11 where id = 1 => 1 | 1 insert into t values (2, 21) !! {error} | 1 commit"
     for found in ("[[1, 10], [2, 20]]", "[[1, 11], [2, 20]]"):
-        assert of_sql(f"{text} | 2 select * from t => {found}") == ("valid" if found == rows else "invalid")
+        assert check_sql(f"{text} | 2 select * from t => {found}") == ("valid" if found == rows else "invalid")
 
 
 @pytest.mark.parametrize(("last", "grade"), [("[[1, 11], [2, 20]]", "valid"), ("[[1, 11], [2, 21]]", "invalid")])
-def test_a_commit_without_an_answer_brings_its_reads_if_its_write_is_seen(last: str, grade: str, of_sql: Grade) -> None:
+def test_a_commit_without_a_response_brings_its_reads_if_its_write_is_seen(
+    last: str, grade: str, check_sql: Grade
+) -> None:
     skew = (
         "1 begin | 2 begin | 1 select v from t where id = 2 => 20 | 2 select v from t where id = 1 => 10 | "
         "1 update t set v = 11 where id = 1 => 1 | 2 update t set v = 21 where id = 2 => 1 | 1 commit | "
         f"2 commit !! connection lost | 3 select * from t => {last}"
     )
-    assert of_sql(skew, answers="uncommitted-reads=false") == grade
+    assert check_sql(skew, answers="uncommitted-reads=false") == grade
 
 
-def test_an_update_may_find_a_newer_row_than_an_earlier_read_of_its_transaction(of_sql: Grade) -> None:
+def test_an_update_may_find_a_newer_row_than_an_earlier_read_of_its_transaction(check_sql: Grade) -> None:
     text = (
         "1 begin | 1 select v from t where id = 1 => 10 | 2 update t set v = 5 where id in (1, 2) => 2 | "
         "1 select v from t where id = 2 => 5 | 1 update t set v = 12 where id = 1 => 1 | 1 commit"
     )
-    assert of_sql(text, level="monotonic-atomic-view") == "valid"
-    assert of_sql(text, level="read-atomic") == "invalid"
+    assert check_sql(text, level="monotonic-atomic-view") == "valid"
+    assert check_sql(text, level="read-atomic") == "invalid"
 
 
-def test_a_commit_without_an_answer_is_no_free_explanation_of_an_absence(of_sql: Grade) -> None:
+def test_a_commit_without_a_response_is_not_a_free_explanation_of_an_absence(check_sql: Grade) -> None:
     """Only the delete of 2 can explain the last read, but 2 has read a value that was gone."""
     text = (
         "1 delete from t where id = 1 => 1 | 1 insert into t values (1, 11) | "
@@ -188,8 +190,8 @@ def test_a_commit_without_an_answer_is_no_free_explanation_of_an_absence(of_sql:
         "2 begin | 2 select v from t where id = 2 => {} | 2 delete from t where id = 1 => 1 | 2 commit !! timeout | "
         "3 select * from t where id = 1 => []"
     )
-    assert of_sql(text.format(21), answers="uncommitted-reads=false") == "valid"
-    assert of_sql(text.format(20), answers="uncommitted-reads=false") == "unknown"
+    assert check_sql(text.format(21), answers="uncommitted-reads=false") == "valid"
+    assert check_sql(text.format(20), answers="uncommitted-reads=false") == "unknown"
 
 
 @pytest.mark.parametrize(
@@ -237,8 +239,8 @@ def test_a_commit_without_an_answer_is_no_free_explanation_of_an_absence(of_sql:
         ("1 update t set v = 11 where id = 1; delete from t => 1", "refused"),
     ],
 )
-def test_results_as_drivers_and_consoles_give_them(text: str, grade: str, of_sql: Grade) -> None:
-    assert of_sql(text) == grade
+def test_results_as_drivers_and_consoles_give_them(text: str, grade: str, check_sql: Grade) -> None:
+    assert check_sql(text) == grade
 
 
 @pytest.mark.parametrize(
@@ -252,17 +254,17 @@ def test_results_as_drivers_and_consoles_give_them(text: str, grade: str, of_sql
         ("?, 'a?'", [1]),
     ],
 )
-def test_parameters_are_bound(values: str, parameters: Any, of_records: Grade) -> None:
+def test_parameters_are_bound(values: str, parameters: Any, check_records: Grade) -> None:
     insert = {"conn": 1, "sql": f"insert into t values ({values})", "params": parameters}
     for found, grade in (("a?", "valid"), ("b", "invalid")):
-        assert of_records(insert, {"conn": 1, "sql": "select * from t", "rows": [[1, found]]}) == grade
-    assert of_records(insert | {"params": []}) == "refused"
+        assert check_records(insert, {"conn": 1, "sql": "select * from t", "rows": [[1, found]]}) == grade
+    assert check_records(insert | {"params": []}) == "refused"
 
 
-def test_a_declared_key_tells_a_violation_from_a_column_that_is_no_key(of_records: Grade) -> None:
+def test_a_declared_key_tells_a_violation_from_a_column_that_is_not_a_key(check_records: Grade) -> None:
     def grade(*statements: str) -> str:
         inserts = [f"insert into d (shift, name) values (1, '{name}')" for name in "ab"]
-        return of_records(*({"session": 1, "sql": each} for each in (*statements, *inserts)))
+        return check_records(*({"session": 1, "sql": each} for each in (*statements, *inserts)))
 
     assert grade() == "refused"
     assert grade("create table d (shift int, name varchar(9))") == "refused"
@@ -293,13 +295,13 @@ SKEW = step(1, "get", "b", 2), step(2, "get", "a", 1), step(1, "put", "a", 3), s
         ({"retry_needed": True}, "asks"),
     ],
 )
-def test_an_unknown_word_is_never_a_success(commit: dict[str, Any], grade: str, of_records: Grade) -> None:
-    assert of_records(*FIRST, *SKEW, step(2, "commit", **commit)) == grade
+def test_an_unknown_word_is_never_a_success(commit: dict[str, Any], grade: str, check_records: Grade) -> None:
+    assert check_records(*FIRST, *SKEW, step(2, "commit", **commit)) == grade
 
 
 @pytest.mark.parametrize("bounds", [{"prefix": "a"}, {"range": ["a", "b"]}, {"begin_key": "a"}, {"count": 1}])
-def test_a_scan_with_an_unknown_field_is_no_scan_of_all_keys(bounds: dict[str, Any], of_records: Grade) -> None:
-    assert of_records(*FIRST, step(1, "scan", result=[["a", 1]], **bounds), step(1, "commit")) == "asks"
+def test_a_scan_with_an_unknown_field_is_not_a_scan_of_all_keys(bounds: dict[str, Any], check_records: Grade) -> None:
+    assert check_records(*FIRST, step(1, "scan", result=[["a", 1]], **bounds), step(1, "commit")) == "asks"
 
 
 @pytest.mark.parametrize(
@@ -319,13 +321,13 @@ def test_a_scan_with_an_unknown_field_is_no_scan_of_all_keys(bounds: dict[str, A
         ([step(1, "update", "a", 5, result=1), step(1, "update", "c", 6, result=0), step(1, "get", "c")], "valid"),
     ],
 )
-def test_statements_with_names(records: list[dict[str, Any]], grade: str, of_records: Grade) -> None:
-    assert of_records(*FIRST, *records, step(1, "commit")) == grade
+def test_statements_with_names(records: list[dict[str, Any]], grade: str, check_records: Grade) -> None:
+    assert check_records(*FIRST, *records, step(1, "commit")) == grade
 
 
-def test_fields_that_set_no_statement_apart_raise_no_question(of_records: Grade) -> None:
+def test_fields_that_set_no_statement_apart_raise_no_question(check_records: Grade) -> None:
     records = (*FIRST, step(1, "begin", isolation="high"), step(1, "get", "a", 1), step(1, "commit"))
-    assert of_records(*(each | {"engine": "x"} for each in records)) == "valid"
+    assert check_records(*(each | {"engine": "x"} for each in records)) == "valid"
 
 
 def test_operations_that_show_their_sql_stay_single_operations(tmp_path: Path) -> None:
@@ -371,9 +373,9 @@ LOCKED = "1 commit !! database is locked"
     ],
 )
 def test_a_transaction_outlives_a_locked_commit_unless_its_driver_rolls_back(
-    text: str, grade: str, of_sql: Grade
+    text: str, grade: str, check_sql: Grade
 ) -> None:
-    assert of_sql(f"{WRITES} | {LOCKED} | {text}") == grade
+    assert check_sql(f"{WRITES} | {LOCKED} | {text}") == grade
 
 
 @pytest.mark.parametrize(
@@ -385,28 +387,28 @@ def test_a_transaction_outlives_a_locked_commit_unless_its_driver_rolls_back(
         ("commit", "begin-ends=true,begin-commits=false", False),
     ],
 )
-def test_engines_differ_on_a_second_begin(end: str, answers: str, kept: bool, of_sql: Grade) -> None:
+def test_engines_differ_on_a_second_begin(end: str, answers: str, kept: bool, check_sql: Grade) -> None:
     for value in (10, 11):
         text = f"{WRITES} | 1 begin | 1 {end} | 2 select v from t where id = 1 => {value}"
-        assert of_sql(text) == "asks"
-        assert of_sql(text, answers=answers) == ("valid" if kept == (value == 11) else "invalid")
+        assert check_sql(text) == "asks"
+        assert check_sql(text, answers=answers) == ("valid" if kept == (value == 11) else "invalid")
 
 
-def test_a_session_that_never_commits_may_be_in_autocommit_mode(of_sql: Grade) -> None:
-    assert of_sql("1 select v from t where id = 1 => 10 | 1 commit") == "valid"
-    assert of_sql("1 insert into t values (1, 11) => 1 | 1 commit") == "asks"
-    assert of_sql("1 select * from t => [] | 1 commit", answers="autocommit-sessions=true") == "invalid"
+def test_a_session_that_never_commits_may_be_in_autocommit_mode(check_sql: Grade) -> None:
+    assert check_sql("1 select v from t where id = 1 => 10 | 1 commit") == "valid"
+    assert check_sql("1 insert into t values (1, 11) => 1 | 1 commit") == "asks"
+    assert check_sql("1 select * from t => [] | 1 commit", answers="autocommit-sessions=true") == "invalid"
 
 
-def test_a_select_begins_no_transaction_in_the_sqlite3_of_python(of_sql: Grade) -> None:
+def test_a_select_begins_no_transaction_in_the_sqlite3_of_python(check_sql: Grade) -> None:
     text = (
         "0 commit | 1 select v from t where id = 1 => 10 | 2 update t set v = 11 where id = 1 => {0} | 2 commit | "
         "1 update t set v = 12 where id = 1 => {0} | 1 commit | 2 select v from t where id = 1 => 12 | 2 commit"
     )
-    assert of_sql(text.format(1)) == "asks"
-    assert of_sql(text.format(1), answers="select-begins=false") == "valid"
-    assert of_sql(text.format(1), answers="select-begins=true") == "invalid"
-    assert of_sql(text.format('"UPDATE 1"')) == "invalid"
+    assert check_sql(text.format(1)) == "asks"
+    assert check_sql(text.format(1), answers="select-begins=false") == "valid"
+    assert check_sql(text.format(1), answers="select-begins=true") == "invalid"
+    assert check_sql(text.format('"UPDATE 1"')) == "invalid"
 
 
 @pytest.mark.parametrize(
@@ -421,19 +423,19 @@ def test_a_select_begins_no_transaction_in_the_sqlite3_of_python(of_sql: Grade) 
         ("connection lost", "valid"),
     ],
 )
-def test_an_error_may_say_that_there_are_no_rows(error: str, grade: str, of_sql: Grade) -> None:
-    assert of_sql(f"1 select * from t where id = 1 !! {error}") == grade
-    assert of_sql(f"1 select * from t where id = 3 !! {error}") == "valid"
+def test_an_error_may_mean_an_empty_result(error: str, grade: str, check_sql: Grade) -> None:
+    assert check_sql(f"1 select * from t where id = 1 !! {error}") == grade
+    assert check_sql(f"1 select * from t where id = 3 !! {error}") == "valid"
 
 
 @pytest.mark.parametrize(
     ("error", "grade"),
     [("NOTICE: x", "invalid"), ("Warning 1292: Truncated incorrect value", "invalid"), ("slow query", "asks")],
 )
-def test_a_message_beside_an_answer_does_not_cancel_it(error: str, grade: str, of_sql: Grade) -> None:
-    assert of_sql(f"1 select * from t where id = 1 => [[1, 11]] !! {error}") == grade
-    assert of_sql(f"1 select * from t where id = 1 => [[1, 10]] !! {error}") == "valid"
-    assert of_sql(f'{WRITES} | 1 commit => "COMMIT" !! {error} | 2 select v from t where id = 1 => 10') == grade
+def test_a_message_beside_a_response_does_not_cancel_it(error: str, grade: str, check_sql: Grade) -> None:
+    assert check_sql(f"1 select * from t where id = 1 => [[1, 11]] !! {error}") == grade
+    assert check_sql(f"1 select * from t where id = 1 => [[1, 10]] !! {error}") == "valid"
+    assert check_sql(f'{WRITES} | 1 commit => "COMMIT" !! {error} | 2 select v from t where id = 1 => 10') == grade
 
 
 @pytest.mark.parametrize(
@@ -444,27 +446,27 @@ def test_a_message_beside_an_answer_does_not_cancel_it(error: str, grade: str, o
         "pq: restart transaction: TransactionRetryWithProtoRefreshError: WriteTooOldError",
     ],
 )
-def test_a_commit_with_a_retry_error_has_failed(error: str, of_sql: Grade) -> None:
+def test_a_commit_with_a_retry_error_has_failed(error: str, check_sql: Grade) -> None:
     for value, grade in ((10, "valid"), (11, "invalid")):
-        assert of_sql(f"{WRITES} | 1 commit !! {error} | 2 select v from t where id = 1 => {value}") == grade
+        assert check_sql(f"{WRITES} | 1 commit !! {error} | 2 select v from t where id = 1 => {value}") == grade
 
 
 @pytest.mark.parametrize(
     ("order", "grade"), [("id", "valid"), ("v asc", "valid"), ("id desc", "asks"), ("v desc", "asks")]
 )
-def test_rows_in_a_wrong_order_are_a_question(order: str, grade: str, of_sql: Grade) -> None:
+def test_rows_in_a_wrong_order_are_ambiguous(order: str, grade: str, check_sql: Grade) -> None:
     text = f"1 select * from t order by {order} => [[1, 10], [2, 20]]"
-    assert of_sql(text) == grade
-    assert of_sql(text, answers="rows-reordered=true") == "valid"
+    assert check_sql(text) == grade
+    assert check_sql(text, answers="rows-reordered=true") == "valid"
 
 
-def test_a_row_that_vanishes_for_a_while_is_an_older_state_for_read_committed(of_sql: Grade) -> None:
+def test_a_row_that_vanishes_for_a_while_is_an_older_state_for_read_committed(check_sql: Grade) -> None:
     text = (
         "2 begin | 2 select v from t where id = 1 => 10 | 1 begin | 1 delete from t where id = 1 => 1 | "
         "2 select * from t where id = 1 => [] | 1 rollback | 2 commit"
     )
-    assert of_sql(text, level="read-committed") == "valid"
-    assert of_sql(text, level="monotonic-atomic-view") == "invalid"
+    assert check_sql(text, level="read-committed") == "valid"
+    assert check_sql(text, level="monotonic-atomic-view") == "invalid"
 
 
 @pytest.mark.parametrize("cleanup", ["delete from t", "truncate t"])

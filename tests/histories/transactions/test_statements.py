@@ -96,7 +96,7 @@ def test_a_single_statement_with_an_unclear_error_may_have_committed(loaded: Any
     assert check(history).validity == "valid"
 
 
-def test_a_number_of_rows_is_no_value(loaded: Any) -> None:
+def test_a_number_of_rows_is_not_a_value(loaded: Any) -> None:
     history = loaded("txn,op,key,value,rows | 1,read,x,,0 | 1,write,x,5,1 | 1,read,x,5,1")
     assert check(history).validity == "valid"
 
@@ -161,7 +161,7 @@ def test_sql_with_names_of_its_own(loaded: Any) -> None:
         (sql(("begin", None), ("select * from t", []), ("select * from t, u", [])), ":3: unsupported SQL"),
     ],
 )
-def test_a_log_that_cannot_be_judged_is_refused_with_its_line(text: str, words: str, loaded: Any) -> None:
+def test_a_log_that_cannot_be_checked_is_refused_with_its_line(text: str, words: str, loaded: Any) -> None:
     with pytest.raises(HistoryError, match=words):
         loaded(text)
 
@@ -171,7 +171,7 @@ def test_an_id_that_groups_nothing_leaves_single_operations(loaded: Any) -> None
     assert [each.f for each in history] == ["write", "read"]
 
 
-def test_the_reading_that_is_shown_gives_the_same_history(loaded: Any) -> None:
+def test_the_printed_field_mapping_gives_the_same_history(loaded: Any) -> None:
     text = "who,job,op,key,value,start_ms,end_ms | 1,A,write,x,1,1,2 | 1,A,write,y,1,3,4"
     history = loaded(text, "txn=job")
     assert (len(history), history[0].completed) == (1, 4_000_000)
@@ -188,6 +188,6 @@ def test_the_reading_that_is_shown_gives_the_same_history(loaded: Any) -> None:
         ("delete-step.edn", 0),
     ],
 )
-def test_cases(arguments: str, code: int) -> None:
+def test_each_case_has_its_expected_exit_code(arguments: str, code: int) -> None:
     name, *options = arguments.split()
     assert run(["check", str(CASES / name), *options]) == code

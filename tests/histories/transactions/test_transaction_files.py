@@ -46,7 +46,7 @@ DBCOP = [
 ]
 
 
-def same(path: Path) -> None:
+def assert_matches_general_reader(path: Path) -> None:
     """The file says the same as any other history in it, without being read as one."""
     found, other = load(path), general_reader.read(str(path), path.read_bytes(), None, {})
     assert isinstance(found, TransactionFile)
@@ -60,22 +60,22 @@ needs_native = pytest.mark.skipif(not NATIVE, reason="there is no native code he
 
 
 @needs_native
-def test_operations_are_those_of_the_history(tmp_path: Path) -> None:
+def test_operations_match_the_history(tmp_path: Path) -> None:
     random = Random(5)
     for name in ("history.jsonl", "history.edn"):
         for _ in range(20):
             history = history_of(tiny(random, most=9))
             events = (NemesisEvent(what="heal", time=3),) if random.random() < 0.5 else ()
             store.save(History(history.operations, events), tmp_path / name)
-            same(tmp_path / name)
+            assert_matches_general_reader(tmp_path / name)
 
 
 @needs_native
-def test_faults_nodes_and_errors(tmp_path: Path) -> None:
+def test_faults_nodes_and_errors_match_the_general_reader(tmp_path: Path) -> None:
     (tmp_path / "ours.jsonl").write_text(OURS)
-    same(tmp_path / "ours.jsonl")
+    assert_matches_general_reader(tmp_path / "ours.jsonl")
     (tmp_path / "jepsen.edn").write_text(JEPSEN)
-    same(tmp_path / "jepsen.edn")
+    assert_matches_general_reader(tmp_path / "jepsen.edn")
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ SITES = [f"create {name} > remove log" for name in "abcdefgh"]
 NAMES = ("n1", "n2", "n3")
 
 
-def aimer_of(seed, kill=1, **aim):
+def make_selector(seed, kill=1, **aim):
     model = FaultModel(groups={"servers": Tolerance(kill=kill)}, liveness=None, note="")
     aimer = CrashPointSelector(Aim((), "kill", None, **{"most": 100, **aim}), model, count(), seed)
     servers = {name: SimpleNamespace(up=True, start_attempts=0) for name in NAMES}
@@ -43,18 +43,18 @@ def hits(aimer, seed):
         ({"kill": 0}, []),
     ],
 )
-def test_it_tries_each_wanted_site_once(aim, expected, seed):
-    assert sorted(each.type for each in hits(aimer_of(seed, **aim), seed)) == expected
+def test_selector_tries_each_requested_site_once(aim, expected, seed):
+    assert sorted(each.type for each in hits(make_selector(seed, **aim), seed)) == expected
 
 
 @pytest.mark.parametrize("most", [0, 1, 5])
 def test_fewer_faults_are_the_first_ones_of_the_whole_run(most):
     """The blame's search for the smallest number rests on this."""
-    assert hits(aimer_of(1, most=most), 1) == hits(aimer_of(1), 1)[:most]
+    assert hits(make_selector(1, most=most), 1) == hits(make_selector(1), 1)[:most]
 
 
 def test_only_the_server_that_recovers_is_stopped_again():
-    aimer = aimer_of(0)
+    aimer = make_selector(0)
     aimer.level, aimer.servers["n2"].start_attempts = 2, 1
     assert {each.node for each in hits(aimer, 0)} == {"n2"}
 

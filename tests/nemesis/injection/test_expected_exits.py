@@ -20,7 +20,7 @@ from splitbrain.support.units import SECOND
         (["kill", "idle"], [1], ""),
     ],
 )
-def test_the_excuse_of_a_crash_just_after_these_faults(families, unpromised, excuse):
+def test_recent_faults_can_explain_an_exit(families, unpromised, excuse):
     effects = [
         Effect(unit=unit, family=family, started=unit * SECOND, stopped=unit * SECOND + 1, targets=("n1",))
         for unit, family in enumerate(families)

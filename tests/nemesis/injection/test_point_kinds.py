@@ -5,7 +5,7 @@ from splitbrain.nemesis.injection.file_points import FileSiteNamer
 from splitbrain.nemesis.injection.point_kinds import KINDS, SiteKind, family_at, kind_of
 
 
-def test_a_site_gets_the_fault_of_its_kind_if_the_aim_wants_that_kind(monkeypatch):
+def test_a_site_gets_its_fault_type_only_if_that_type_is_requested(monkeypatch):
     monkeypatch.setitem(KINDS, "send", SiteKind(FileSiteNamer, "pause"))
     sites = ("send: VOTE", "write log", "sync log", "write a: b")
     assert [kind_of(site) for site in sites] == ["send", "file", "file", "file"]

@@ -25,7 +25,7 @@ def test_numbers_and_random_words_are_left_out(path, named):
     assert without_numbers(path) == named
 
 
-def test_a_site_is_a_pair_of_steps_and_its_place_has_the_real_names():
+def test_a_site_is_a_pair_of_steps_and_its_location_has_the_real_names():
     _, second = points(FileStep("rename", "a/tmp-39-60", "a/39-60"), FileStep("remove", "a/39-62"))
     assert second.site == "rename a/tmp-#-# to a/#-# > remove a/#-#"
     assert second.description == "after it renamed `tmp-39-60` to `39-60`, and before it removed `39-62`"

@@ -33,7 +33,7 @@ def run(wanted: Fault, cluster: ClusterState = CLUSTER, tolerates: FaultModel | 
     return resolve(wanted, cluster, tolerates or model(), random.Random(seed))
 
 
-def beyond(wanted: Fault, cluster: ClusterState = CLUSTER) -> Unit:
+def resolve_beyond_tolerance(wanted: Fault, cluster: ClusterState = CLUSTER) -> Unit:
     return resolve(wanted, cluster, model(), random.Random(0), beyond_tolerance=True)
 
 
@@ -45,7 +45,7 @@ def test_sizes_of_selectors(on: str, hit: int) -> None:
     assert not unit.downgraded
 
 
-def test_primaries_are_those_that_believe_to_be() -> None:
+def test_primary_selector_picks_self_reported_primaries() -> None:
     assert run(fault("kill", "primaries")).nodes == ("s2",)
     two = replace(CLUSTER, roles={"s2": "primary", "s4": "leader"})
     assert run(fault("kill", "primaries"), two, model(kill=2)).nodes == ("s2", "s4")
@@ -67,7 +67,7 @@ def test_an_outage_does_not_wait_if_it_falls_into_an_election(roles, leaders, la
     assert unit.fault.lasts == lasts
 
 
-def test_trigger_is_where_it_fired() -> None:
+def test_trigger_selector_picks_the_node_where_it_fired() -> None:
     assert run(fault("kill", "trigger"), replace(CLUSTER, trigger="s4")).nodes == ("s4",)
 
 
@@ -87,14 +87,14 @@ def test_a_group_that_tolerates_nothing_is_not_drawn() -> None:
     assert all("vs" not in run(fault("kill"), seed=seed).nodes for seed in range(100))
 
 
-def test_more_than_the_model_tolerates_are_left_out() -> None:
+def test_targets_beyond_the_tolerance_are_omitted() -> None:
     unit = run(fault("kill", "all"))
     assert len(unit.nodes) == 1
     assert unit.downgraded == "no more, since only 1 of the 5 in group servers may be down at once"
     assert unit.fault.family == "kill"
 
 
-def test_who_is_left_out_is_drawn() -> None:
+def test_omitted_targets_are_chosen_randomly() -> None:
     assert len({run(fault("kill", "all"), seed=seed).nodes for seed in range(50)}) == 5
 
 
@@ -121,19 +121,19 @@ def test_down_and_paused_nodes_count_together() -> None:
     assert run(fault("kill", "s1"), one_paused, model(kill=1, pause=1)).nodes == ("s1",)
 
 
-def test_a_kill_that_is_not_allowed_becomes_a_pause_where_that_is() -> None:
+def test_a_forbidden_kill_becomes_a_pause_if_allowed() -> None:
     unit = run(fault("kill", "s1"), tolerates=model(kill=0))
     assert (unit.fault.family, unit.nodes) == ("pause", ("s1",))
     assert unit.downgraded == "instead of kill, since s1 may not be killed"
 
 
-def test_memory_that_cannot_be_spared_is_not_killed() -> None:
+def test_a_node_with_irreplaceable_state_is_not_killed() -> None:
     unit = run(fault("kill", "s1"), replace(CLUSTER, spare=lambda up, node: node != "s1"))
     assert (unit.fault.family, unit.nodes) == ("pause", ("s1",))
     assert unit.downgraded == "instead of kill, since the memory of s1 cannot be spared now"
 
 
-def test_spare_sees_who_was_killed_by_the_same_fault() -> None:
+def test_spare_hook_sees_nodes_killed_by_the_same_fault() -> None:
     def one_must_stay(up: frozenset[str], node: str) -> bool:
         return len(up & {"s1", "s2"} - {node}) > 0
 
@@ -159,14 +159,14 @@ def test_message_faults_act_on_the_links_of_their_targets() -> None:
 
 
 @pytest.mark.parametrize(("on", "phrase"), [("c0", "c0 is not a server"), ("s1", "s1 is down already")])
-def test_what_cannot_be_killed_is_said(on: str, phrase: str) -> None:
+def test_unkillable_targets_are_reported(on: str, phrase: str) -> None:
     cluster = replace(CLUSTER, up=frozenset(GROUPS) - {"s1"})
     assert run(fault("kill", on), cluster).downgraded == phrase
-    assert beyond(fault("kill", on), cluster).downgraded == phrase
+    assert resolve_beyond_tolerance(fault("kill", on), cluster).downgraded == phrase
 
 
 def test_beyond_tolerance_lifts_the_model() -> None:
-    unit = beyond(fault("kill", "all"), replace(CLUSTER, spare=lambda up, node: False))
+    unit = resolve_beyond_tolerance(fault("kill", "all"), replace(CLUSTER, spare=lambda up, node: False))
     assert unit.nodes == tuple(sorted(GROUPS))
     assert not unit.downgraded
 

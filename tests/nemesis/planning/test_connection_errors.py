@@ -19,29 +19,29 @@ from splitbrain.nemesis.effects import describe_targets
 REJECTING = Fault(unit=0, family="partition", shape="isolate", on="one", at="1s", lasts="1s", reject=True)
 
 
-def generated(**options: Any) -> set[tuple[str, bool]]:
+def generated_faults(**options: Any) -> set[tuple[str, bool]]:
     tests = (Test(seed=seed, **{"system": "etcd", "world": "simulated", "time": "5s"} | options) for seed in range(40))
     return {(fault.family, fault.reject) for test in tests for fault in plan_of(test).faults}
 
 
 @pytest.mark.parametrize("options", [{}, {"world": "local", "network": "proxies"}])
 def test_a_store_gets_resets_and_both_kinds_of_partition(options: dict[str, Any]) -> None:
-    assert generated(**options) >= {("partition", True), ("partition", False), ("packets.reset", False)}
+    assert generated_faults(**options) >= {("partition", True), ("partition", False), ("packets.reset", False)}
 
 
 def test_a_store_without_failover_keeps_all_its_fault_families(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.syspath_prepend(TEMPLATES / "store")
-    earlier = generated(system="kvstore:system", planner=6)
-    assert generated(system="kvstore:system") >= earlier >= {("links.hold", False), ("clients.timeout", False)}
+    earlier = generated_faults(system="kvstore:system", planner=6)
+    assert generated_faults(system="kvstore:system") >= earlier >= {("links.hold", False), ("clients.timeout", False)}
 
 
 def test_named_faults_get_no_resets() -> None:
-    assert generated(faults="partition") == {("partition", True), ("partition", False)}
+    assert generated_faults(faults="partition") == {("partition", True), ("partition", False)}
 
 
 @pytest.mark.parametrize("options", [{"planner": 6}, {"system": "raft"}, {"world": "local", "network": "nftables"}])
 def test_earlier_planners_and_other_networks_get_neither(options: dict[str, Any]) -> None:
-    assert generated(**options).isdisjoint({("partition", True), ("packets.reset", False)})
+    assert generated_faults(**options).isdisjoint({("partition", True), ("packets.reset", False)})
 
 
 def test_a_handwritten_schedule_is_kept_and_stored() -> None:

@@ -100,7 +100,7 @@ def run(system, seed=1, **options):
     return sb.run(sb.Test(system=system, seed=seed, **options))
 
 
-def repeats(result):
+def reproducing_tests(result):
     """The tests with fixed requests and faults, from which shrinking begins, that fail as the run did."""
     return [test for test in pinned_tests(result) if sb.run(test).found_by == result.found_by]
 
@@ -125,10 +125,10 @@ def test_a_store_that_never_fails_over_fails_only_if_it_promised_to(tmp_path):
     assert not run("primary_backup", operations=20, planner=1).found_by
 
 
-def test_the_repeat_of_a_missed_failover_passes_once_the_system_is_repaired(monkeypatch):
+def test_the_rerun_of_a_missed_failover_passes_once_the_system_is_repaired(monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(ViewService, "take_report", lambda self, msg: None)
-        repeat, *_ = repeats(run("primary_backup", faults="away", operations=10))
+        repeat, *_ = reproducing_tests(run("primary_backup", faults="away", operations=10))
     record = sb.run(repeat).record
     assert record.liveness.met
     assert [each.count for each in record.effects] == [1]
@@ -165,7 +165,7 @@ PATIENT = [
 ]
 
 
-def test_patient_clients_of_a_system_that_retries_get_every_answer():
+def test_patient_clients_of_a_system_that_retries_get_every_response():
     result = run("exactly_once", schedule=PATIENT, operations=40)
     assert result.record.grade == "valid"
     assert {each.outcome for each in result.history.operations} <= {"ok", "fail"}
@@ -176,7 +176,7 @@ def test_a_request_that_is_never_repeated_breaks_the_promise_of_retries():
     result = run(claims_retries, schedule=PATIENT, operations=40)
     assert result.found_by == ("liveness",)
     assert result.record.liveness.reason == "pending write"
-    assert repeats(result)
+    assert reproducing_tests(result)
 
 
 def test_a_promise_that_was_not_made_is_not_tested():
@@ -191,7 +191,7 @@ def test_a_promise_that_was_not_made_is_not_tested():
 def test_kills_find_the_wrong_order_of_writes_in_a_rare_compaction():
     wrong = failing(loses_log, faults="between-writes")
     assert any("delete log/#, put snapshot" in each.writes for each in wrong.record.effects)
-    triggers = [fault.at for fault in repeats(wrong)[0].schedule]
+    triggers = [fault.at for fault in reproducing_tests(wrong)[0].schedule]
     assert all(each.type for each in triggers if each.moment == "writes")
     grades = {run(correct, seed, faults="between-writes").grade for seed in range(6)}
     assert grades - {"vacuous", "inert"} == {"valid"}

@@ -4,7 +4,7 @@ from splitbrain import Test
 from splitbrain.bench.runner.preparation import plan_of
 
 
-def test_it_comes_after_the_drawn_faults():
+def test_the_last_partition_follows_the_random_faults():
     *drawn, last = (each for each in plan_of(Test("paxos", faults="kill,partition")).faults if not each.after_heal)
     former = plan_of(Test("paxos", faults="kill,partition", planner=4)).faults
     assert drawn == [each for each in former if not each.after_heal]
@@ -12,5 +12,5 @@ def test_it_comes_after_the_drawn_faults():
     assert all(last.begins > (each.by or each.begins + each.lasts) for each in drawn)
 
 
-def test_a_test_without_partitions_has_none():
+def test_a_test_without_partitions_has_no_last_partition():
     assert {each.family for each in plan_of(Test("paxos", faults="kill")).faults} == {"kill"}

@@ -82,6 +82,6 @@ def test_a_new_context_for_each_try_corrects_the_planted_bug(monkeypatch: pytest
         ),
     ],
 )
-def test_what_cannot_be_done_is_refused_with_advice(given: dict[str, Any], advice: str) -> None:
+def test_unsupported_configurations_are_rejected_with_advice(given: dict[str, Any], advice: str) -> None:
     with pytest.raises(UsageError, match=advice):
         prepare(Test(seed=1, network="loopback", **given), None, pcap=False, keep_data=False)

@@ -50,18 +50,18 @@ def test_some_runs_have_a_few_long_faults_on_one_group_with_calm_between() -> No
     assert max(fault.lasts for plan in plans for fault in plan.faults) > 30 * SECOND
 
 
-def test_they_stay_within_each_tolerance() -> None:
+def test_long_faults_stay_within_each_tolerance() -> None:
     drawn = {(fault.family, fault.on.rstrip("12,api") or "api") for plan in long_plans() for fault in plan.faults}
     assert drawn == {("kill", "db"), ("pause", "db"), ("partition", "db"), ("pause", "api"), ("partition", "api")}
 
 
-def test_they_end_within_a_given_time() -> None:
+def test_long_faults_end_within_a_given_time() -> None:
     plans = long_plans(time="20s")
     assert {plan.outline.time for plan in plans} == {20 * SECOND}
     assert all(fault.begins + fault.lasts <= 17 * SECOND for plan in plans for fault in plan.faults)
 
 
-def test_released_planners_named_faults_and_clusters_do_without() -> None:
+def test_released_planners_named_faults_and_clusters_get_no_long_faults() -> None:
     assert not long_plans(planner=3)
     assert not long_plans(faults="kill")
     assert not long_plans("cluster")

@@ -40,12 +40,12 @@ def draw(seed: int, faults: str = "swarm", model: FaultModel = MODEL, duration: 
     )
 
 
-def over(fault: Fault) -> int:
+def earliest_end(fault: Fault) -> int:
     """When the fault is over if it begins as soon as it may."""
     return min(fault.begins + fault.lasts, fault.by or fault.begins + fault.lasts)
 
 
-def test_none_plans_nothing() -> None:
+def test_faults_none_gives_an_empty_schedule() -> None:
     assert draw(0, "none") == ()
 
 
@@ -71,7 +71,7 @@ def test_faults_of_one_family_do_not_overlap(seed: int) -> None:
     ends: dict[str, int] = {}
     for fault in draw(seed, EPISODES):
         assert fault.begins > ends.get(fault.family, -1)
-        ends[fault.family] = over(fault)
+        ends[fault.family] = earliest_end(fault)
 
 
 @pytest.mark.slow
@@ -81,12 +81,12 @@ def test_there_are_quiet_gaps_between_episodes(seed: int) -> None:
     faults = draw(seed, "partition,kill", duration=20 * SECOND)
     for fault in faults:
         gaps += fault.begins > end
-        end = max(end, over(fault))
+        end = max(end, earliest_end(fault))
     assert gaps >= len(faults) / 2 - 1
 
 
 @pytest.mark.slow
-def test_every_run_draws_other_families_and_all_parts_of_them_come_up() -> None:
+def test_fault_types_vary_by_run_and_all_variants_occur() -> None:
     parts = Counter(
         frozenset(fault.family for fault in draw(seed, duration=SCHEDULE_LENGTH_NS) if fault.family in BASIC_FAULTS)
         for seed in range(1000)
@@ -110,20 +110,20 @@ def test_plans_grow_with_the_run_and_fill_it() -> None:
 
 @pytest.mark.slow
 @given(SEEDS, st.sampled_from([2 * SECOND, 3 * SCHEDULE_LENGTH_NS]))
-def test_every_fault_is_over_when_its_schedule_is(seed: int, duration: int) -> None:
+def test_every_fault_ends_within_its_schedule(seed: int, duration: int) -> None:
     """So clients are served after it, however little they were before."""
     expected = OVERTIME * duration if duration < SCHEDULE_LENGTH_NS else SCHEDULE_LENGTH_NS
     for fault in draw(seed, model=EVERYTHING, duration=duration):
-        assert over(fault) <= (fault.begins // expected + 1) * expected
+        assert earliest_end(fault) <= (fault.begins // expected + 1) * expected
 
 
 @given(SEEDS)
-def test_faults_leave_out_the_time_that_a_system_asks_for(seed: int) -> None:
+def test_faults_respect_the_rest_period_of_a_system(seed: int) -> None:
     for fault in draw(seed, model=replace(EVERYTHING, rest=0.5)):
-        assert over(fault) <= OVERTIME * SECOND
+        assert earliest_end(fault) <= OVERTIME * SECOND
 
 
-def test_no_more_servers_are_to_stop_for_good_than_may() -> None:
+def test_permanent_crashes_stay_within_the_tolerance() -> None:
     """What came after that would only be kills, of a system that has no server to spare any more."""
     crashes = [
         sum(fault.family == "crash" for fault in draw(seed, "kill,crash", EVERYTHING, 5 * SCHEDULE_LENGTH_NS))
@@ -138,7 +138,7 @@ def test_fixed_families_are_all_used() -> None:
         assert {fault.family for fault in draw(seed, "partition,kill", duration=60 * SECOND)} == {"partition", "kill"}
 
 
-def test_about_a_third_waits_for_an_event() -> None:
+def test_about_a_third_of_faults_have_a_trigger() -> None:
     faults = [fault for seed in range(500) for fault in draw(seed, "swarm", replace(MODEL, swarm=BASIC_FAULTS))]
     triggered = [fault for fault in faults if isinstance(fault.at, Trigger)]
     assert 0.3 < len(triggered) / len(faults) < 0.37
@@ -204,7 +204,7 @@ def test_all_servers_are_stopped_only_where_that_is_tolerated() -> None:
     assert not any(fault.on == "all" for seed in range(100) for fault in draw(seed, "kill"))
 
 
-def test_what_is_tolerated_depends_on_how_many_servers_there_are() -> None:
+def test_tolerance_depends_on_the_server_count() -> None:
     model = FaultModel({"server": Tolerance(kill=everyone, pause=one_or_minority, crash=minority)}, None, "")
     for size, crashes in ((1, 0), (2, 0), (3, 1), (4, 1), (5, 2), (7, 3)):
         groups = {f"s{number}": "server" for number in range(size)}
@@ -265,7 +265,7 @@ def test_a_prefix_names_all_its_families() -> None:
         ("kill", "kill is beyond the system's fault model, which allows partition, "),
     ],
 )
-def test_what_cannot_be_used_is_said(faults: str, complaint: str) -> None:
+def test_unusable_faults_are_reported(faults: str, complaint: str) -> None:
     with pytest.raises(UsageError) as error:
         draw(0, faults, FaultModel({"servers": Tolerance()}, None, ""))
     assert complaint in str(error.value)

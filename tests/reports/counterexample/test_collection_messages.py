@@ -12,7 +12,7 @@ from splitbrain.reports.counterexample.explain import explain
 Step = tuple[str, Value, Value]
 
 
-def said(name: str, *steps: Step) -> str:
+def violation_message(name: str, *steps: Step) -> str:
     """The sentence on operations one after another, each by its own process; "?" answered nothing."""
     rows = []
     for number, (f, given, output) in enumerate(steps):
@@ -67,11 +67,11 @@ def said(name: str, *steps: Step) -> str:
         ),
     ],
 )
-def test_one_sentence_says_what_is_wrong(name: str, steps: list[Step], sentence: str) -> None:
-    assert said(name, *steps) == sentence
+def test_one_sentence_describes_the_violation(name: str, steps: list[Step], sentence: str) -> None:
+    assert violation_message(name, *steps) == sentence
 
 
-def test_a_sentence_that_does_not_hold_is_not_said() -> None:
+def test_an_inaccurate_description_is_not_used() -> None:
     """A dequeue of unknown outcome may have taken what seems to have been overtaken."""
     steps = [
         ("enqueue", 1, None),
@@ -80,10 +80,10 @@ def test_a_sentence_that_does_not_hold_is_not_said() -> None:
         ("dequeue", None, 1),
         ("dequeue", None, "?"),
     ]
-    assert said("queue", *steps).endswith("; expected 1")
+    assert violation_message("queue", *steps).endswith("; expected 1")
 
 
-def test_otherwise_it_says_what_the_state_can_have_been() -> None:
-    sentence = said("cas-register", ("write", 1, None), ("cas", (1, 2), False), ("read", None, 1))
+def test_the_fallback_description_gives_the_expected_response() -> None:
+    sentence = violation_message("cas-register", ("write", 1, None), ("cas", (1, 2), False), ("read", None, 1))
     assert "returned false" in sentence
     assert sentence.endswith("expected true")

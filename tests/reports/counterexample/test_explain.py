@@ -1,7 +1,7 @@
 """Every sentence about a history is true of it."""
 
 import pytest
-from samples.handmade import MS, Step, build, judge
+from samples.handmade import MS, Step, build, invalid_verdict
 
 from splitbrain import check
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
@@ -13,7 +13,7 @@ from splitbrain.reports.counterexample.explain import explain, explanations
 
 def headline(steps: list[Step], anomaly: str, indexes: list[int] | None = None) -> str:
     history = build(steps)
-    return explain(judge(history, anomaly, indexes or list(range(len(steps)))), history, 0)[0]
+    return explain(invalid_verdict(history, anomaly, indexes or list(range(len(steps)))), history, 0)[0]
 
 
 def test_stale_read() -> None:
@@ -192,14 +192,14 @@ def test_lost_append() -> None:
     )
 
 
-def test_text_that_nothing_spells() -> None:
+def test_text_that_no_appends_can_produce() -> None:
     steps: list[Step] = [(0, "append", "ab", None, "ok", 0, 50), (2, "get", None, "abc", "ok", 100, 200)]
     assert "which no sequence of puts and appends on x produces" in headline(steps, "value nobody wrote")
     steps[1:] = [(1, "append", "ab", None, "ok", 0, 50), (2, "get", None, "abab", "ok", 100, 200)]
     assert "these 3 operations are not linearizable" in headline(steps, "value nobody wrote")
 
 
-def test_models_without_sentences_of_their_own_are_described_in_general() -> None:
+def test_models_without_custom_messages_get_a_generic_description() -> None:
     steps: list[Step] = [(0, "enqueue", 1, None, "ok", 0, 50), (1, "dequeue", None, 2, "ok", 60, 90)]
     assert headline(steps, "not linearizable") == (
         "process 1's dequeue on x returned 2 at 0.090 s, so these 2 operations are not linearizable"
@@ -213,18 +213,18 @@ def test_rows_are_aligned_and_say_what_was_unknown() -> None:
         (2, "read", None, None, "ok", 300, 400),
     ]
     history = build(steps, error="timeout")
-    assert explain(judge(history, "stale read", [0, 1, 2]), history, 0)[1:] == (
+    assert explain(invalid_verdict(history, "stale read", [0, 1, 2]), history, 0)[1:] == (
         "  process 0   write 4   no response  0.000–1.000 s  may take effect at any later time, or never; timeout",
         "  process 11  write 71  ok           0.100–0.200 s",
         "> process 2   read      null         0.300–0.400 s",
     )
 
 
-def test_of_large_evidence_the_last_operations_are_shown() -> None:
+def test_a_large_counterexample_shows_its_last_operations() -> None:
     steps: list[Step] = [(0, "write", n % 7, None, "ok", 2 * n, 2 * n + 1) for n in range(2_000)]
     steps.append((1, "read", None, 9, "ok", 5_000, 5_001))
     history = build(steps)
-    lines = explain(judge(history, "not linearizable", list(range(2_001))), history, 0)
+    lines = explain(invalid_verdict(history, "not linearizable", list(range(2_001))), history, 0)
     assert lines[1] == "1,961 earlier operations are not shown."
     assert len(lines) == 42
     assert lines[-1].startswith("> process 1  read")
@@ -247,11 +247,11 @@ def test_times_that_look_the_same_get_more_digits() -> None:
             Completion(operation=0, process=0, outcome="ok", output=9, time=1_000_200),
         ]
     )
-    assert "0.001000–0.001000 s" not in (row := explain(judge(history, "stale read", [0]), history, 0)[1])
+    assert "0.001000–0.001000 s" not in (row := explain(invalid_verdict(history, "stale read", [0]), history, 0)[1])
     assert row.endswith("0.001000100–0.001000200 s")
 
 
-def test_faults_that_were_active_meanwhile() -> None:
+def test_active_faults_are_listed() -> None:
     nemesis = [
         NemesisEvent(what="start", time=10 * MS, unit=0, fault="kill", targets=("s3",)),
         NemesisEvent(what="stop", time=20 * MS, unit=0, fault="kill", targets=("s3",)),
@@ -261,10 +261,10 @@ def test_faults_that_were_active_meanwhile() -> None:
     ]
     steps: list[Step] = [(0, "write", 4, None, "ok", 50, 60), (1, "read", None, 9, "ok", 100, 200)]
     history = build(steps, nemesis=nemesis)
-    said = explain(judge(history, "value nobody wrote", [0, 1]), history, 0)[-1]
+    said = explain(invalid_verdict(history, "value nobody wrote", [0, 1]), history, 0)[-1]
     assert said == "Faults during or between these operations: partition s1, s2 (0.030–0.150 s)."
     early = build(steps, nemesis=nemesis[-1:])
-    assert explain(judge(early, "value nobody wrote", [0, 1]), early, 0)[-1] == (
+    assert explain(invalid_verdict(early, "value nobody wrote", [0, 1]), early, 0)[-1] == (
         "No fault was active between 0.050 s and 0.200 s."
     )
 

@@ -26,17 +26,17 @@ def test_every_name_that_engines_and_models_give_has_a_meaning() -> None:
 
 
 @pytest.mark.parametrize("name", MEANINGS)
-def test_the_manual_says_the_same(name: str) -> None:
+def test_the_manual_matches_the_glossary(name: str) -> None:
     meaning = MEANINGS[name]
     assert f"| {anomaly_name(name)} | {meaning} |" in (ROOT / "docs/reference/models.md").read_text()
     assert meaning_of(name) == meaning
 
 
-def test_names_of_somebody_elses_model_are_left_alone() -> None:
+def test_anomaly_names_of_custom_models_are_unchanged() -> None:
     assert meaning_of("half a sandwich") == ""
 
 
-def test_the_manual_says_the_same_of_transactions() -> None:
+def test_the_manual_matches_the_transaction_glossary() -> None:
     text = (ROOT / "docs/reference/models.md").read_text()
     for name, meaning in TRANSACTION_MEANINGS.items():
         assert f"| {anomaly_name(name)} | {meaning} |" in text

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 
 import pytest
-from samples.handmade import Step, build, judge
+from samples.handmade import Step, build, invalid_verdict
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome, Value
@@ -58,7 +58,7 @@ def random_history(draw: random.Random) -> History:
     return build(sorted(steps, key=lambda step: step[5]))
 
 
-def at(history: History, process: str, seconds: str) -> Operation:
+def operation_at(history: History, process: str, seconds: str) -> Operation:
     """The operation of the process that completed at that time."""
     (found,) = (
         o for o in history.operations if o.process == int(process) and o.completed == round(float(seconds) * 1e9)
@@ -66,7 +66,7 @@ def at(history: History, process: str, seconds: str) -> Operation:
     return found
 
 
-def saw(operation: Operation) -> str:
+def observed_value(operation: Operation) -> str:
     value = operation.input[0] if isinstance(operation.input, tuple) else operation.output
     assert operation.outcome == "ok"
     assert operation.f == "read" or operation.output is True
@@ -91,8 +91,8 @@ def is_overwritten(history: History, text: str) -> bool:
     if not said:
         return False
     process, value, time, what, other, then = said.groups()
-    reader, newer = at(history, process, time), at(history, other, then)
-    assert saw(reader) == value
+    reader, newer = operation_at(history, process, time), operation_at(history, other, then)
+    assert observed_value(reader) == value
     assert newer.outcome == "ok"
     assert newer.precedes(reader)
     assert not what.endswith(f" {value}")
@@ -106,8 +106,8 @@ def is_seen_replaced(history: History, text: str) -> bool:
     said = re.fullmatch(SEES + r" \(earlier: " + SEES + r"\)", text)
     if not said:
         return False
-    reader, other = at(history, said[1], said[3]), at(history, said[4], said[6])
-    assert (saw(reader), saw(other)) == (said[2], said[5])
+    reader, other = operation_at(history, said[1], said[3]), operation_at(history, said[4], said[6])
+    assert (observed_value(reader), observed_value(other)) == (said[2], said[5])
     assert said[2] != said[5]
     assert other.precedes(reader)
     again = writers(history, said[2], refused=False)
@@ -122,8 +122,8 @@ def is_seen_again(history: History, text: str) -> bool:
     )
     if not said:
         return False
-    reader, older, other = (at(history, said[n], said[n + 2]) for n in (1, 4, 7))
-    assert (saw(reader), saw(older), saw(other)) == (said[2], said[5], said[8])
+    reader, older, other = (operation_at(history, said[n], said[n + 2]) for n in (1, 4, 7))
+    assert (observed_value(reader), observed_value(older), observed_value(other)) == (said[2], said[5], said[8])
     assert said[2] == said[5] == said[10] != said[8]
     assert older.precedes(other)
     assert other.precedes(reader)
@@ -135,7 +135,7 @@ def is_never_written(history: History, text: str) -> bool:
     said = re.fullmatch(SEES + r", but no operation writes (\w+) to x", text)
     if not said:
         return False
-    assert saw(at(history, said[1], said[3])) == said[2] == said[4]
+    assert observed_value(operation_at(history, said[1], said[3])) == said[2] == said[4]
     assert not writers(history, said[2])
     return True
 
@@ -148,8 +148,8 @@ def is_before_write(history: History, text: str) -> bool:
     )
     if not said:
         return False
-    reader = at(history, said[1], said[3])
-    assert saw(reader) == said[2] == said[5]
+    reader = operation_at(history, said[1], said[3])
+    assert observed_value(reader) == said[2] == said[5]
     attempts = writers(history, said[2], refused=not said[6])
     assert all(reader.precedes(attempt) for attempt in attempts)
     assert min(attempt.invoked for attempt in attempts) == round(float(said[7]) * 1e9)
@@ -164,7 +164,7 @@ def is_refused(history: History, text: str) -> bool:
     if not said:
         return False
     assert re.search(r"(failed|reported a mismatch)( at [\d.]+ s)?$", text)
-    assert saw(at(history, said[1], said[3])) == said[2] == said[5]
+    assert observed_value(operation_at(history, said[1], said[3])) == said[2] == said[5]
     assert (len(writers(history, said[2])) > 1) == (said[4] == "every")
     assert not writers(history, said[2], refused=False)
     return True
@@ -181,10 +181,10 @@ def is_swapped_twice(history: History, text: str) -> bool:
     if not said:
         return False
     assert said[1] != said[2]
-    first, second = at(history, said[1], said[4]), at(history, said[2] or said[1], said[5])
+    first, second = operation_at(history, said[1], said[4]), operation_at(history, said[2] or said[1], said[5])
     assert first.index != second.index
     assert first.f == second.f == "cas"
-    assert saw(first) == saw(second) == said[3]
+    assert observed_value(first) == observed_value(second) == said[3]
     only = said[6].startswith("only")
     assert len(writers(history, said[3], refused=not said[7] and only)) == int(only)
     return True
@@ -217,11 +217,11 @@ def random_cases(number: int) -> Iterator[tuple[History, str]]:
         chosen = draw.sample(range(len(history.operations)), min(5, len(history.operations)))
         culprit = draw.choice(returned)
         indexes = [*(index for index in chosen if index != culprit), culprit]
-        yield history, explain(judge(history, draw.choice(ANOMALIES), indexes), history, 0)[0]
+        yield history, explain(invalid_verdict(history, draw.choice(ANOMALIES), indexes), history, 0)[0]
 
 
 @pytest.mark.slow
-def test_no_evidence_however_wrong_makes_it_say_what_is_not_so() -> None:
+def test_messages_stay_accurate_for_arbitrary_counterexamples() -> None:
     said: Counter[str] = Counter()
     for history, text in random_cases(3_000):
         matching = [check.__name__ for check in CHECKS if check(history, text)]
@@ -238,5 +238,5 @@ def test_a_versioned_put_counts_as_the_writer_of_the_next_version() -> None:
         (2, "get", None, ("a", 1), "ok", 6, 7),
     ]
     history = build(steps)
-    sentence = explain(judge(history, "stale read", range(4)), history)[0]
+    sentence = explain(invalid_verdict(history, "stale read", range(4)), history)[0]
     assert 'already acknowledged: put of ["b", 1]' in sentence

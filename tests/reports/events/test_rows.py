@@ -26,7 +26,7 @@ SAME = list(range(100))
         ("set", [*SAME, 7], [*SAME, 8], "x: …, 98, 99, 7] → …, 98, 99, 8]"),
     ],
 )
-def test_a_change(action, before, after, shown):
+def test_state_change_formatting(action, before, after, shown):
     assert change_text(Change(("memory", ".x"), action, before, after)) == shown
 
 
@@ -66,7 +66,7 @@ def test_required_faults_distinguish_rejecting_partitions():
     assert fault_list(effects) == "partition, partition (rejecting)"
 
 
-def test_of_many_faults_the_last_in_time_are_listed():
+def test_only_the_latest_of_many_faults_are_listed():
     kills = [Effect(unit=unit, family="kill", started=(9 - unit) * 10**6) for unit in range(9)]
     assert faults_field(kills[:8], 0).value.count("kill at") == 8
     last = "kill at 6.0 ms, kill at 7.0 ms, kill at 8.0 ms, kill at 9.0 ms"

@@ -13,7 +13,7 @@ def test_the_processes_of_one_client_have_its_name() -> None:
     assert names((0, "c0"), (4, "c4"), (14, "c4")) == ["c0", "c4", "c4"]
 
 
-def test_servers_with_similar_names_are_not_taken_for_clients() -> None:
+def test_servers_with_similar_names_are_not_mistaken_for_clients() -> None:
     assert names((0, "c1"), (1, "c2")) == ["process 0", "process 1"]
     assert names((3, "c1"), (3, "c2")) == ["process 3", "process 3"]
 

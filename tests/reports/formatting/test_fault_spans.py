@@ -23,7 +23,7 @@ def test_starts_and_stops_are_paired_by_unit() -> None:
     assert [(span.unit, span.start, span.stop) for span in found] == [(0, 1 * MS, 4 * MS), (1, 2 * MS, 3 * MS)]
 
 
-def test_heal_ends_what_is_active_and_nothing_else() -> None:
+def test_heal_ends_only_active_faults() -> None:
     found = spans(
         [
             event("start", 1, 0, "kill"),
@@ -37,7 +37,7 @@ def test_heal_ends_what_is_active_and_nothing_else() -> None:
     assert describe_span(found[2], TimeFormat()) == "pause s1 (from 0.006 s on)"
 
 
-def test_a_stop_is_compared_only_with_what_is_active(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_stop_is_matched_only_with_active_faults(monkeypatch: pytest.MonkeyPatch) -> None:
     """A long run has tens of thousands of faults."""
     compared = Counter[int]()
     ends = fault_spans._ends

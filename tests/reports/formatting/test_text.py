@@ -19,7 +19,7 @@ from splitbrain.reports.formatting.text import (
 from splitbrain.reports.formatting.times import TimeFormat
 
 
-def test_a_transfer_says_from_where_to_where() -> None:
+def test_a_transfer_shows_source_and_destination() -> None:
     assert request(operation("transfer", (4, 3, 1))) == "transfer 1 from 4 to 3"
 
 
@@ -45,7 +45,7 @@ def test_values_are_shown_as_json_with_every_digit(value: Value, text: str) -> N
 
 
 @pytest.mark.parametrize("hostile", ["\x1b[2J", "a\u202eb", "\u2028", "\x9b31m", "\ud800", "\x00"])
-def test_what_is_not_printable_is_escaped(hostile: str) -> None:
+def test_unprintable_characters_are_escaped(hostile: str) -> None:
     for text in (format_value(hostile), sanitize_text(hostile), format_key(hostile)):
         assert text.isprintable()
         assert text.encode()
@@ -71,7 +71,7 @@ def test_long_values_keep_their_beginning_end_and_length() -> None:
         (1_204_000_000, "1.20 s"),
     ],
 )
-def test_durations(nanoseconds: int | None, text: str) -> None:
+def test_duration_formatting(nanoseconds: int | None, text: str) -> None:
     assert duration(nanoseconds) == text
 
 
@@ -88,7 +88,7 @@ def test_json_can_be_printed_in_any_encoding() -> None:
     assert json.loads(printable_json(text).encode("ascii")) == json.loads(text)
 
 
-def test_operations_in_words() -> None:
+def test_operation_formatting() -> None:
     swap = operation("cas", (3, 4), True)
     assert (request(swap), noun(swap), label(swap)) == (
         "compare-and-set 3 → 4",

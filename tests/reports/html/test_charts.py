@@ -8,7 +8,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from samples.handmade import MS, Step, build, judge, record
+from samples.handmade import MS, Step, build, invalid_verdict, record
 
 from splitbrain import Test, run
 from splitbrain.bench.diagnosis.servers import servers_of
@@ -35,7 +35,7 @@ STALE: list[Step] = [
 ]
 
 
-def laid_out(history: History, last: int = 1000, servers: ServerRecord | None = None, **changed: object) -> Charts:
+def charts_of(history: History, last: int = 1000, servers: ServerRecord | None = None, **changed: object) -> Charts:
     """The plots from 0 to `last` milliseconds. With 1000, an x is a millisecond."""
     return charts(CheckedRun(record(**changed), history, [], servers), Axis(0, last * MS, 0))
 
@@ -64,7 +64,7 @@ def y_of(plot: Plot, latency: float) -> float:
     return y1 + (log10(latency) - log1) * (y2 - y1) / (log2 - log1)
 
 
-def painted(plot: Plot, outcome: str) -> set[tuple[int, int]]:
+def dot_centres(plot: Plot, outcome: str) -> set[tuple[int, int]]:
     """The centres of all dots of an outcome."""
     (path,) = (path for name, path in plot.paths.items() if name.startswith(f"points {outcome}"))
     found, x, y = set[tuple[int, int]](), 0, 0
@@ -87,13 +87,13 @@ def is_near(point: tuple[int, int], others: set[tuple[int, int]], pixels: int) -
 @pytest.mark.parametrize("operations", [300, 6000])
 def test_each_operation_has_a_point_and_each_point_an_operation(operations: int) -> None:
     history = random_history(operations, 10_000)
-    plot = laid_out(history, 10_000).kinds[0].latency
+    plot = charts_of(history, 10_000).kinds[0].latency
     for outcome in OUTCOMES:
         expected = {
             (each.invoked // (10 * MS), round(y_of(plot, (each.completed or 0) - each.invoked)))
             for each in history.filter(outcome=outcome)
         }
-        drawn = painted(plot, outcome)
+        drawn = dot_centres(plot, outcome)
         assert expected
         assert all(is_near(point, drawn, 1) for point in expected)
         assert all(is_near(point, expected, 2) for point in drawn)
@@ -102,7 +102,7 @@ def test_each_operation_has_a_point_and_each_point_an_operation(operations: int)
 def test_quantiles_and_rates_agree_with_numpy() -> None:
     numpy = pytest.importorskip("numpy")
     history = random_history(6000, 10_000)
-    shown = laid_out(history, 9000)
+    shown = charts_of(history, 9000)
     (kind,) = shown.kinds
     assert shown.interval == 90 * MS
     invoked, completed = numpy.array([(each.invoked, each.completed) for each in history]).T
@@ -110,7 +110,7 @@ def test_quantiles_and_rates_agree_with_numpy() -> None:
     for percent in (50, 95, 99):
         expected = [y_of(kind.latency, numpy.percentile(took, percent, method="inverted_cdf")) for took in in_intervals]
         assert levels(kind.latency.paths[f"quantile q{percent}"]) == pytest.approx(expected, abs=1)
-    (kind,) = laid_out(history, 10_000).kinds
+    (kind,) = charts_of(history, 10_000).kinds
     succeeded = numpy.histogram([each.completed for each in history.filter(outcome="ok")], 100, (0, 10_000 * MS))[0]
     assert kind.rate.scale == {0: "1k/s", 50: "0/s"}
     assert levels(kind.rate.paths["rate ok"]) == pytest.approx(50 - 50 * succeeded * 10 / 1000, abs=1)
@@ -119,18 +119,18 @@ def test_quantiles_and_rates_agree_with_numpy() -> None:
 def test_operations_without_an_end_or_a_duration_have_their_own_rows() -> None:
     history = build([(0, "read", None, None, "info", 100, None), (1, "read", None, None, "ok", 200, 205)])
     instant = History([*history, type(history[1])(process=2, f="read", outcome="fail", call=8, return_=9, completed=0)])
-    plot = laid_out(instant).kinds[0].latency
-    assert [(x, plot.scale[y]) for x, y in painted(plot, "info")] == [(100, "no end")]
-    assert [(x, plot.scale[y]) for x, y in painted(plot, "fail")] == [(0, "0")]
+    plot = charts_of(instant).kinds[0].latency
+    assert [(x, plot.scale[y]) for x, y in dot_centres(plot, "info")] == [(100, "no end")]
+    assert [(x, plot.scale[y]) for x, y in dot_centres(plot, "fail")] == [(0, "0")]
 
 
 def test_rare_kinds_of_operations_share_a_plot() -> None:
     steps: list[Step] = [(n, f"f{min(n, 8)}", None, None, "ok", n, n + 1) for n in range(10)]
-    kinds = [(kind.name, kind.operations) for kind in laid_out(build(steps)).kinds]
+    kinds = [(kind.name, kind.operations) for kind in charts_of(build(steps)).kinds]
     assert kinds == [("f8", 2), ("f0", 1), ("f1", 1), ("f2", 1), ("5 others", 5)]
 
 
-def test_faults_and_leaders_stand_at_their_times() -> None:
+def test_faults_and_leaders_are_plotted_at_their_times() -> None:
     nemesis = [
         *fault(0, "pause", 100, 300),
         *fault(1, "pause", 200, 400),
@@ -141,7 +141,7 @@ def test_faults_and_leaders_stand_at_their_times() -> None:
     ]
     roles = [RoleSpan("s1", "leader", 0, 500 * MS), RoleSpan("s2", "leader", 450 * MS, 900 * MS)]
     servers = ServerRecord(names=(), asked={}, roles=(*roles, RoleSpan("s3", "follower", 0, MS)), logs=())
-    shown = laid_out(build(STALE, nemesis=nemesis), servers=servers)
+    shown = charts_of(build(STALE, nemesis=nemesis), servers=servers)
     assert {lane.name: [[(bar.start, bar.stop) for bar in row] for row in lane.rows] for lane in shown.lanes} == {
         "crash": [[(500, 1000)]],  # The heal does not bring that server back.
         "partition": [[(700, 800)]],
@@ -164,9 +164,11 @@ def test_a_leader_ends_with_its_kill_even_if_that_was_noticed_later() -> None:
     assert servers.roles == (RoleSpan("s1", "leader", 10, 20),)
 
 
-def test_a_wrong_answer_is_marked() -> None:
+def test_a_wrong_response_is_marked() -> None:
     history = build(STALE)
-    shown = charts(CheckedRun(record(), history, [judge(history, "stale read", [0, 1, 2])]), Axis(0, 1000 * MS, 0))
+    shown = charts(
+        CheckedRun(record(), history, [invalid_verdict(history, "stale read", [0, 1, 2])]), Axis(0, 1000 * MS, 0)
+    )
     writes, reads = (kind.latency for kind in shown.kinds)
     assert shown.violation == (410, "violation at 0.410 s")
     assert (writes.ring, reads.ring) == (None, (400, y_of(reads, 10 * MS)))
@@ -190,7 +192,7 @@ def test_a_wrong_answer_is_marked() -> None:
     ],
 )
 def test_other_violations_are_marked(changed: dict[str, Any], x: int | None) -> None:
-    violation = laid_out(build(STALE), **changed).violation
+    violation = charts_of(build(STALE), **changed).violation
     assert (violation and violation[0]) == x
 
 
@@ -215,7 +217,7 @@ def test_pages_and_notebooks_have_the_same_colours() -> None:
 
 
 @pytest.mark.slow
-def test_matplotlib_shows_the_same() -> None:
+def test_matplotlib_plot_has_the_same_data() -> None:
     pyplot = pytest.importorskip("matplotlib.pyplot")
     pyplot.switch_backend("agg")
     steps: Sequence[Step] = [*STALE, (3, "read", None, None, "info", 1200, None)]

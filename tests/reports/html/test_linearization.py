@@ -20,7 +20,7 @@ WRITE = (0, "write", 1, None, "ok", 0, 1)
 TICKETS = Model("tickets", {"next"}, 0, lambda state, _: ((state + 1, state + 1),))
 
 
-def found(history, model):
+def partial_linearization(history, model):
     checker = linearizable(model)
     return linearization_of(CheckedRun(record(), history, [checker.check(history, Budget())]), [checker])
 
@@ -55,7 +55,7 @@ def found(history, model):
     ],
 )
 def test_each_possible_state_says_why_it_refuses(model, steps, reasons):
-    (drawing,) = found(build(steps), model).drawings
+    (drawing,) = partial_linearization(build(steps), model).drawings
     assert {row.state: row.reason for row in drawing.states} == reasons
 
 
@@ -71,7 +71,7 @@ def test_equal_times_keep_the_order_of_each_client():
         last = {"client": 2, "op": "read", "in": None, "call": 6, "return": 7}
         histories = {value: History.from_records([*records, {**last, "out": value}]) for value in (*range(5), 9)}
         right = {str(value) for value, each in histories.items() if linearizable("register:0").check(each, Budget())}
-        (drawing,) = found(histories[9], "register:0").drawings
+        (drawing,) = partial_linearization(histories[9], "register:0").drawings
         assert (drawing.order.dead_end.operation.output == 9) == bool(right)
         assert not right or {row.state for row in drawing.states} == right
         compared += histories[9].coarse and bool(right)
@@ -80,7 +80,7 @@ def test_equal_times_keep_the_order_of_each_client():
 
 def test_bars_overlap_as_in_time_and_points_ascend_inside_them():
     kind = next(each for each in busy_clients.KINDS if "crashed" in each.name)
-    (drawing,) = found(History(busy_clients.made(kind, 300)), kind.model).drawings
+    (drawing,) = partial_linearization(History(busy_clients.linearizable_operations(kind, 300)), kind.model).drawings
     placed = [box for box in drawing.layout.boxes if box.point]
     assert [box.bar.operation for box in placed] == list(drawing.order.operations[-60:])
     assert all(box.left < box.point[0] < box.right for box in placed)
@@ -101,13 +101,13 @@ def test_the_report_of_each_model_has_a_witness(name, tmp_path):
     assert 'class="operation placed ok"' in page.read_text("utf-8")
 
 
-def test_a_model_that_raises_costs_only_the_drawing():
+def test_a_model_exception_omits_only_the_diagram():
     model = Model("tickets", {"next"}, 0, TICKETS.step, describe_state=lambda state: str(1 / state))
-    assert "ZeroDivisionError" in found(build([(0, "next", None, 1, "ok", 0, 1)]), model).absence_reason
+    assert "ZeroDivisionError" in partial_linearization(build([(0, "next", None, 1, "ok", 0, 1)]), model).absence_reason
 
 
 @pytest.mark.parametrize("last", [10**7, 10**10])
-def test_neighbours_in_a_timeline_do_not_melt(last):
+def test_adjacent_timeline_bars_stay_separate(last):
     history = build([(0, "write", n, None, "ok", 2 * n, 2 * n + 2) for n in range(5)])
     svg = timeline(Axis(0, last, 0), history.operations, {0: "c0"}, [], None, None)
     bars = [tuple(map(int, bar)) for bar in re.findall(r"M(\d+) (\d+)H(\d+)", svg)]

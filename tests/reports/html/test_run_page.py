@@ -6,7 +6,7 @@ from html.parser import HTMLParser
 
 import pytest
 from report_data import all_text, runs_in
-from samples.handmade import MS, Step, build, judge, record
+from samples.handmade import MS, Step, build, invalid_verdict, record
 
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.event import NemesisEvent
@@ -33,7 +33,7 @@ NEMESIS = [
 
 def page(steps: list[Step] = STEPS, error: str | None = None, **changed: object) -> str:
     history = build(steps, nemesis=NEMESIS, error=error)
-    return render(record(**changed), history, [judge(history, "stale read", [0, 1, 2])])
+    return render(record(**changed), history, [invalid_verdict(history, "stale read", [0, 1, 2])])
 
 
 class Structure(HTMLParser):
@@ -64,13 +64,13 @@ def test_equal_runs_give_equal_bytes() -> None:
     assert page() == page()
 
 
-def test_nothing_depends_on_this_machine() -> None:
+def test_the_page_is_machine_independent() -> None:
     text = all_text(page())
     for trace in (__file__.rsplit("/", 4)[0], "/home/", "/tmp/"):
         assert trace not in text
 
 
-def test_nothing_is_fetched() -> None:
+def test_the_page_fetches_no_resources() -> None:
     structure = Structure(page())
     fetching = [value for name, value in structure.attributes if name in ("src", "href", "action", "data", "srcset")]
     assert set(fetching) == {"data:,"}
@@ -79,7 +79,7 @@ def test_nothing_is_fetched() -> None:
     assert "@import" not in page()
 
 
-def test_the_words_are_there_without_scripts() -> None:
+def test_the_text_is_readable_without_scripts() -> None:
     words = " ".join(" ".join(Structure(page()).words).split())
     for expected in (
         "x is not linearizable",
@@ -98,7 +98,7 @@ def test_the_words_are_there_without_scripts() -> None:
         assert expected in words
 
 
-def test_of_many_faults_the_table_lists_the_first() -> None:
+def test_the_table_lists_only_the_first_of_many_faults() -> None:
     effects = tuple(Effect(unit=unit, family="kill") for unit in range(1200))
     words = " ".join(" ".join(Structure(page(effects=effects)).words).split())
     assert "199 kill" in words
@@ -165,7 +165,7 @@ def test_a_paused_server_is_stopped_in_its_lane() -> None:
 def test_a_long_history_keeps_earlier_writes_that_may_still_take_effect() -> None:
     writes: list[Step] = [(1, "write", n, None, "ok", 2 * n, 2 * n + 1) for n in range(1, 1100)]
     history = build([(0, "write", 0, None, "info", 0, 1), *writes, (1, "read", None, 1098, "ok", 3000, 3001)])
-    (data,) = runs_in(render(record(), history, [judge(history, "stale read", [1098, 1099, 1100])]))
+    (data,) = runs_in(render(record(), history, [invalid_verdict(history, "stale read", [1098, 1099, 1100])]))
     assert [operation.index for operation in data.operations] == [0, *range(101, 1101)]
 
 
@@ -177,12 +177,12 @@ def test_the_page_has_the_command_that_shrinks_the_run() -> None:
 
 def test_bars_of_operations_have_labels() -> None:
     history = build(STEPS, nemesis=NEMESIS)
-    text = render(record(), history, [judge(history, "stale read", [0, 1, 2])])
+    text = render(record(), history, [invalid_verdict(history, "stale read", [0, 1, 2])])
     labels = re.findall(r'<text class="(?:on \w+|beside)"[^>]*>([^<]*)', text)
     assert sorted(map(html.unescape, labels)) == sorted(label(each) for each in history.operations[:3])
 
 
-def test_a_valid_run_has_no_evidence() -> None:
+def test_a_valid_run_has_no_counterexample() -> None:
     history = build(STEPS[:1])
     text = render(
         record(grade="valid", sentence="fine", effects=(), findings=(), warnings=()),
@@ -197,9 +197,11 @@ def test_a_run_without_operations_has_no_timeline() -> None:
     assert "<svg" not in text
 
 
-def test_a_history_from_elsewhere() -> None:
+def test_an_imported_history_gets_a_page() -> None:
     history = build(STEPS, nemesis=NEMESIS)
-    text = render_check("history.jsonl", history, [judge(history, "stale read", [0, 1, 2])], ("invalid", "stale"))
+    text = render_check(
+        "history.jsonl", history, [invalid_verdict(history, "stale read", [0, 1, 2])], ("invalid", "stale")
+    )
     assert "history.jsonl" in text
     assert "{s1} / {s2}" in text
     assert "<title>inconclusive" in render_check("h", build([]), [], ("vacuous", "it is empty"))
@@ -210,7 +212,7 @@ def test_the_servers_of_a_database_are_shown_with_their_roles_and_logs() -> None
     roles = (RoleSpan("n1", "leader", 0, 32 * MS), RoleSpan("n2", "leader", 35 * MS, 45 * MS))
     logs = (LogLine("n2", 35 * MS, "<b>elected"),)
     servers = ServerRecord(names=("n1", "n2"), asked={0: "n1", 1: "n1", 2: "n2"}, roles=roles, logs=logs)
-    (data,) = runs_in(render(record(), history, [judge(history, "stale read", [0, 1, 2])], servers))
+    (data,) = runs_in(render(record(), history, [invalid_verdict(history, "stale read", [0, 1, 2])], servers))
     assert [(role.name, role.nodes) for role in data.roles] == [("leader", ("n1",)), ("leader", ("n2",))]
     assert [operation.server for operation in data.operations[:3]] == ["n1", "n1", "n2"]
     assert data.logs == list(logs)

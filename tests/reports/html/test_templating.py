@@ -33,6 +33,6 @@ def test_a_changed_template_is_compiled_again(folder: Path) -> None:
     assert rendered(folder, "{{ name }} follows") == "&lt;s1&gt; follows"
 
 
-def test_a_page_needs_no_place_for_compiled_templates(folder: Path) -> None:
+def test_rendering_needs_no_template_cache_directory(folder: Path) -> None:
     (folder / "__pycache__").write_text("no folder")
     assert rendered(folder, "{{ name }} leads") == "&lt;s1&gt; leads"

@@ -2,7 +2,7 @@
 
 import re
 
-from samples.handmade import MS, Step, build, judge, record
+from samples.handmade import MS, Step, build, invalid_verdict, record
 
 from splitbrain.reports.formatting.clients import client_names
 from splitbrain.reports.formatting.fault_spans import Span
@@ -11,7 +11,7 @@ from splitbrain.reports.html.timeline import Axis, timeline
 from splitbrain.reports.model.server_record import RoleSpan, ServerRecord, role_spans
 
 
-def test_operations_leaders_and_faults_stand_at_their_times() -> None:
+def test_operations_leaders_and_faults_are_drawn_at_their_times() -> None:
     operations = build([(0, "write", 1, None, "ok", 0, 10), (1, "write", 2, None, "info", 50, None)]).operations
     servers = ServerRecord(names=("s1",), asked={}, roles=(RoleSpan("s1", "leader", 20 * MS, 30 * MS),), logs=())
     kill = Span(0, "kill", 30 * MS, None, ("s1",), "")
@@ -26,7 +26,7 @@ def test_ticks_are_at_round_times() -> None:
     assert list(Axis(5, 5, 0).ticks()) == [5]
 
 
-def test_its_size_does_not_grow_with_the_run() -> None:
+def test_timeline_size_does_not_grow_with_the_run() -> None:
     operations = build([(n % 3, "write", n, None, "ok", 2 * n, 2 * n + 1) for n in range(3000)]).operations
     assert len(timeline(Axis(0, 6000 * MS, 0), operations, client_names(operations), (), None, None)) < 2000
 
@@ -47,5 +47,5 @@ def test_a_tooltip_shows_the_null_result_of_a_custom_operation() -> None:
     history = build(
         [(0, "offer", 1, None, "ok", 0, 1), (0, "top", None, 1, "ok", 2, 3), (0, "top", None, None, "ok", 4, 5)]
     )
-    page = render(record(findings=()), history, [judge(history, "not linearizable", [0, 1, 2])])
+    page = render(record(findings=()), history, [invalid_verdict(history, "not linearizable", [0, 1, 2])])
     assert re.findall(r'<path class="proof"[^>]*><title>[^<]*: (\w+)</title>', page) == ["ok", "1", "null"]

@@ -20,7 +20,7 @@ def history(succeeds: range, times: range = range(200)) -> History:
     return History.from_events(events)
 
 
-def test_a_run_in_which_hardly_anything_succeeds_under_faults() -> None:
+def test_low_availability_under_faults_is_detected() -> None:
     faults = [effect(0, 50), effect(60, None)]
     for succeeds, parts, hardly in ((range(0), 0, True), (range(8), 1, True), (range(50, 90), 4, False)):
         found = count_by_slice(history(succeeds), faults, 200)
@@ -30,7 +30,7 @@ def test_a_run_in_which_hardly_anything_succeeds_under_faults() -> None:
         assert len(found.succeeded) == SLICE_COUNT
 
 
-def test_of_few_operations_one_has_to_succeed() -> None:
+def test_a_run_with_few_operations_needs_one_success() -> None:
     for succeeds, hardly in ((range(0), True), (range(1), False)):
         found = count_by_slice(history(succeeds, range(5)), [effect(0, None)], 200)
         assert found is not None
@@ -57,7 +57,7 @@ def test_only_the_time_from_the_first_fault_to_heal_counts() -> None:
     assert count_by_slice(history(range(100)), [], 200) is None
 
 
-def test_how_long_faults_were_in_force() -> None:
+def test_active_fault_duration() -> None:
     assert fault_activity([effect(10, 30), effect(20, 40), effect(70, None)], 100) == (60, 30)
     assert fault_activity([effect(10, 20, "crash")], 100) == (0, 100), "who has stopped for good is missing ever after"
     assert fault_activity([effect(50, 60), effect(0, 80)], 100) == (80, 20)

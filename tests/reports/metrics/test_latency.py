@@ -39,7 +39,7 @@ def test_rates_count_every_operation_once() -> None:
     assert rate["ok"] == [0, 100, 0, 0, 100, 0, 0, 0, 0, 0]
 
 
-def test_quantiles_count_the_wait_for_an_answer_that_never_came() -> None:
+def test_quantiles_count_the_wait_for_a_response_that_never_came() -> None:
     took = quantiles(build(STEPS).operations, Intervals(0, 150 * MS, 3))
     assert took[0.5] == [10 * MS, 30 * MS, None]
 

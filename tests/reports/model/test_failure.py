@@ -55,7 +55,9 @@ SAME, RELATED, IN_RACE, OTHER = (True, True, True), (False, True, True), (False,
         (liveness("get"), liveness("put"), RELATED),
     ],
 )
-def test_relations(one: Failure, other: Failure, relations: tuple[bool, bool, bool]) -> None:
+def test_same_and_related_failures_are_recognized_symmetrically(
+    one: Failure, other: Failure, relations: tuple[bool, bool, bool]
+) -> None:
     for first, second in ((one, other), (other, one)):
         assert (first.is_same(second), first.is_related(second), first.is_related(second, in_race=True)) == relations
     assert not one.is_same(None)
@@ -67,7 +69,7 @@ def test_a_moved_line_is_the_same_bug_in_the_next_campaign_and_another_statement
     assert replace(KEY_ERROR, statement="votes[term]").across_versions != KEY_ERROR.across_versions
 
 
-def test_names() -> None:
+def test_failure_names() -> None:
     assert crash(KEY_ERROR).name == "crash: KeyError in Server.load"
     assert crash(Origin("crash", "panic: bad entry …", "exit code 2")).name == "crash: exit code 2: panic: bad entry"
     assert finding("too early").name == "healthy"

@@ -32,7 +32,7 @@ def event(kind, node="s1", **fields):
     return Event(id=0, time=NOW, kind=kind, node=node, **{"key": KeyEventReason("test", ESSENTIAL), **fields})
 
 
-def story(*events):
+def make_trace(*events):
     nodes = Node("c0", "client"), Node("s1", "server"), Node("s2", "server")
     numbered = tuple(replace(each, id=id) for id, each in enumerate(events))
     window = Window(0, len(events), {"s1": {"memory": {}, "disk": {}}})
@@ -42,7 +42,7 @@ def story(*events):
 
 
 def cells(*events):
-    return [row.cells for row in story(*events).main_rows]
+    return [row.cells for row in make_trace(*events).main_rows]
 
 
 @pytest.mark.parametrize(("ticket", "response"), [(7, "sends Got found=null"), (6, "sends Got ticket=6 found=null")])
@@ -82,7 +82,7 @@ def test_simultaneous_rows_are_merged_with_their_common_fields():
 
 def test_essential_rows_are_never_omitted_and_minor_rows_need_verbose_output():
     timers = [event("timer", text=f"t{number}") for number in range(16)]
-    table = story(*timers, event("timer", key=KeyEventReason("test", RELEVANT)))
+    table = make_trace(*timers, event("timer", key=KeyEventReason("test", RELEVANT)))
     assert (len(table.main_rows), len(table.rows)) == (16, 17)
 
 
@@ -90,16 +90,18 @@ def test_essential_rows_are_never_omitted_and_minor_rows_need_verbose_output():
 def test_a_field_is_whole_or_absent_at_every_width(values, width):
     fields = {f"field{number}": value for number, value in enumerate(values)}
     delivery = event("deliver", sender="s2", message=Message("Copy", fields), previous_role="idle", role="backup")
-    text = "\n".join(summary_text(story(delivery), 0, width))
+    text = "\n".join(summary_text(make_trace(delivery), 0, width))
     shown = {word for word in text.split() if word.startswith("f")}
     assert shown <= {f"{name}={value}" for name, value in fields.items()}
     assert "idle → backup" in text
 
 
 @given(st.text(), st.text(), st.integers(40, 120))
-def test_a_row_fits_its_width_and_cannot_steer_a_terminal(data, value, width):
+def test_a_row_fits_its_width_and_has_no_terminal_escapes(data, value, width):
     changes = (Change(("memory", ".x"), "set", after=value),)
-    lines = summary_text(story(event("deliver", sender="c0", message=Message(data=data), changes=changes)), 0, width)
+    lines = summary_text(
+        make_trace(event("deliver", sender="c0", message=Message(data=data), changes=changes)), 0, width
+    )
     assert all(len(line) <= width and line.isprintable() for line in lines)
 
 

@@ -1,6 +1,6 @@
 """The terminal's summary: the same words as the page."""
 
-from samples.handmade import Step, build, judge, record
+from samples.handmade import Step, build, invalid_verdict, record
 
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.terminal.verbose import paint, summary
@@ -12,9 +12,9 @@ STEPS: list[Step] = [
 ]
 
 
-def test_what_it_says_and_in_which_order() -> None:
+def test_summary_content_and_order() -> None:
     history = build(STEPS)
-    lines = summary(record(), history, [judge(history, "stale read", [0, 1, 2])])
+    lines = summary(record(), history, [invalid_verdict(history, "stale read", [0, 1, 2])])
     text = "\n".join(line.text for line in lines)
     expected = [
         "INVALID  x is not linearizable",
@@ -37,26 +37,26 @@ def test_what_it_says_and_in_which_order() -> None:
     assert lines[-1].tone == "command"
 
 
-def test_only_the_first_pieces_of_evidence_are_spelt_out() -> None:
+def test_only_the_first_counterexamples_are_shown_in_full() -> None:
     history = build(STEPS)
-    verdicts = [judge(history, "stale read", [0, 1, 2])] * 8
+    verdicts = [invalid_verdict(history, "stale read", [0, 1, 2])] * 8
     text = [line.text for line in summary(record(), history, verdicts)]
     assert sum(line.startswith("stale read: ") for line in text) == 5
     assert "  … and counterexamples for 3 more keys in the report" in text
 
 
-def test_nothing_can_steer_the_terminal() -> None:
+def test_terminal_escapes_are_neutralized() -> None:
     history = build([(0, "write", "\x1b[2J\x9b", None, "ok", 0, 10), (1, "read", None, "\r\u202e", "ok", 20, 30)])
-    lines = summary(record(warnings=("\x07",)), history, [judge(history, "value nobody wrote", [0, 1])])
+    lines = summary(record(warnings=("\x07",)), history, [invalid_verdict(history, "value nobody wrote", [0, 1])])
     assert all(line.text.isprintable() for line in lines)
 
 
-def test_painting_keeps_the_text() -> None:
+def test_styling_preserves_the_text() -> None:
     lines = summary(record(), build(STEPS), [])
     assert paint(lines).plain == "\n".join(line.text for line in lines)
 
 
-def test_effects_in_words() -> None:
+def test_fault_effect_descriptions() -> None:
     assert Effect(unit=0, family="kill", count=1).done == "1 node killed"
     assert Effect(unit=0, family="messages.delay", count=1200).done == "1,200 messages delayed"
     assert Effect(unit=0, family="partition", count=2, packets=True).done == "2 packets dropped"

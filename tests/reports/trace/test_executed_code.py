@@ -8,7 +8,7 @@ from zlib import compress
 import pytest
 from msgspec.json import encode
 from msgspec.structs import replace
-from samples.handmade import MS, build, judge, record
+from samples.handmade import MS, build, invalid_verdict, record
 
 from splitbrain.reports.events.schema import Event, Trace
 from splitbrain.reports.model.checked_run import CheckedRun
@@ -33,7 +33,9 @@ def trace_of(transfers: Sequence[Transfer], steps: Sequence[Step] = (), calls: S
     history = build([(0, "write", 1, None, "ok", 1, 5), (0, "read", None, None, "ok", 49, 50)])
     history = history.with_operations(replace(each, node="c0", key="x") for each in history.operations)
     servers = ServerRecord(names=("n1", "n2", "n3"), asked={0: "n1", 1: "n2"}, roles=(), logs=())
-    run = CheckedRun(record(findings=(), ended_at=60 * MS), history, [judge(history, "stale read", [0, 1])], servers)
+    run = CheckedRun(
+        record(findings=(), ended_at=60 * MS), history, [invalid_verdict(history, "stale read", [0, 1])], servers
+    )
     write = transfer(9, "c0", "n1", 1, b"set x 1"), transfer(9, "n1", "c0", 5, b"ok")
     traffic = Traffic(sorted((*write, *transfers), key=lambda each: each.arrived), (), calls)
     return trace_of_programs(
@@ -45,7 +47,7 @@ def read(task: int, connection: int, offset: int = 0) -> Step:
     return Step("read", 10 * MS, task, connection=connection, offsets=range(offset, offset + 1))
 
 
-def ran(task: int, line: int) -> Step:
+def executed_line(task: int, line: int) -> Step:
     return Step("lines", 10 * MS, task, [Line(FILE, line)])
 
 
@@ -61,30 +63,42 @@ def deliveries(*steps: Step) -> list[tuple[list[int], str]]:
 
 
 def test_threads_keep_the_messages_that_they_read() -> None:
-    assert deliveries(read(1, 1, offset=1), read(2, 2), ran(1, 2), ran(2, 3)) == [([], ""), ([2], ""), ([3], "")]
+    assert deliveries(read(1, 1, offset=1), read(2, 2), executed_line(1, 2), executed_line(2, 3)) == [
+        ([], ""),
+        ([2], ""),
+        ([3], ""),
+    ]
 
 
 @pytest.mark.parametrize("tasks", [(1, 1, 1), (1, 2, 3)], ids=["event loop", "worker"])
 def test_lines_that_may_belong_to_either_message_are_a_burst(tasks: tuple[int, int, int]) -> None:
     burst = [2], "(in a burst of 2)"
-    assert deliveries(read(tasks[0], 1), read(tasks[1], 2), ran(tasks[2], 2)) == [burst, ([], ""), burst]
+    assert deliveries(read(tasks[0], 1), read(tasks[1], 2), executed_line(tasks[2], 2)) == [burst, ([], ""), burst]
 
 
 def test_lines_after_a_sleep_belong_to_a_message_only_if_they_lead_to_its_response() -> None:
-    steps = read(1, 1), ran(1, 2), Step("sleep", 0, 1), IDLE, ran(1, 3)
+    steps = read(1, 1), executed_line(1, 2), Step("sleep", 0, 1), IDLE, executed_line(1, 3)
     for connection, expected in ((1, [2, 3]), (2, [2])):
         end = Step("send", 20 * MS, 1, connection=connection), Step("poll", 0, 1)
         assert deliveries(*steps, *end)[0] == (expected, "")
 
 
 def test_a_thread_keeps_its_message_while_it_waits_for_the_disk() -> None:
-    steps = read(1, 1), ran(1, 2), Step("file", 10 * MS, 1), IDLE, read(2, 2), ran(2, 4), ran(1, 3)
+    steps = (
+        read(1, 1),
+        executed_line(1, 2),
+        Step("file", 10 * MS, 1),
+        IDLE,
+        read(2, 2),
+        executed_line(2, 4),
+        executed_line(1, 3),
+    )
     assert deliveries(*steps) == [([2, 3], ""), ([], ""), ([4], "")]
 
 
 def test_a_file_call_shows_the_lines_up_to_it_unless_it_was_not_recorded() -> None:
     calls = [FileCall("n2", time * MS, "write", "log", number=number) for number, time in ((1, 10), (2, 11))]
-    trace = trace_of((), (ran(1, 2), Step("file", 10 * MS, 1, file_call=1), ran(1, 3)), calls)
+    trace = trace_of((), (executed_line(1, 2), Step("file", 10 * MS, 1, file_call=1), executed_line(1, 3)), calls)
     found = [(event.kind, lines_of(event)) for event in trace.events if event.node == "n2"]
     assert found == [("timer", [2, 3]), ("file", [2]), ("file", [])]
 

@@ -2,7 +2,7 @@
 
 import pytest
 from msgspec.structs import replace
-from samples.handmade import MS, Step, build, judge, record
+from samples.handmade import MS, Step, build, invalid_verdict, record
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.data_types.queues import total_queue
@@ -96,7 +96,7 @@ WAKING = ServerRecord(
 
 def test_a_leader_that_wakes_up_is_not_elected_and_its_early_response_is_a_field() -> None:
     history = build(STALE, nemesis=during("pause", 1000, 3000, "n2"))
-    trace = traced(history, [judge(history, "stale read", [0, 1, 2])], WAKING)
+    trace = traced(history, [invalid_verdict(history, "stale read", [0, 1, 2])], WAKING)
     assert outline(trace)[1:] == [
         (1000, "fault"),
         (2000, "role"),
@@ -113,7 +113,9 @@ def test_the_excerpt_that_an_earlier_release_stored_is_shown() -> None:
     history = build(STALE)
     servers = replace(WAKING, excerpt=(Entry(200 * MS, "transfer", "n2", "never arrives", "set 2", sender="n1"),))
     (send,) = (
-        each for each in traced(history, [judge(history, "stale read", [0, 1, 2])], servers).events if each.sends
+        each
+        for each in traced(history, [invalid_verdict(history, "stale read", [0, 1, 2])], servers).events
+        if each.sends
     )
     assert (send.node, send.sends[0].to, send.sends[0].message.data, send.text) == (
         "n1",
@@ -127,7 +129,7 @@ def test_the_torn_write_and_its_restart_are_shown_among_many_faults() -> None:
     others = [each for n in range(1, 6) for each in during("partition", 2600 + 50 * n, 2640 + 50 * n, "n3", unit=n)]
     history = build(STALE, nemesis=[*during("power", 2510, 2600, "n1"), *others])
     torn = Effect(unit=0, family="power", detail="n1 (unsynced changes of n1/log (torn: 1 of 2 sectors) lost)")
-    trace = traced(history, [judge(history, "lost write", [0, 1, 2])], WAKING, effects=(torn,))
+    trace = traced(history, [invalid_verdict(history, "lost write", [0, 1, 2])], WAKING, effects=(torn,))
     start, end = (each for each in trace.key_events if each.fault == 0)
     assert (start.text, end.text) == (f"power failure {torn.detail}", "restart n1")
     assert sum(each.kind == "fault" and each.key is None for each in trace.events) == 4
@@ -169,7 +171,9 @@ def test_a_request_sent_at_the_completion_belongs_to_the_next_operation() -> Non
 
 def test_the_page_shows_a_paused_leader() -> None:
     history = build([*STALE, (0, "read", None, 2, "ok", 9000, 9001)], nemesis=during("pause", 1000, 3000, "n2"))
-    page = render(record(findings=()), history, [judge(history, "stale read", [0, 1, 2])], WAKING, run_id="7ef4")
+    page = render(
+        record(findings=()), history, [invalid_verdict(history, "stale read", [0, 1, 2])], WAKING, run_id="7ef4"
+    )
     assert page.count('<path class="paused leads"') == 1
 
 
@@ -181,11 +185,11 @@ def test_the_heading_of_a_valid_run_is_its_summary() -> None:
     assert "No faults; errors: 182 × long" in page
 
 
-def test_the_read_whose_thread_stood_is_shown_although_no_evidence_has_it() -> None:
+def test_a_suspended_read_is_shown_even_outside_the_counterexample() -> None:
     writes = [(0, "write", 1, None, "ok", 0, 1), (0, "write", 2, None, "ok", 20, 21)]
     reads = [(1, "read", None, 1, "ok", 10, 41), (0, "read", None, 1, "ok", 50, 51)]
     history = build([writes[0], reads[0], writes[1], reads[1]], nemesis=during("stall", 11, 40, "n1"))
-    run = CheckedRun(record(findings=()), history, [judge(history, "stale read", [0, 2, 3])])
+    run = CheckedRun(record(findings=()), history, [invalid_verdict(history, "stale read", [0, 2, 3])])
     faults = injected_faults(history, [Effect(unit=0, family="stall")], localized_ids=[0])
     trace = trace_of_programs(ExternalTimeline(run, faults), {}, is_application=False).trace
     assert [each.operation for each in trace.key_events] == [0, 0, 1, None, 2, 2, None, 1, 3, 3]

@@ -2,7 +2,7 @@
 
 import pytest
 from msgspec.structs import replace
-from samples.handmade import MS, build, judge, record
+from samples.handmade import MS, build, invalid_verdict, record
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.findings import anomaly_details
@@ -56,7 +56,9 @@ def test_a_custom_operation_shows_its_null_result():
     history = build(
         [(0, "offer", 1, None, "ok", 0, 1), (0, "top", None, 1, "ok", 2, 3), (0, "top", None, None, "ok", 4, 5)]
     )
-    trace = trace_of_history(CheckedRun(record(findings=()), history, [judge(history, "not linearizable", [0, 1, 2])]))
+    trace = trace_of_history(
+        CheckedRun(record(findings=()), history, [invalid_verdict(history, "not linearizable", [0, 1, 2])])
+    )
     assert [each.text.split(": ")[-1] for each in trace.key_events if each.kind == "complete"] == ["ok", "1", "null"]
 
 

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from itertools import count
 from typing import Any
 
-from samples.handmade import MS, judge
+from samples.handmade import MS, invalid_verdict
 from traces import selected
 
 from splitbrain.histories.event import Completion, Event, Invocation
@@ -67,7 +67,7 @@ class Wire:
             liveness=Liveness(promised=False, met=False, sentence=""),
             event_log="",
         )
-        run = CheckedRun(record, history, [judge(history, "stale read", [0, 1])])
+        run = CheckedRun(record, history, [invalid_verdict(history, "stale read", [0, 1])])
         return with_key_events(Index(trace_of_messages(self.messages, run, keys)), focus_of(run))
 
 
@@ -113,12 +113,12 @@ def test_the_reply_of_a_service_is_selected_and_linked_to_its_request() -> None:
     assert causes == [("send", "seq-kv"), ("deliver", "seq-kv"), ("send", "n0")]
 
 
-def test_of_transactions_the_key_is_told_of_whose_read_misses_something() -> None:
+def test_transactions_are_narrowed_to_the_key_with_the_missed_write() -> None:
     wire = Wire()
     for operation, steps in enumerate(((("w", 4, 1), ("w", 5, 2)), (("r", 4, 1), ("r", 5, None)))):
         wire.asked(operation, "txn", tuple((f, key, None if f == "r" else it) for f, key, it in steps))
         wire.done(operation, steps)
-    [evidence] = judge(History.from_events(wire.events), "not linearizable", [0, 1]).evidence
+    [evidence] = invalid_verdict(History.from_events(wire.events), "not linearizable", [0, 1]).evidence
     narrowed = one_key_of(evidence)
     assert narrowed is not None
     assert [(each.f, each.key, each.input, each.output) for each in narrowed.operations] == [

@@ -42,18 +42,18 @@ def decoded(pieces: Iterable[Piece]) -> list[Exchange]:
     return exchanges_of(Traffic(transfers))
 
 
-def work_of(pieces: Iterable[Piece]) -> list[Exchange]:
+def exchanges_after_handshake(pieces: Iterable[Piece]) -> list[Exchange]:
     return [each for each in decoded(pieces) if not each.is_handshake]
 
 
 def lines(pieces: Iterable[Piece]) -> list[str]:
-    pairs = ((each.request, each.reply) for each in work_of(pieces))
+    pairs = ((each.request, each.reply) for each in exchanges_after_handshake(pieces))
     return [f"{request and request_text(request)} => {reply and reply_text(reply)}" for request, reply in pairs]
 
 
 @pytest.mark.parametrize("driver", drivers("pgsql", "mysql"))
 def test_statements_have_their_parameters_rows_and_transactions(driver: str) -> None:
-    _, begin, insert, commit, duplicate, *reads = work_of(RECORDED[driver])
+    _, begin, insert, commit, duplicate, *reads = exchanges_after_handshake(RECORDED[driver])
     assert insert.request.parameters == ("700012", "café", None) or "700012, 'café', NULL" in insert.request.text
     assert (insert.transaction, duplicate.transaction) == ([begin, insert, commit], [duplicate])
     assert (insert.has_succeeded, duplicate.has_succeeded) == (True, False)
@@ -89,7 +89,7 @@ def test_requests_have_their_statuses_and_bodies(driver: str) -> None:
 
 
 @pytest.mark.parametrize("driver", RECORDED)
-def test_bytes_may_come_one_by_one(driver: str) -> None:
+def test_decoding_works_byte_by_byte(driver: str) -> None:
     single = [(*origin, bytes([byte])) for *origin, data in RECORDED[driver] for byte in data]
     assert lines(single) == lines(RECORDED[driver])
 
@@ -115,7 +115,7 @@ def test_unusual_conversations(talk: list[bytes], told: list[str]) -> None:
 
 
 @pytest.mark.parametrize("driver", RECORDED)
-def test_damage_spoils_nothing_before_it_and_raises_nothing(driver: str, share: float) -> None:
+def test_corrupt_data_keeps_earlier_messages_and_does_not_raise(driver: str, share: float) -> None:
     whole, draw = decoded(RECORDED[driver]), random.Random(driver)
     for _ in range(int(300 * share)):
         pieces, place = [*RECORDED[driver]], draw.randrange(len(RECORDED[driver]))
@@ -181,23 +181,23 @@ def errors(exchanges: Iterable[Exchange]) -> list[str]:
     return [each.reply.status.split()[1].rstrip(":") for each in exchanges if each.reply.is_error]
 
 
-def once(texts: Iterable[str]) -> list[str]:
+def deduplicated(texts: Iterable[str]) -> list[str]:
     """tshark shows a prepared statement only once, and MySQL's texts in ASCII."""
     return [*dict.fromkeys(text.encode("ascii", "ignore").decode() for text in texts)]
 
 
 @pytest.mark.slow
-def test_tshark_agrees(tshark: dict[str, dict[str, list[str]]]) -> None:
+def test_decoding_agrees_with_tshark(tshark: dict[str, dict[str, list[str]]]) -> None:
     for driver in drivers("http"):
         ours, its = decoded(RECORDED[driver]), tshark[driver]
         targets = zip(its["http.request.method"], its["http.request.uri"], strict=True)
         assert [each.request.text for each in ours] == [*map(" ".join, targets)]
         assert [each.reply.status for each in ours] == [code for code in its["http.response.code"] if code != "100"]
     for driver in drivers("pgsql"):
-        ours, its = work_of(RECORDED[driver]), tshark[driver]
-        assert once(each.request.text for each in ours) == once(its["pgsql.query"])
+        ours, its = exchanges_after_handshake(RECORDED[driver]), tshark[driver]
+        assert deduplicated(each.request.text for each in ours) == deduplicated(its["pgsql.query"])
         assert [each.reply.status for each in ours if each.has_succeeded] == its["pgsql.tag"]
-        assert (errors(ours), [*ours[-1].reply.columns]) == (its["pgsql.code"], once(its["pgsql.col.name"]))
+        assert (errors(ours), [*ours[-1].reply.columns]) == (its["pgsql.code"], deduplicated(its["pgsql.col.name"]))
         values = zip(chain.from_iterable(map(cells, ours)), map(bytes.fromhex, its["pgsql.val.data"]), strict=True)
         for cell, data in values:  # tshark does not read binary decimals and dates.
             assert cell in (
@@ -207,13 +207,15 @@ def test_tshark_agrees(tshark: dict[str, dict[str, list[str]]]) -> None:
                 "2030-01-02",
             )
     for driver in drivers("mysql"):
-        ours, its = work_of(RECORDED[driver]), tshark[driver]
-        assert once(each.request.text for each in ours) == [sql for sql in once(its["mysql.query"]) if sql[:3] != "SET"]
+        ours, its = exchanges_after_handshake(RECORDED[driver]), tshark[driver]
+        assert deduplicated(each.request.text for each in ours) == [
+            sql for sql in deduplicated(its["mysql.query"]) if sql[:3] != "SET"
+        ]
         assert (errors(ours), [*ours[-1].reply.columns]) == (its["mysql.error_code"], its["mysql.field.name"][-5:])
-        texts = {*once(its["mysql.row.text"] + its["mysql.exec.field.string"])} - {"NULL"}
-        assert set() < texts <= {*once(cells(ours[-2]))}
+        texts = {*deduplicated(its["mysql.row.text"] + its["mysql.exec.field.string"])} - {"NULL"}
+        assert set() < texts <= {*deduplicated(cells(ours[-2]))}
     for driver in drivers("resp"):
-        ours, its = work_of(RECORDED[driver]), tshark[driver]
+        ours, its = exchanges_after_handshake(RECORDED[driver]), tshark[driver]
         strings = [bytes.fromhex(each).decode() for each in its["resp.bulk_string.value"]]
         words = [word for each in ours for word in (each.request.text, *cells(each))]
         assert Counter(words) == Counter(strings[strings.index("FLUSHALL") :] + 2 * its["resp.integer"][-1:])

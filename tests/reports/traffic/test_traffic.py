@@ -61,7 +61,7 @@ def test_a_long_payload_shows_the_place_of_the_value() -> None:
         assert str(place) in as_integers(struct.pack("<200i", *range(200)), 150, 4 * place).split()
 
 
-def test_short_text_can_be_read_back_and_cannot_steer_a_terminal() -> None:
+def test_short_text_round_trips_and_has_no_terminal_escapes() -> None:
     random = Random(1)
     for _ in range(200):
         data = b"plain text, and more of it `" + random.randbytes(3)

@@ -1,7 +1,7 @@
 """Logical clocks order what happened; real ones are wrong by no more than they say, unless nobody sets them."""
 
 import pytest
-from campaign import attempt
+from campaign import run_seed
 from clusters.cluster import MS, SECOND, Cluster
 from clusters.handlers import Recorder
 
@@ -21,7 +21,7 @@ def process(cluster: Cluster, name: str) -> Process:
     return node
 
 
-def test_an_answer_waits_for_what_it_answers() -> None:
+def test_a_reply_is_delivered_after_its_cause() -> None:
     cluster = Cluster(causal_broadcast, clients=4)
     slow = cluster.inject("messages.hold", "s1", rate=1.0, type="Post")
     cluster.ask("add", "question", thread=0)
@@ -37,7 +37,7 @@ def test_an_answer_waits_for_what_it_answers() -> None:
         assert cluster.ask("read", thread=thread) == ("question", "answer")
 
 
-def test_stamps_of_what_is_concurrent_are_concurrent() -> None:
+def test_concurrent_posts_have_concurrent_vector_clocks() -> None:
     cluster = Cluster(causal_broadcast, clients=4)
     cluster.inject("partition", "s1,s2", shape="isolate")
     for thread in range(4):
@@ -48,7 +48,7 @@ def test_stamps_of_what_is_concurrent_are_concurrent() -> None:
     assert [posts[value].lamport for value in range(4)] == [1, 3, 1, 3]
 
 
-def test_everything_reaches_everybody_after_restarts_of_all() -> None:
+def test_all_messages_are_delivered_after_a_full_restart() -> None:
     cluster = Cluster(causal_broadcast, clients=4)
     cluster.inject("messages.loss", "all", rate=0.3)
     for number in range(12):
@@ -95,7 +95,7 @@ def test_an_estimate_is_within_half_of_the_round_trip() -> None:
         assert error < 90 * MS
 
 
-def test_a_node_that_has_never_heard_the_server_answers_nobody() -> None:
+def test_an_unsynchronized_node_does_not_respond() -> None:
     cluster = Cluster(cristian, clients=3, settle=0)
     cut = cluster.inject("partition", "t", shape="isolate-fully")
     waiting = cluster.invoke("time")
@@ -165,7 +165,7 @@ def test_the_default_faults_of_the_time_systems_include_drift() -> None:
     drifts = [
         effect
         for seed in range(20)
-        for effect in attempt("cristian", "time", seed).record.effects
+        for effect in run_seed("cristian", "time", seed).record.effects
         if effect.family == "clock.drift"
     ]
     assert sum(effect.count for effect in drifts) > 5

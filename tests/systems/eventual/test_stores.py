@@ -41,7 +41,7 @@ def test_a_hint_is_handed_over_when_its_server_can_be_reached() -> None:
     assert reads(cluster) == [1, 1, 1]
 
 
-def test_anti_entropy_brings_what_hints_have_lost() -> None:
+def test_anti_entropy_repairs_lost_hints() -> None:
     cluster = Cluster(lww, clients=3)
     cuts = isolated(cluster)
     cluster.ask("write", 1, thread=0)
@@ -53,7 +53,7 @@ def test_anti_entropy_brings_what_hints_have_lost() -> None:
     assert reads(cluster) == [1, 1, 1]
 
 
-def test_what_was_deleted_does_not_come_back() -> None:
+def test_deleted_values_do_not_reappear() -> None:
     cluster = Cluster(lww, clients=3)
     cluster.ask("write", 1)
     cluster.run(1000)
@@ -66,7 +66,7 @@ def test_what_was_deleted_does_not_come_back() -> None:
     assert reads(cluster) == [None, None, None]
 
 
-def test_all_servers_choose_the_same_of_values_that_were_written_at_once() -> None:
+def test_all_servers_pick_the_same_concurrent_write() -> None:
     cluster = Cluster(lww, clients=3)
     cuts = isolated(cluster)
     for thread in range(3):
@@ -81,7 +81,7 @@ def test_all_servers_choose_the_same_of_values_that_were_written_at_once() -> No
 # Siblings
 
 
-def test_what_was_written_at_once_is_all_kept() -> None:
+def test_all_concurrent_writes_are_kept() -> None:
     cluster = Cluster(siblings, clients=3)
     cuts = isolated(cluster)
     for thread in range(3):
@@ -96,7 +96,7 @@ def test_what_was_written_at_once_is_all_kept() -> None:
 # Causal consistency
 
 
-def test_a_client_finds_what_it_wrote_at_every_server_or_waits() -> None:
+def test_a_client_reads_its_writes_at_every_server_or_waits() -> None:
     cluster = Cluster(causal, clients=1)
     held = cluster.inject("messages.hold", "all", rate=1.0, shape="servers")
     cluster.ask("write", 1)
@@ -144,7 +144,7 @@ def test_a_transaction_is_seen_when_it_has_committed_and_an_aborted_one_never() 
 
 
 @pytest.mark.parametrize("servers", [1, 2])
-def test_transactions_see_what_was_committed_before_on_one_server_and_later_on_others(servers: int) -> None:
+def test_commits_are_visible_locally_first_and_remotely_later(servers: int) -> None:
     """Gossip Glomers 6a to 6c: with two servers cut off from each other every transaction is answered at once."""
     cluster = Cluster(read_committed, servers=servers, clients=2 * servers)
     cut = cluster.inject("partition", "s1", shape="isolate") if servers > 1 else None
@@ -162,7 +162,7 @@ def test_transactions_see_what_was_committed_before_on_one_server_and_later_on_o
         assert found == (("read", "x", 49), ("read", "y", 49))
 
 
-def test_it_is_not_serializable_two_transactions_both_take_the_last_seat() -> None:
+def test_two_transactions_can_both_take_the_last_seat() -> None:
     cluster = Cluster(read_committed, clients=3)
     isolated(cluster)
     for thread in range(2):
@@ -176,7 +176,7 @@ def test_it_is_not_serializable_two_transactions_both_take_the_last_seat() -> No
 @pytest.mark.parametrize(
     ("system", "f", "given"), [(lww, "write", 1), (siblings, "add", 1), (read_committed, "txn", (("write", "x", 1),))]
 )
-def test_every_part_of_a_partition_answers_at_once(system: object, f: str, given: Value) -> None:
+def test_every_side_of_a_partition_responds_immediately(system: object, f: str, given: Value) -> None:
     cluster = Cluster(system, clients=3)  # type: ignore[arg-type]
     isolated(cluster)
     for thread in range(3):
@@ -197,6 +197,6 @@ def history(system: str, workload: str, seed: int) -> History:
         ("siblings", "broadcast", grow_only_set),
     ],
 )
-def test_it_is_not_linearizable(system: str, workload: str, model: Callable[[], Model]) -> None:
+def test_eventual_stores_are_not_linearizable(system: str, workload: str, model: Callable[[], Model]) -> None:
     verdicts = (check(history(system, workload, seed), model()) for seed in range(SEEDS))
     assert any(verdict.validity is Validity.INVALID for verdict in verdicts)

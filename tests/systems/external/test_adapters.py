@@ -25,7 +25,7 @@ def test_a_short_run_is_valid(name: str, installed: Callable[[str], object]) -> 
     assert len(set(done)) > 1
 
 
-def test_nats_runs_with_one_server_although_that_elects_nobody(installed: Callable[[str], object]) -> None:
+def test_nats_runs_with_one_server_and_no_election(installed: Callable[[str], object]) -> None:
     installed("nats")
     result = run(Test(system="nats", workload="register", servers=1, faults="none", seed=1, operations=100))
     assert result.record.grade == "valid", result.record.sentence

@@ -81,7 +81,7 @@ def test_a_server_that_stops_may_have_proposed_the_operation(problem: str, outco
         gateway.invoke(WRITE)
 
 
-def listed(revision: int, value: str) -> Answers:
+def member_responses(revision: int, value: str) -> Answers:
     """The answers of a member that has one key with that value."""
     now = {"maintenance/status": {"header": {"revision": str(revision)}}}
     return {**now, "kv/range": {"kvs": [{"key": "eA==", "value": value}]}}
@@ -104,9 +104,9 @@ def waits(monkeypatch: pytest.MonkeyPatch) -> list[float]:
 def test_members_are_compared_once_they_have_caught_up(waits: list[float]) -> None:
     class Lagging(dict):
         def __missing__(self, method: str) -> object:
-            return listed(12 if waits else 11, "MQ==")[method]
+            return member_responses(12 if waits else 11, "MQ==")[method]
 
-    with members(listed(12, "MQ=="), Lagging()) as (sites, (first, _)):
+    with members(member_responses(12, "MQ=="), Lagging()) as (sites, (first, _)):
         assert Etcd().differences(sites) == ""
     everything = {"key": "AA==", "range_end": "AA==", "revision": 12, "serializable": True}
     assert first.asked[-1] == ("kv/range", everything)
@@ -114,10 +114,10 @@ def test_members_are_compared_once_they_have_caught_up(waits: list[float]) -> No
 
 @pytest.mark.usefixtures("waits")
 def test_a_member_that_stays_behind_does_not_pass() -> None:
-    assert "members differ at revision 11" in differences(listed(12, "MQ=="), listed(11, "Mg=="))
+    assert "members differ at revision 11" in differences(member_responses(12, "MQ=="), member_responses(11, "Mg=="))
     with pytest.raises(TimeoutError, match="revision 1 of 12"):
-        differences(listed(12, "MQ=="), listed(1, "MQ=="))
+        differences(member_responses(12, "MQ=="), member_responses(1, "MQ=="))
 
 
 def test_stored_runs_do_not_wait_for_a_member() -> None:
-    assert differences(listed(12, "MQ=="), listed(11, "MQ=="), compares_all_data=False) == ""
+    assert differences(member_responses(12, "MQ=="), member_responses(11, "MQ=="), compares_all_data=False) == ""

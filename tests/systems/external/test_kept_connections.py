@@ -30,25 +30,25 @@ def new_worker(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(kept_connections, "_idle", {})
 
 
-def look(port: int = 7000) -> Connection:
+def query(port: int = 7000) -> Connection:
     return query_on_cached_connection(SITE, port, Connection, Connection.ask)
 
 
 def test_each_port_keeps_its_connection() -> None:
-    assert look() is look() is not look(7001)
+    assert query() is query() is not query(7001)
 
 
 def test_a_server_that_has_restarted_is_asked_on_a_new_connection() -> None:
-    first = look()
+    first = query()
     first.error = ConnectionResetError()
-    assert look() is not first
+    assert query() is not first
     assert first.is_closed
 
 
-def test_a_server_that_is_silent_is_not_asked_twice_and_its_late_answer_is_not_read() -> None:
-    first = look()
+def test_a_server_that_is_silent_is_not_asked_twice_and_its_late_response_is_not_read() -> None:
+    first = query()
     first.error = TimeoutError()
     with pytest.raises(TimeoutError):
-        look()
+        query()
     first.error = None
-    assert look() is not first
+    assert query() is not first

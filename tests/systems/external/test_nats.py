@@ -61,7 +61,7 @@ def test_large_values_are_read_back_and_cannot_be_compressed(site: Site) -> None
     assert len(zlib.compress(stored.data or b"")) > LARGE_VALUE_BYTES
 
 
-def test_other_errors_of_jetstream_say_nothing_certain(site: Site) -> None:
+def test_other_jetstream_errors_are_indeterminate(site: Site) -> None:
     async def unavailable() -> None:
         APIError.from_error({"code": 503, "err_code": 10008, "description": "temporarily unavailable"})
 

@@ -64,7 +64,7 @@ def test_a_cas_that_fails_and_left_nothing_has_not_happened(session: Make) -> No
         asked.invoke(op("cas", (1, 2)))
 
 
-def test_of_other_errors_nobody_knows_what_comes(session: Make) -> None:
+def test_other_errors_are_indeterminate(session: Make) -> None:
     asked, _ = session([{"error": "constraint violation", "details": 'rows in "register" table'}])
     with pytest.raises(Unknown):
         asked.invoke(op("write", 1))

@@ -51,7 +51,7 @@ def test_a_short_run_is_valid_and_leaves_nothing_behind(workload: str, tmp_path:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("installed")
-def test_an_ordinary_user_runs_it(tmp_path: Path) -> None:
+def test_postgres_runs_as_an_unprivileged_user(tmp_path: Path) -> None:
     """Such a user is root in the namespaces of the run, and PostgreSQL refuses root."""
     ordinary = ["unshare", "--user", "--map-user", "1000", "--map-group", "1000"] if os.geteuid() == 0 else []
     arguments = ["run", "postgres", "--faults", "none", "--time", "1s", "--operations", "60", "--seed", "1"]

@@ -29,7 +29,7 @@ def program(system: str) -> str:
         pytest.skip(str(error))
 
 
-def wrapped(path: Path, *words: str) -> Path:
+def logging_wrapper(path: Path, *words: str) -> Path:
     """A program that notes each start and runs a command."""
     path.write_text(f'#!/bin/sh\necho "$@" >> {path}.starts\nexec {words[0]} "$@" {" ".join(words[1:])}\n')
     path.chmod(0o755)
@@ -48,7 +48,7 @@ def test_the_watch_of_an_old_etcd_misses_a_compacted_deletion() -> None:
 
 
 def test_an_upgrade_replaces_one_server_after_the_other(tmp_path: Path) -> None:
-    old, new = (wrapped(tmp_path / name, program("etcd")) for name in ("old", "new"))
+    old, new = (logging_wrapper(tmp_path / name, program("etcd")) for name in ("old", "new"))
     given = {**SHORT, "time": 15 * SECOND, "rate": 30, "network": "proxies"}
     result = run(Test(system="etcd", faults="none", upgrade=f"{old}:{new}", **given))
     assert result
@@ -58,7 +58,7 @@ def test_an_upgrade_replaces_one_server_after_the_other(tmp_path: Path) -> None:
 
 
 def test_a_member_of_etcd_is_removed_and_joins_again_without_its_data(tmp_path: Path) -> None:
-    etcd = wrapped(tmp_path / "etcd", program("etcd"))
+    etcd = logging_wrapper(tmp_path / "etcd", program("etcd"))
     leaves = Fault(unit=0, family="members", at=SECOND, lasts=SECOND, on="primaries")
     given = {**SHORT, "rate": 30, "binaries": {"etcd": str(etcd)}}
     result = run(Test(system="etcd", workload="set", schedule=leaves, **given), tmp_path / "run")
@@ -70,11 +70,11 @@ def test_a_member_of_etcd_is_removed_and_joins_again_without_its_data(tmp_path: 
 
 
 @pytest.mark.long
-def test_versions_tell_which_server_survives_a_power_failure(
+def test_version_comparison_shows_which_server_survives_a_power_failure(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     safe = program("postgres")
-    lazy = wrapped(tmp_path / "lazy", safe, "--fsync=off")
+    lazy = logging_wrapper(tmp_path / "lazy", safe, "--fsync=off")
     power = Fault(unit=0, family="power", at=4 * SECOND, delay=SECOND, lasts=2 * SECOND)
     given = {**SHORT, "time": 60 * SECOND, "rate": 50, "operations": 750, "binaries": {"postgres": str(lazy)}}
     result = run(Test(system="postgres", workload="set", schedule=power, **given), tmp_path / "run")

@@ -63,7 +63,7 @@ def client(*links: Scripted, guarantee: str = "default") -> Client:
     return Client(Canned().site({"guarantee": guarantee}), find)
 
 
-def test_operations_and_their_answers() -> None:
+def test_operations_and_their_responses() -> None:
     primary = Scripted(True, "7", None, 1, 0, 1, {"12", "3"})
     asked = client(primary)
     assert asked.invoke(op("write", 7)) is None
@@ -85,7 +85,7 @@ def test_an_error_is_a_refusal_and_another_primary_is_looked_for(error: Exceptio
 
 
 @pytest.mark.parametrize("error", [redis.ConnectionError(), redis.TimeoutError()])
-def test_nobody_knows_what_became_of_a_request_without_an_answer(error: Exception) -> None:
+def test_a_request_without_a_response_is_indeterminate(error: Exception) -> None:
     with pytest.raises(Unknown):
         client(Scripted(error)).invoke(op("write", 1))
 
@@ -120,7 +120,7 @@ def test_servers_know_each_other_before_they_start(tmp_path: Path) -> None:
     assert sentinel.count("known-replica") == 2
 
 
-def compared(monkeypatch: pytest.MonkeyPatch, *links: Scripted) -> str:
+def replica_differences(monkeypatch: pytest.MonkeyPatch, *links: Scripted) -> str:
     """The differences of three servers, of which the first is the primary."""
     left = list(links)
     monkeypatch.setattr(server, "open_driver", lambda site, port: left.pop(0))
@@ -136,14 +136,14 @@ def compared(monkeypatch: pytest.MonkeyPatch, *links: Scripted) -> str:
         ((set(), "7"), "n3 has None for element 3, the primary n1 it"),
     ],
 )
-def test_replicas_hold_what_the_primary_holds(monkeypatch: pytest.MonkeyPatch, third: Any, difference: str) -> None:
+def test_replicas_are_compared_with_the_primary(monkeypatch: pytest.MonkeyPatch, third: Any, difference: str) -> None:
     same = [Scripted({"3"}, "7") for _ in range(3)]
-    assert compared(monkeypatch, Scripted(True, 2), *same, Scripted(*third)) == difference
+    assert replica_differences(monkeypatch, Scripted(True, 2), *same, Scripted(*third)) == difference
 
 
 def test_replicas_that_have_not_caught_up_are_not_compared(monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(OSError, match="not all"):
-        compared(monkeypatch, Scripted(True, 1))
+        replica_differences(monkeypatch, Scripted(True, 1))
 
 
 @pytest.fixture
@@ -185,7 +185,7 @@ def test_a_strict_driver_sends_a_command_once(site: Site) -> None:
 
 
 @pytest.mark.servers
-def test_an_error_after_a_retry_is_no_refusal(site: Site) -> None:
+def test_an_error_after_a_retry_is_not_a_refusal(site: Site) -> None:
     def refusing_later(host: str, port: int, timeout: float) -> socket.socket:
         """The server takes no more writes once the driver connects again."""
         if call_on_new_connection(site, PORT, "exists", "elements"):
@@ -201,7 +201,7 @@ def test_an_error_after_a_retry_is_no_refusal(site: Site) -> None:
 
 
 @pytest.mark.servers
-def test_with_its_defaults_the_driver_sends_it_again_and_denies_what_it_has_done(site: Site) -> None:
+def test_the_default_driver_retries_and_reports_an_applied_command_as_failed(site: Site) -> None:
     with closing(Client(site, lambda site: open_driver(site, strict=False))) as asked:
         assert asked.invoke(op("cas", (None, 1))) is False
         assert asked.invoke(op("read")) == 1

@@ -98,7 +98,7 @@ def invoke(url, f, value=None, key="x", **options):
 @pytest.mark.slow
 @pytest.mark.parametrize("driver", ["strict", "defaults"])
 @pytest.mark.parametrize("login", ["", "given:secret@"])
-def test_the_driver_takes_nothing_from_its_surroundings(store, login, driver, tmp_path, monkeypatch):
+def test_the_driver_ignores_its_environment(store, login, driver, tmp_path, monkeypatch):
     resolve, sought = socket.getaddrinfo, set()
 
     def only_the_store(host, port, *others, **named):
@@ -145,7 +145,7 @@ def test_compare_and_set_does_not_depend_on_the_form_of_tags(store, salt):
 
 
 @pytest.mark.slow
-def test_objects_are_answered_with_their_tags(store):
+def test_objects_are_returned_with_their_tags(store):
     url = f"s3://{store.place}/shop"
     tag = invoke(url, "create", 1)
     assert invoke(url, "get") == (1, tag) == (1, hashlib.md5(b"1").hexdigest())
@@ -166,7 +166,7 @@ def test_a_write_is_sent_once(store, failure, outcome):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("f", "value"), [("create", 1), ("cas", (None, 1))])
-def test_a_condition_that_fails_after_a_retry_says_nothing(store, f, value):
+def test_a_failed_condition_after_a_retry_is_indeterminate(store, f, value):
     store.failure = error(500, "InternalError")
     with pytest.raises(Unknown, match=r"PreconditionFailed.*after a retry"):
         invoke(f"s3://{store.place}/shop", f, value, driver="defaults")
@@ -175,7 +175,7 @@ def test_a_condition_that_fails_after_a_retry_says_nothing(store, f, value):
 
 
 @pytest.mark.slow
-def test_a_conditional_delete_says_nothing_in_a_store_where_it_succeeds_for_a_missing_object(store):
+def test_a_conditional_delete_is_indeterminate_if_it_succeeds_for_missing_objects(store):
     store.like_ceph, url = True, f"s3://{store.place}/shop"
     with pytest.raises(Unknown, match="deleted or missing"):
         invoke(url, "delete-if", "tag")

@@ -56,7 +56,7 @@ def client(monkeypatch: pytest.MonkeyPatch) -> Make:
     return make
 
 
-def test_operations_and_their_answers(client: Make) -> None:
+def test_operations_and_their_responses(client: Make) -> None:
     asked, session = client(NoNodeError, NoNodeError, "", "", node(b"7", 4), "", ["12", "3"])
     assert asked.invoke(op("read")) is None
     assert asked.invoke(op("write", 6)) is None  # there was nothing: it was made
@@ -66,14 +66,14 @@ def test_operations_and_their_answers(client: Make) -> None:
     assert session.asked == ["get", "set", "create", "set", "get", "set", "get_children"]
 
 
-def test_compare_and_set_sees_that_something_else_is_there(client: Make) -> None:
+def test_compare_and_set_detects_a_mismatch(client: Make) -> None:
     asked, _ = client(node(b"7", 4), node(b"8", 5), BadVersionError, NoNodeError, NodeExistsError)
     assert asked.invoke(op("cas", (8, 9))) is False
     assert asked.invoke(op("cas", (8, 9))) is False  # it had the version, until it was written
     assert asked.invoke(op("cas", (None, 9))) is False
 
 
-def test_a_node_that_another_made_meanwhile_is_set(client: Make) -> None:
+def test_a_concurrently_created_node_is_set(client: Make) -> None:
     asked, session = client(NoNodeError, NodeExistsError, "")
     assert asked.invoke(op("write", 7)) is None
     assert session.asked == ["set", "create", "set"]
@@ -85,7 +85,7 @@ def test_a_read_is_preceded_by_sync_if_that_was_chosen(client: Make) -> None:
     assert session.asked == ["sync", "get"]
 
 
-def test_nobody_knows_what_became_of_a_write_that_failed_otherwise(client: Make) -> None:
+def test_other_write_errors_are_indeterminate(client: Make) -> None:
     asked, _ = client(ConnectionLoss)
     with pytest.raises(ConnectionLoss) as raised:
         asked.invoke(op("write", 1))
@@ -93,7 +93,7 @@ def test_nobody_knows_what_became_of_a_write_that_failed_otherwise(client: Make)
 
 
 @pytest.mark.parametrize("answer", [b"", struct.pack(">iiiqi", 37, 0, 0, 0, 16) + bytes(17)])
-def test_no_session_is_no_connection_and_kazoo_does_not_try_again(answer: bytes) -> None:
+def test_a_missing_session_is_a_connection_failure_without_retries(answer: bytes) -> None:
     with Canned(port2181=iter([answer, answer])) as canned:
         with pytest.raises(OSError, match="grants no session"):
             Session(canned.site({}, port=2181))
@@ -114,7 +114,9 @@ def test_servers_know_each_other(tmp_path: Path) -> None:
         (("", ["x"], ["3"], node(b"7", 4), node(b"", 0)), True),
     ],
 )
-def test_servers_hold_the_same(third: tuple[object, ...], difference: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_server_contents_are_compared(
+    third: tuple[object, ...], difference: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     same = ("", ["x"], [], node(b"7", 4))
     monkeypatch.setattr(server, "Session", lambda site: Scripted(*(third if site.name == "n3" else same)))
     assert ZooKeeper().differences(Canned().site({}).servers()).startswith("n3 has") is difference

@@ -16,7 +16,9 @@ SLOW = NetworkProfile(fastest=100 * MS, slowest=100 * MS)
 """Every message takes a tenth of a second, as in parts 3d and 3e."""
 
 
-def spread(topology: Callable[[Sequence[str]], Neighbours], batch: int, values: int) -> tuple[float, list[float]]:
+def measure_broadcast(
+    topology: Callable[[Sequence[str]], Neighbours], batch: int, values: int
+) -> tuple[float, list[float]]:
     """25 servers, 100 operations a second, half of them reads: messages for each operation, and how long each value
     took to reach all servers after it was acknowledged (milliseconds)."""
     system = dataclasses.replace(broadcast, deploy=lambda servers, bug: spreading(servers, topology, batch))
@@ -50,15 +52,15 @@ def spread(topology: Callable[[Sequence[str]], Neighbours], batch: int, values: 
     return sent / (2 * values), latencies
 
 
-def test_3d_few_messages_soon() -> None:
-    messages, latencies = spread(star, 0, values=100)
+def test_3d_broadcast_meets_message_and_latency_limits() -> None:
+    messages, latencies = measure_broadcast(star, 0, values=100)
     assert messages < 30
     assert median(latencies) < 400
     assert max(latencies) < 600
 
 
-def test_3e_fewer_messages_later() -> None:
-    messages, latencies = spread(star, 100 * MS, values=100)
+def test_3e_batched_broadcast_meets_message_and_latency_limits() -> None:
+    messages, latencies = measure_broadcast(star, 100 * MS, values=100)
     assert messages < 20
     assert median(latencies) < 1000
     assert max(latencies) < 2000
@@ -75,7 +77,7 @@ def test_3b_values_reach_everybody_over_any_topology(topology: str) -> None:
         assert sorted(made.ask("read", f"s{server}", key=None)) == list(range(10))  # type: ignore[arg-type,type-var]
 
 
-def test_3a_one_server_has_what_it_was_told() -> None:
+def test_3a_a_single_server_returns_all_values() -> None:
     system = dataclasses.replace(broadcast, deploy=lambda servers, bug: spreading(servers, star, 0))
     made = Cluster(system, servers=1)
     for value in range(20):
@@ -83,7 +85,7 @@ def test_3a_one_server_has_what_it_was_told() -> None:
     assert made.ask("read", key=None) == tuple(range(20))
 
 
-def test_3c_what_a_partition_swallows_comes_after_it() -> None:
+def test_3c_values_arrive_after_a_partition_heals() -> None:
     made = Cluster(broadcast)
     unit = made.inject("partition", "s2", shape="isolate")
     for value in range(5):
@@ -95,7 +97,7 @@ def test_3c_what_a_partition_swallows_comes_after_it() -> None:
     assert made.ask("read", "s4", key=None) == (0, 1, 2, 3, 4)
 
 
-def test_2_ids_differ_whatever_happens() -> None:
+def test_2_ids_stay_unique_across_restarts() -> None:
     made = Cluster(unique_ids, clients=3)
     ids = set()
     for number in range(60):
@@ -105,13 +107,13 @@ def test_2_ids_differ_whatever_happens() -> None:
     assert len(ids) == 60
 
 
-def test_2_ids_are_given_out_in_a_partition() -> None:
+def test_2_ids_are_generated_during_a_partition() -> None:
     made = Cluster(unique_ids, clients=3)
     made.inject("partition", "all", shape="isolate")
     assert len({made.ask("generate", key=None, thread=thread) for thread in range(3)}) == 3
 
 
-def test_2_thousands_of_ids_differ_and_each_is_given_out_at_once_in_a_partition() -> None:
+def test_2_thousands_of_ids_are_unique_and_fast_during_a_partition() -> None:
     made = Cluster(unique_ids, clients=3)
     made.inject("partition", "s2", shape="isolate")
     begun = made.sim.now
@@ -120,7 +122,7 @@ def test_2_thousands_of_ids_differ_and_each_is_given_out_at_once_in_a_partition(
     assert made.sim.now - begun < 3000 * 20 * MS
 
 
-def test_4_everybody_counts() -> None:
+def test_4_counters_converge_after_a_partition() -> None:
     made = Cluster(counters, clients=3)
     unit = made.inject("partition", "s3", shape="isolate")
     for number in range(30):
@@ -130,7 +132,7 @@ def test_4_everybody_counts() -> None:
     assert [made.ask("read", f"s{server}", key=None) for server in (1, 2, 3)] == [30, 30, 30]
 
 
-def test_5_offsets_grow_and_stay() -> None:
+def test_5_offsets_increase_and_survive_restarts() -> None:
     made = Cluster(kafka)
     offsets = [made.ask("send", value, key="k", thread=value % 2) for value in range(10)]
     assert offsets == list(range(10))
@@ -162,7 +164,7 @@ def test_5a_to_5c_few_messages_for_each_operation_and_nothing_is_lost(servers: i
     assert delivered <= (3 if servers > 1 else 2) * 303
 
 
-def test_topologies() -> None:
+def test_topologies_have_the_expected_neighbours() -> None:
     names = tuple("abcde")
     assert tree(names, 2) == {"a": ("b", "c"), "b": ("a", "d", "e"), "c": ("a",), "d": ("b",), "e": ("b",)}
     assert all(len(others) == 4 for others in total(names).values())

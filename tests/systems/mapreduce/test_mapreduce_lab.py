@@ -27,7 +27,7 @@ def run(made: Cluster, kind: str, texts: Sequence[Document] = TEXTS, ms: float =
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_the_result_is_that_of_a_sequential_run(kind: str) -> None:
+def test_the_result_matches_a_sequential_run(kind: str) -> None:
     assert run(cluster(), kind) == sequential(kind, TEXTS)
 
 
@@ -66,7 +66,7 @@ def test_no_result_before_all_is_done() -> None:
 
 @pytest.mark.parametrize("failures", [1, 10])
 @pytest.mark.parametrize("seed", range(4))
-def test_workers_that_crash_are_made_up_for(failures: int, seed: int) -> None:
+def test_tasks_of_crashed_workers_are_reassigned(failures: int, seed: int) -> None:
     made = cluster(seed=seed)
     chance = random.Random(seed)
     operation = made.invoke("count", TEXTS, key=None)
@@ -95,7 +95,7 @@ def test_a_hundred_map_tasks_while_one_worker_after_the_other_dies() -> None:
     assert made.answers[operation].output == sequential("count", texts)
 
 
-def test_map_output_that_is_lost_is_made_anew() -> None:
+def test_lost_map_output_is_recomputed() -> None:
     made = cluster(servers=1)
     operation = made.invoke("index", TEXTS, key=None)
     while made.sim.roles()["w1"] != "reducing":
@@ -106,7 +106,7 @@ def test_map_output_that_is_lost_is_made_anew() -> None:
     assert made.deliveries("MapTask") > len(TEXTS)
 
 
-def test_a_worker_that_stalls_holds_nobody_up() -> None:
+def test_a_stalled_worker_does_not_block_the_job() -> None:
     made = cluster()
     operation = made.invoke("count", TEXTS, key=None)
     made.run(5)

@@ -17,30 +17,30 @@ ANOMALIES = re.findall(r"\| `(\S+)` \| .* \| (.*) \|", README.partition("## Plan
 OF_RANGES = ("guards-rows-only", "scans-new-rows", "deletes-all-versions")
 
 
-def judged(seed: int, system: str = "mvcc", **given: Any) -> IsolationVerdict:
+def verdict_of(seed: int, system: str = "mvcc", **given: Any) -> IsolationVerdict:
     return judge(transactions_of(run(Test(system=system, seed=seed, **given)).history))
 
 
 @pytest.mark.parametrize("workload", ["append", "rw", "ranges"])
 @pytest.mark.parametrize("isolation", LEVELS)
 def test_each_setting_has_its_level_and_no_stronger_one(isolation: str, workload: str) -> None:
-    found = judged(1, workload=workload, options={"isolation": isolation}, faults="none", rate=1000, operations=400)
+    found = verdict_of(1, workload=workload, options={"isolation": isolation}, faults="none", rate=1000, operations=400)
     assert found.strongest == LEVELS[isolation]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("bug", "anomaly"), ANOMALIES)
 def test_each_bug_causes_the_anomaly_that_the_readme_names(bug: str, anomaly: str) -> None:
-    runs = (judged(seed, bug=bug, workload="ranges" if bug in OF_RANGES else "append") for seed in range(SEEDS))
+    runs = (verdict_of(seed, bug=bug, workload="ranges" if bug in OF_RANGES else "append") for seed in range(SEEDS))
     assert any(anomaly in each.title for found in runs for each in found.anomalies.values())
 
 
-def test_replicas_that_answer_alone_show_a_long_fork() -> None:
-    runs = (judged(seed, "read_committed", workload="long_fork", rate=1000) for seed in range(SEEDS))
+def test_replicas_that_respond_locally_show_a_long_fork() -> None:
+    runs = (verdict_of(seed, "read_committed", workload="long_fork", rate=1000) for seed in range(SEEDS))
     assert any(each.also == "long fork" for found in runs for each in found.anomalies.values())
 
 
-def test_a_stored_run_is_judged_by_its_declared_level_and_a_file_strictly(tmp_path: Path) -> None:
+def test_a_stored_run_is_checked_by_its_declared_level_and_a_file_strictly(tmp_path: Path) -> None:
     arguments = ["run", "mvcc", "--workload", "write_skew", "-o", "isolation=snapshot", "--seed", "1"]
     assert command([*arguments, "--runs-dir", str(tmp_path)]) == 0
     (history,) = tmp_path.glob("default/*/history.jsonl")

@@ -43,7 +43,7 @@ class Silent:
         pass
 
 
-def started(disk: Disk, epoch: int) -> tuple[PaxosReplica, OnDisk]:
+def start_replica(disk: Disk, epoch: int) -> tuple[PaxosReplica, OnDisk]:
     """The replica s1 of three, just started."""
     replica, ctx = PaxosReplica(NAMES, Store(), Silent()), OnDisk(disk, epoch)
     replica.start(ctx)
@@ -53,7 +53,7 @@ def started(disk: Disk, epoch: int) -> tuple[PaxosReplica, OnDisk]:
     return replica, ctx
 
 
-def promised(replica: PaxosReplica, ctx: OnDisk) -> Promise:
+def promise_of(replica: PaxosReplica, ctx: OnDisk) -> Promise:
     """What it promises a candidate that knows nothing."""
     replica.on_Prepare(ctx, "s3", Prepare(Ballot(9, "s3", 0), 0))
     [(_, promise)] = ctx.take()
@@ -63,7 +63,7 @@ def promised(replica: PaxosReplica, ctx: OnDisk) -> Promise:
 
 def follower_that_clears() -> Disk:
     """The disk of a follower at the moment at which it deletes three votes, after everybody has saved their effect."""
-    replica, ctx = started(Disk(), 0)
+    replica, ctx = start_replica(Disk(), 0)
     ballot = Ballot(1, "s2", 0)
     for slot, command in enumerate(COMMANDS, 1):
         replica.on_Accept(ctx, "s2", Accept(ballot, slot, command, slot - 1))
@@ -76,7 +76,7 @@ def follower_that_clears() -> Disk:
 
 def leader_that_clears() -> Disk:
     """The disk of a leader that is the last to save the effect of three slots, at the moment at which it does."""
-    replica, ctx = started(Disk(), 0)
+    replica, ctx = start_replica(Disk(), 0)
     replica.on_timer_election(ctx)
     ballot = replica.ballot
     ctx.synced()
@@ -93,18 +93,18 @@ def leader_that_clears() -> Disk:
 
 
 @pytest.mark.parametrize("make", [follower_that_clears, leader_that_clears])
-def test_votes_are_told_or_said_to_be_forgotten_whatever_a_kill_leaves_of_deletes(make: Callable[[], Disk]) -> None:
+def test_votes_are_reported_or_marked_forgotten_after_partial_deletes(make: Callable[[], Disk]) -> None:
     for kept in product((False, True), repeat=make().unsynced):
         disk = make()
         disk.crash_keeping(kept)
-        promise = promised(*started(disk, 1))
+        promise = promise_of(*start_replica(disk, 1))
         told = {numbered.slot for numbered in promise.votes}
         assert told >= set(range(promise.forgotten + 1, 4)), f"{kept}: forgotten {promise.forgotten}, votes {told}"
 
 
-def reborn() -> tuple[PaxosReplica, OnDisk]:
+def leader_after_disk_loss() -> tuple[PaxosReplica, OnDisk]:
     """A replica without its disk that has just begun to lead by the votes of the others in two slots."""
-    replica, ctx = started(Disk(), 1)
+    replica, ctx = start_replica(Disk(), 1)
     for peer in ("s2", "s3"):
         replica.on_Here(ctx, peer, Here())
     replica.on_timer_election(ctx)
@@ -116,31 +116,31 @@ def reborn() -> tuple[PaxosReplica, OnDisk]:
     return replica, ctx
 
 
-def test_a_disk_is_marked_only_when_all_that_belongs_there_is() -> None:
-    for kept in product((False, True), repeat=reborn()[1].disk.unsynced):
-        disk = reborn()[1].disk
+def test_a_disk_is_marked_durable_only_with_all_its_votes() -> None:
+    for kept in product((False, True), repeat=leader_after_disk_loss()[1].disk.unsynced):
+        disk = leader_after_disk_loss()[1].disk
         disk.crash_keeping(kept)
-        replica, _ = started(disk, 2)
+        replica, _ = start_replica(disk, 2)
         assert not replica.durable or replica.votes.keys() == {1, 2}, kept
 
 
-def test_it_votes_again_when_its_disk_is_marked() -> None:
-    replica, ctx = reborn()
+def test_a_replica_votes_again_once_its_disk_is_marked_durable() -> None:
+    replica, ctx = leader_after_disk_loss()
     ctx.synced()
     assert not replica.durable
     replica.on_timer_settled(ctx)
     ctx.synced()
     replica.on_timer_ready(ctx)
     assert replica.durable
-    again, ctx = started(ctx.disk, 2)
-    assert {numbered.slot for numbered in promised(again, ctx).votes} == {1, 2}
+    again, ctx = start_replica(ctx.disk, 2)
+    assert {numbered.slot for numbered in promise_of(again, ctx).votes} == {1, 2}
 
 
 def test_a_higher_ballot_before_the_mark_is_kept_and_the_replica_tries_to_lead_again() -> None:
-    replica, ctx = reborn()
+    replica, ctx = leader_after_disk_loss()
     higher = Ballot(7, "s2", 0)
     replica.on_Heartbeat(ctx, "s2", Heartbeat(higher, 0, 0))
     assert "election" in ctx.timers
     replica.on_timer_settled(ctx)
     ctx.synced()
-    assert started(ctx.disk, 2)[0].promised == higher
+    assert start_replica(ctx.disk, 2)[0].promised == higher

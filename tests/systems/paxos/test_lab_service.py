@@ -54,7 +54,7 @@ def test_10_a_command_costs_few_messages() -> None:
     assert cluster.deliveries("Prepare", after=begun) == 0  # the leader is stable
 
 
-def test_11_the_log_is_kept_for_who_is_cut_off_and_then_forgotten() -> None:
+def test_11_the_log_is_kept_for_an_isolated_server_and_then_discarded() -> None:
     cluster = PaxosCluster(clients=1)
     away = next(name for name in cluster.names if name != cluster.leader)
     cut = cluster.inject("partition", away, shape="isolate-fully")
@@ -70,7 +70,7 @@ def test_11_the_log_is_kept_for_who_is_cut_off_and_then_forgotten() -> None:
         assert len(replica.votes) == len(replica.chosen) == 0
 
 
-def test_16_nobody_waits_for_long_when_the_leader_is_cut_off_and_healed() -> None:
+def test_16_latency_is_bounded_when_the_leader_is_isolated_and_healed() -> None:
     cluster = PaxosCluster(clients=3)
     cuts: list[int] = []
 
@@ -84,7 +84,7 @@ def test_16_nobody_waits_for_long_when_the_leader_is_cut_off_and_healed() -> Non
 
 
 @pytest.mark.parametrize(("rate", "every", "longest"), [(0.0, 2000, 2000), (0.2, 2000, 2000), (0.2, 200, 5000)])
-def test_17_to_19_nobody_waits_for_long_while_partitions_move(rate: float, every: int, longest: int) -> None:
+def test_17_to_19_latency_is_bounded_while_partitions_move(rate: float, every: int, longest: int) -> None:
     cluster = PaxosCluster(seed=3, clients=3)
     loss = cluster.inject("messages.loss", "all", rate=rate)
     chance, cuts = random.Random(1), list[int]()
@@ -162,7 +162,7 @@ def test_27_a_group_of_one_takes_six_messages_for_three_commands() -> None:
     assert delivered == 6
 
 
-def test_done_the_log_stays_as_short_as_the_data() -> None:
+def test_applied_log_entries_are_discarded() -> None:
     """MIT's kvpaxos, done: memory after many puts is what the servers hold, not what they were told."""
     cluster = PaxosCluster(servers=3, clients=1)
     for number in range(100):

@@ -30,7 +30,7 @@ def test_nodes_share_no_memory(probe: str) -> None:
     assert eventful_run(3, **{probe: True}) == eventful_run(3)
 
 
-def test_runs_repeat() -> None:
+def test_runs_are_deterministic() -> None:
     assert eventful_run(4) == eventful_run(4) != eventful_run(5)
 
 
@@ -52,11 +52,11 @@ def test_an_unknown_bug_is_refused() -> None:
 
 def test_a_server_is_not_killed_before_its_disk_is_set_up() -> None:
     young = PaxosCluster(settle=0)
-    assert spared(young) == []
+    assert expendable_servers(young) == []
     young.run(10)
-    assert spared(young) == young.names
+    assert expendable_servers(young) == young.names
 
 
-def spared(cluster: PaxosCluster) -> list[str]:
+def expendable_servers(cluster: PaxosCluster) -> list[str]:
     disks = {name: disk_of(cluster.sim.nodes[name]) for name in cluster.names}
     return [name for name in cluster.names if spare(disks, name)]

@@ -37,7 +37,7 @@ def go_back(replica: PaxosReplica) -> None:
         (go_back, "had executed slots up to"),
     ],
 )
-def test_a_replica_that_changes_between_two_heartbeats(change: Callable[[PaxosReplica], None], found: str) -> None:
+def test_replica_corruption_between_heartbeats_is_detected(change: Callable[[PaxosReplica], None], found: str) -> None:
     cluster = PaxosCluster()
     cluster.ask("write", 1)
     cluster.run(200)
@@ -47,7 +47,7 @@ def test_a_replica_that_changes_between_two_heartbeats(change: Callable[[PaxosRe
         cluster.run(HEARTBEAT)
 
 
-def test_a_command_that_is_replaced_where_it_was_chosen() -> None:
+def test_replacing_a_chosen_command_is_detected() -> None:
     cluster = PaxosCluster()
     cluster.ask("write", 1)
     cluster.run(200)

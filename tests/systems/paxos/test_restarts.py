@@ -53,7 +53,7 @@ def test_idle_replicas_become_equal_after_one_has_missed_the_last_command() -> N
     assert cluster.replica(away).machine.snapshot() == cluster.replica(cluster.leader).machine.snapshot()
 
 
-def test_a_paused_leader_is_replaced_and_answers_nobody_when_it_goes_on() -> None:
+def test_a_paused_leader_is_replaced_and_does_not_respond_after_resuming() -> None:
     cluster = PaxosCluster(clients=2)
     cluster.ask("write", 1, thread=0)
     old = cluster.leader
@@ -101,7 +101,7 @@ def test_a_server_without_its_disk_says_nothing_while_another_is_away() -> None:
     assert cluster.outputs([stuck]) == ["abc"]
 
 
-def test_a_server_without_its_disk_stays_silent_for_ever_if_another_stops_for_good() -> None:
+def test_a_server_without_its_disk_stays_silent_for_ever_if_another_stops_permanently() -> None:
     """One that is gone and one that never votes again are two of five: the three that are left serve, undisturbed."""
     cluster = PaxosCluster(servers=5, clients=1)
     cluster.ask("append", "a")
@@ -121,7 +121,7 @@ def test_a_server_without_its_disk_stays_silent_for_ever_if_another_stops_for_go
     assert cluster.deliveries("Accepted", lost, src=victim) == cluster.deliveries("Promise", lost, src=victim) == 0
 
 
-def test_three_of_five_serve_when_two_have_stopped_for_good() -> None:
+def test_three_of_five_serve_when_two_have_stopped_permanently() -> None:
     cluster = PaxosCluster(servers=5, clients=1)
     cluster.ask("append", "a")
     for piece in "bc":
@@ -132,7 +132,7 @@ def test_three_of_five_serve_when_two_have_stopped_for_good() -> None:
     assert len(cluster.sim.roles()) == 3
 
 
-def test_disks_hold_what_the_store_holds_however_often_it_was_written() -> None:
+def test_disk_usage_does_not_grow_with_overwrites() -> None:
     """Disk use: few keys, overwritten again and again, take less than 20 kB on all disks together."""
     cluster = PaxosCluster(servers=3, clients=1)
     for number in range(300):
@@ -151,7 +151,7 @@ def test_disks_hold_appends_once() -> None:
         assert 30_000 <= cluster.disk_use(name) < 2 * 30_000 + 1000
 
 
-def test_a_server_without_its_disk_does_not_change_its_mind() -> None:
+def test_a_chosen_value_survives_the_disk_loss_of_a_voter() -> None:
     """Rejoin, case 3: what it had voted for, and only one other knows, is still what is chosen."""
     cluster = PaxosCluster(servers=3, clients=1)
     cluster.ask("append", "a")
@@ -169,7 +169,7 @@ def test_a_server_without_its_disk_does_not_change_its_mind() -> None:
     assert cluster.ask("get") == "ab"
 
 
-def test_all_state_is_gone_with_all_disks_and_nobody_makes_up_another() -> None:
+def test_no_state_is_invented_after_all_disks_are_lost() -> None:
     cluster = PaxosCluster(servers=3, clients=1)
     cluster.ask("append", "a")
     cluster.mend([cluster.lose_disk(name) for name in cluster.names])
@@ -178,7 +178,7 @@ def test_all_state_is_gone_with_all_disks_and_nobody_makes_up_another() -> None:
     assert cluster.answered([stuck]) == [False]
 
 
-def test_a_leader_that_nobody_hears_gives_up() -> None:
+def test_a_leader_without_outbound_links_steps_down() -> None:
     cluster = PaxosCluster()
     leader = cluster.leader
     cluster.inject("partition", leader, shape="deaf")

@@ -33,7 +33,7 @@ def test_nodes_share_no_memory(probe: str) -> None:
     assert eventful_run(3, **{probe: True}) == eventful_run(3)
 
 
-def test_runs_repeat() -> None:
+def test_runs_are_deterministic() -> None:
     assert eventful_run(4) == eventful_run(4) != eventful_run(5)
 
 
@@ -70,27 +70,27 @@ S1, S2 = Incarnation("s1", 0), Incarnation("s2", 0)
 PAIR = View(2, S1, S2)
 
 
-def spared(up: Mapping[str, Node]) -> list[str]:
+def expendable_servers(up: Mapping[str, Node]) -> list[str]:
     shown = {name: excerpt(node) for name, node in up.items()}
     return [name for name in up if spare(shown, name)]
 
 
 def test_one_of_two_that_hold_the_state_can_be_spared() -> None:
-    assert spared(nodes(PAIR, synced=True)) == ["s1", "s2", "s3"]
+    assert expendable_servers(nodes(PAIR, synced=True)) == ["s1", "s2", "s3"]
 
 
 def test_the_only_one_that_holds_the_state_cannot_be_spared() -> None:
-    assert spared(nodes(PAIR, synced=False)) == ["s2", "s3"]
-    assert spared(nodes(View(1, S1, None), synced=True)) == ["s2", "s3"]
+    assert expendable_servers(nodes(PAIR, synced=False)) == ["s2", "s3"]
+    assert expendable_servers(nodes(View(1, S1, None), synced=True)) == ["s2", "s3"]
 
 
-def test_nobody_can_be_spared_before_the_first_view() -> None:
-    assert spared(nodes(View(0, None, None), synced=False)) == []
+def test_no_server_can_be_spared_before_the_first_view() -> None:
+    assert expendable_servers(nodes(View(0, None, None), synced=False)) == []
 
 
 def test_a_member_cannot_be_spared_while_the_view_service_may_give_up_the_other() -> None:
-    assert spared(nodes(PAIR, synced=True, silent="s2")) == ["s2", "s3"]
-    assert spared(nodes(PAIR, synced=True, silent="s1")) == ["s1", "s3"]
+    assert expendable_servers(nodes(PAIR, synced=True, silent="s2")) == ["s2", "s3"]
+    assert expendable_servers(nodes(PAIR, synced=True, silent="s1")) == ["s1", "s3"]
 
 
 def test_a_member_cannot_be_spared_while_the_other_is_down_or_has_restarted() -> None:
@@ -98,6 +98,6 @@ def test_a_member_cannot_be_spared_while_the_other_is_down_or_has_restarted() ->
     restarted = up["s2"]
     assert isinstance(restarted, Server)
     restarted.me = Incarnation("s2", 1)
-    assert spared(up) == ["s2", "s3"]
+    assert expendable_servers(up) == ["s2", "s3"]
     del up["s2"]
-    assert spared(up) == ["s3"]
+    assert expendable_servers(up) == ["s3"]

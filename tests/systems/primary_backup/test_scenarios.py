@@ -28,7 +28,7 @@ def test_any_number_of_servers_serves(servers: int) -> None:
     assert cluster.ask("read", thread=1) == 1
 
 
-def test_a_write_that_only_a_dead_primary_had_is_carried_out_anew() -> None:
+def test_a_write_that_only_a_dead_primary_had_is_executed_again() -> None:
     cluster = StoreCluster()
     cluster.ask("write", 1)
     primary, backup = cluster.server("primary"), cluster.server("backup")
@@ -56,7 +56,7 @@ def test_a_primary_that_dies_before_its_nth_reply_has_nothing_done_twice(nth: in
     assert primary not in cluster.sim.roles()
 
 
-def test_a_partitioned_old_primary_answers_nobody() -> None:
+def test_a_partitioned_old_primary_does_not_respond() -> None:
     cluster = StoreCluster()
     cluster.ask("write", 1, thread=0)
     cluster.ask("read", thread=1)
@@ -106,7 +106,7 @@ def test_the_view_service_is_not_needed_as_long_as_nothing_fails() -> None:
 
 
 @pytest.mark.parametrize(("rate", "seed"), [(0.0, 0), (0.2, 1)])
-def test_repeated_crashes_keep_nobody_waiting_for_long(rate: float, seed: int) -> None:
+def test_latency_is_bounded_under_repeated_crashes(rate: float, seed: int) -> None:
     cluster = StoreCluster(seed, clients=3, beyond_tolerance=False)
     cluster.inject("messages.loss", "all", rate=rate)
     chance = random.Random(seed)

@@ -79,11 +79,11 @@ def test_only_the_primary_takes_requests() -> None:
     assert Part("s1", PAIR, epoch=1).tell(write(1, 2)) == [("c0", NotPrimary(1))]
 
 
-def test_a_primary_without_backup_answers_at_once() -> None:
+def test_a_primary_without_backup_responds_immediately() -> None:
     assert Part("s1", ALONE).tell(write(0, 1)) == [("c0", Reply(0, None))]
 
 
-def test_the_primary_answers_reads_too_only_when_its_backup_has_accepted() -> None:
+def test_reads_also_wait_for_the_backup() -> None:
     primary, backup = pair()
     read = Request(1, "read", "x")
     assert primary.tell(read) == [("s2", forward := Forward(2, 1, "c0", read))]
@@ -91,7 +91,7 @@ def test_the_primary_answers_reads_too_only_when_its_backup_has_accepted() -> No
     assert primary.tell(accept, "s2") == [("c0", Reply(1, 1))]
 
 
-def test_forwards_in_reverse_order_are_carried_out_in_order() -> None:
+def test_forwards_in_reverse_order_are_executed_in_order() -> None:
     primary, backup = pair()
     [(_, first)] = primary.tell(write(1, 10), "c0")
     [(_, second)] = primary.tell(Request(2, "cas", "x", 20, 10), "c1")
@@ -118,7 +118,7 @@ def _accepted(backup: Part, forward: Message) -> tuple[Message, str]:
     return accept, "s2"
 
 
-def test_a_repeated_request_is_answered_again_but_not_carried_out_again() -> None:
+def test_a_repeated_request_is_answered_again_but_not_executed_again() -> None:
     primary = Part("s1", ALONE)
     append = Request(0, "append", "x", "a")
     assert primary.tell(append) == primary.tell(append) == [("c0", Reply(0, "a"))]
@@ -137,7 +137,7 @@ def test_a_request_that_a_newer_one_has_overtaken_is_dropped() -> None:
     assert primary.node.store.data == {"x": 1}
 
 
-def test_a_new_primary_answers_what_the_old_one_had_carried_out() -> None:
+def test_a_new_primary_responds_to_requests_that_the_old_one_executed() -> None:
     _, backup = pair()
     backup.tell(ViewReply(View(3, S2, None), 0), "vs")
     assert backup.tell(write(0, 1)) == [("c0", Reply(0, None))]
@@ -162,13 +162,13 @@ def test_a_promoted_backup_refuses_the_old_primary_which_then_steps_down() -> No
     assert primary.tell(Accept(2, 1), "s2") == []
 
 
-def test_the_primary_answers_what_it_held_when_its_backup_is_dropped() -> None:
+def test_the_primary_sends_held_responses_when_its_backup_is_dropped() -> None:
     primary, _ = pair()
     primary.tell(write(1, 2))
     assert primary.tell(ViewReply(View(3, S1, None), 0), "vs") == [("c0", Reply(1, None))]
 
 
-def test_the_primary_answers_what_it_held_when_its_new_backup_has_it() -> None:
+def test_the_primary_sends_held_responses_once_its_new_backup_has_the_state() -> None:
     primary, _ = pair()
     primary.tell(write(1, 2))
     [(receiver, transfer)] = primary.tell(ViewReply(View(3, S1, S3), 0), "vs")
@@ -230,7 +230,7 @@ def test_a_client_asks_for_the_view_then_the_primary() -> None:
     assert len(ctx.completed) == 1
 
 
-def test_a_client_asks_again_after_a_while() -> None:
+def test_a_client_retries_after_a_timeout() -> None:
     client, ctx = Client(), Recorder("c0")
     client.view = PAIR
     client.on_invoke(ctx, invocation(0, "read"))

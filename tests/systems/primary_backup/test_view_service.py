@@ -125,7 +125,7 @@ def test_a_dead_idle_server_is_not_made_backup() -> None:
     assert pinger.view == View(3, S1, None)
 
 
-def test_nothing_changes_as_long_as_nothing_happens() -> None:
+def test_the_view_is_stable_without_failures() -> None:
     pinger = Pinger().settled()
     pinger.intervals(100, (S1, 2, True), (S2, 2, True), (S3, 0, False))
     assert pinger.view == View(2, S1, S2)
@@ -136,7 +136,7 @@ def test_a_restarted_primary_counts_as_dead_at_once() -> None:
     assert pinger.ping(Incarnation("s1", 1), 0).primary == S2
 
 
-def test_a_restarted_sole_primary_is_not_taken_for_its_former_self() -> None:
+def test_a_restarted_sole_primary_is_not_mistaken_for_its_former_self() -> None:
     pinger = Pinger()
     pinger.ping(S1, 0)
     pinger.ping(S1, 1)
@@ -145,7 +145,7 @@ def test_a_restarted_sole_primary_is_not_taken_for_its_former_self() -> None:
     assert pinger.view == View(1, S1, None) or (pinger.view.number == 2 and pinger.view.primary == S1)
 
 
-def test_a_ping_of_an_earlier_life_is_ignored() -> None:
+def test_a_ping_of_an_earlier_incarnation_is_ignored() -> None:
     pinger = Pinger().settled()
     again = Incarnation("s2", 1)
     pinger.ping(again, 0)
@@ -173,14 +173,14 @@ def test_a_backup_that_dies_before_the_transfer_is_dropped_once_the_primary_ackn
     assert pinger.view == View(3, S1, None)
 
 
-def test_if_everybody_is_silent_everybody_keeps_his_place() -> None:
+def test_the_view_is_unchanged_if_all_servers_are_silent() -> None:
     pinger = Pinger().settled()
     pinger.ctx.now += 10_000 * MS
     pinger.intervals(4, (S1, 2, True), (S2, 2, True))
     assert pinger.view == View(2, S1, S2)
 
 
-def test_a_delayed_ping_proves_life_only_at_the_time_it_had_read() -> None:
+def test_a_delayed_ping_does_not_keep_a_dead_primary_alive() -> None:
     pinger = Pinger().settled()
     delayed = Ping(S1, 2, True, pinger.read[S1])
     for _ in range(6):

@@ -48,7 +48,7 @@ def test_a_restart_replays_the_log_to_the_same_state() -> None:
 # 4C: with snapshots
 
 
-def test_who_was_away_gets_a_snapshot_and_leads_with_it() -> None:
+def test_a_lagging_server_gets_a_snapshot_and_can_lead() -> None:
     cluster = RaftCluster(servers=3)
     away = cluster.others[0]
     cut = cluster.inject("partition", away, shape="isolate-fully")

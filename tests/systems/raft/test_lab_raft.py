@@ -121,7 +121,7 @@ def test_snapshots_keep_the_log_short() -> None:
 
 @pytest.mark.parametrize("crash", [False, True])
 @pytest.mark.parametrize("rate", [0.0, 0.1])
-def test_who_has_fallen_far_behind_gets_a_snapshot(crash: bool, rate: float) -> None:
+def test_a_lagging_follower_gets_a_snapshot(crash: bool, rate: float) -> None:
     cluster = RaftCluster(seed=2, servers=3, clients=1)
     cluster.inject("messages.loss", "all", rate=rate)
     text = ""
@@ -139,7 +139,7 @@ def test_who_has_fallen_far_behind_gets_a_snapshot(crash: bool, rate: float) -> 
     assert cluster.ask("get") == text
 
 
-def test_all_crash_after_snapshots_and_begin_with_them() -> None:
+def test_all_servers_restart_from_snapshots() -> None:
     cluster = RaftCluster(servers=3, clients=1)
     text = ""
     for number in range(3 * COMPACT):

@@ -11,7 +11,7 @@ from splitbrain.systems.raft.server import REJECTED
 from splitbrain.systems.raft.system import membership
 
 
-def ask(cluster: RaftCluster, f: str, server: str) -> Value:
+def admin_request(cluster: RaftCluster, f: str, server: str) -> Value:
     """Have a client ask for an administrative operation, whose input is the name of a server."""
     return cluster.ask(f, server)
 
@@ -21,12 +21,12 @@ def test_servers_leave_and_join_and_the_group_serves_on() -> None:
     cluster.ask("write", 1)
     leaving = cluster.others[:2]
     for name in leaving:
-        ask(cluster, "leave", name)
+        admin_request(cluster, "leave", name)
     assert cluster.replica(cluster.leader).log.members == tuple(name for name in cluster.names if name not in leaving)
     cluster.inject("kill", next(name for name in cluster.others if name not in leaving))
     cluster.ask("write", 2)
     assert cluster.ask("read", thread=1) == 2
-    ask(cluster, "join", leaving[0])
+    admin_request(cluster, "join", leaving[0])
     cluster.run(500)
     assert cluster.replica(leaving[0]).applied == cluster.replica(cluster.leader).applied
 
@@ -35,7 +35,7 @@ def test_a_leader_that_leaves_leads_until_that_is_committed_and_no_longer() -> N
     cluster = RaftCluster(servers=4)
     first = cluster.leader
     cluster.ask("write", 1)
-    ask(cluster, "leave", first)
+    admin_request(cluster, "leave", first)
     cluster.run(1500)
     assert cluster.leader != first
     assert cluster.ask("read") == 1
@@ -55,10 +55,10 @@ def test_a_change_waits_until_the_one_before_is_committed() -> None:
     assert set(cluster.replica(cluster.leader).log.members) == {leader, *others[2:]}
 
 
-def test_who_has_left_does_not_disturb_those_who_stay() -> None:
+def test_a_removed_server_does_not_disrupt_the_cluster() -> None:
     cluster = RaftCluster()
     gone = cluster.others[0]
-    ask(cluster, "leave", gone)
+    admin_request(cluster, "leave", gone)
     leader, term = cluster.leader, cluster.replica(cluster.leader).term
     cluster.run(5000)
     assert (cluster.leader, cluster.replica(leader).term) == (leader, term)
@@ -68,7 +68,7 @@ def test_the_leadership_is_handed_over_at_once() -> None:
     cluster = RaftCluster()
     cluster.ask("write", 1)
     successor = cluster.others[2]
-    ask(cluster, "transfer", successor)
+    admin_request(cluster, "transfer", successor)
     cluster.run(50)
     assert cluster.leader == successor
     assert cluster.ask("read") == 1
@@ -78,16 +78,16 @@ def test_each_acknowledged_transfer_elects_its_successor_in_the_next_term() -> N
     cluster = RaftCluster()
     for successor in [*cluster.others, cluster.leader]:
         term = cluster.replica(cluster.leader).term
-        ask(cluster, "transfer", successor)
+        admin_request(cluster, "transfer", successor)
         cluster.run(100)
         assert (cluster.leader, cluster.replica(successor).term) == (successor, term + 1)
 
 
-def test_a_leader_whose_successor_is_gone_goes_on() -> None:
+def test_a_leader_whose_successor_is_gone_continues() -> None:
     cluster = RaftCluster()
     leader, successor = cluster.leader, cluster.others[0]
     cluster.inject("kill", successor)
-    ask(cluster, "transfer", successor)
+    admin_request(cluster, "transfer", successor)
     cluster.ask("write", 1)
     assert cluster.leader == leader
 
@@ -102,7 +102,7 @@ def test_reads_add_nothing_to_the_log() -> None:
 
 
 @pytest.mark.parametrize("shape", ["isolate", "isolate-fully"])
-def test_a_leader_that_is_cut_off_answers_no_read(shape: str) -> None:
+def test_an_isolated_leader_serves_no_reads(shape: str) -> None:
     cluster = RaftCluster(clients=1)
     cluster.ask("write", 1)
     old = cluster.leader
@@ -117,7 +117,7 @@ def test_a_leader_that_is_cut_off_answers_no_read(shape: str) -> None:
 
 def test_a_leave_below_three_members_is_rejected() -> None:
     cluster = RaftCluster(servers=3)
-    assert ask(cluster, "leave", cluster.others[0]) == REJECTED
+    assert admin_request(cluster, "leave", cluster.others[0]) == REJECTED
     assert {len(cluster.replica(name).log.members) for name in cluster.names} == {3}
 
 
@@ -149,7 +149,7 @@ def test_a_leader_whose_removal_is_uncommitted_can_be_elected(bug: str | None, r
 def test_a_non_member_forgets_a_silent_leader() -> None:
     cluster = RaftCluster()
     gone = cluster.leader
-    ask(cluster, "leave", gone)
+    admin_request(cluster, "leave", gone)
     cluster.run(1500)
     cluster.replica(gone).leader = cluster.leader  # as after the first message of a `join` that never completes
     cluster.run(1000)

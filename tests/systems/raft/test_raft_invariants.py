@@ -49,7 +49,7 @@ def lose_entry(replica: RaftReplica) -> None:
         (lose_entry, "lost an entry that it acknowledged in term 1: entry 2"),
     ],
 )
-def test_a_follower_that_changes_between_two_heartbeats(change: Callable[[RaftReplica], None], found: str) -> None:
+def test_follower_corruption_between_heartbeats_is_detected(change: Callable[[RaftReplica], None], found: str) -> None:
     cluster = RaftCluster()
     cluster.ask("write", 1)
     cluster.run(200)
@@ -59,7 +59,7 @@ def test_a_follower_that_changes_between_two_heartbeats(change: Callable[[RaftRe
         cluster.run(HEARTBEAT)
 
 
-def test_an_entry_that_is_replaced_by_another_of_its_term() -> None:
+def test_replacing_an_entry_within_its_term_is_detected() -> None:
     cluster = RaftCluster()
     cluster.ask("write", 1)
     cluster.run(200)

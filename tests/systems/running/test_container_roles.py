@@ -33,7 +33,7 @@ def container(line: str, *variables: str, name: str = "a", image: str = "built",
     )
 
 
-def occupied(*lines: str, image: str = "built") -> Occupied:
+def container_running(*lines: str, image: str = "built") -> Occupied:
     return Occupied(container("true", image=image), lines)
 
 
@@ -50,28 +50,33 @@ def occupied(*lines: str, image: str = "built") -> Occupied:
         ({"a": "mariadbd --wsrep-on", "b": "maxscale -d", "c": "sh -c mariadbd"}, "mariadb", "a"),
     ],
 )
-def test_programs_tell_the_client_and_the_servers(programs: dict[str, str], client: str, servers: str) -> None:
-    containers = {name: occupied(line) for name, line in programs.items()}
+def test_client_and_servers_are_inferred_from_running_programs(
+    programs: dict[str, str], client: str, servers: str
+) -> None:
+    containers = {name: container_running(line) for name, line in programs.items()}
     assert client_for(list(containers.values()), "") == client
     assert servers_among(containers, client) == list(servers)
 
 
-def test_two_databases_are_a_question() -> None:
-    containers = [occupied("postgres"), occupied("etcd")]
+def test_two_databases_are_ambiguous() -> None:
+    containers = [container_running("postgres"), container_running("etcd")]
     with pytest.raises(UsageError, match=r"found etcd and postgres: .* compose\.yaml#etcd"):
         client_for(containers, "")
     assert client_for(containers, "postgresql") == "postgres"
 
 
 def test_images_decide_if_the_engine_lists_no_processes() -> None:
-    containers = {"a": occupied(image="docker.io/library/postgres:16@sha256:00"), "b": occupied(image="nginx")}
+    containers = {
+        "a": container_running(image="docker.io/library/postgres:16@sha256:00"),
+        "b": container_running(image="nginx"),
+    }
     assert client_for(list(containers.values()), "") == "postgres"
     assert servers_among(containers, "postgres") == ["a"]
 
 
 def test_a_pooler_is_not_asked_as_a_proxy() -> None:
-    assert may_be_proxy(occupied("haproxy -W -db"), 5432)
-    assert not may_be_proxy(occupied("/usr/bin/pgbouncer a.ini"), 5432)
+    assert may_be_proxy(container_running("haproxy -W -db"), 5432)
+    assert not may_be_proxy(container_running("/usr/bin/pgbouncer a.ini"), 5432)
 
 
 @pytest.mark.parametrize(

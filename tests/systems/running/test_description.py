@@ -20,12 +20,12 @@ NODES = '[nodes]\na = "127.0.0.1:1"\nb = "127.0.0.1:2"\n'
 
 
 @pytest.fixture(autouse=True)
-def alone(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> None:
+def isolated_environment(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> None:
     for name in [name for name in os.environ if name.startswith(("PG", "SPLITBRAIN_", "ETCDCTL_", "NATS_", "REDIS"))]:
         monkeypatch.delenv(name)
 
 
-def described(name: str, text: str) -> RunningCluster:
+def cluster_from_file(name: str, text: str) -> RunningCluster:
     Path(name.partition("#")[0]).write_text(text)
     return cluster_of(name)
 
@@ -99,7 +99,7 @@ def test_passwords_of_the_environment_and_of_files(monkeypatch: pytest.MonkeyPat
 )
 def test_mistakes_in_a_cluster_file(text: str, message: str) -> None:
     with pytest.raises(UsageError, match=f"c.toml: .*{message}"):
-        described("c.toml", f'client = "etcd"\n{text}')
+        cluster_from_file("c.toml", f'client = "etcd"\n{text}')
 
 
 def families(**options: Any) -> set[str]:
@@ -107,7 +107,7 @@ def families(**options: Any) -> set[str]:
 
 
 def test_only_faults_with_commands_are_planned() -> None:
-    described("c.toml", f'client = "etcd"\nrecipe = "sudo -n systemctl"\n{NODES}')
+    cluster_from_file("c.toml", f'client = "etcd"\nrecipe = "sudo -n systemctl"\n{NODES}')
     assert families(faults="kill,pause") == families(disposable=True) == {"kill", "pause"}
     assert families() == {"pause"}, "nothing shows that a kill is safe"
     with pytest.raises(UsageError, match="partition needs the commands cut and mend"):
@@ -150,14 +150,14 @@ def test_the_containers_of_a_compose_file_are_found_through_its_recipe(recipe: s
 
 
 def test_without_an_engine_a_cluster_file_has_no_faults_but_can_be_read() -> None:
-    described("c.toml", f'client = "etcd"\nrecipe = "./absent/docker"\n{NODES}')
+    cluster_from_file("c.toml", f'client = "etcd"\nrecipe = "./absent/docker"\n{NODES}')
     assert plan_of(Test(system="c.toml", seed=1, faults="none")).faults == ()
     with pytest.raises(UsageError, match=r"kill is refused: \./absent/docker cannot be run"):
         plan_of(Test(system="c.toml", seed=1, faults="kill"))
 
 
-def test_a_recipe_that_answers_no_questions_kills_only_when_asked() -> None:
-    cluster = described("c.toml", f'client = "etcd"\nrecipe = "false box docker"\n{NODES}')
+def test_a_recipe_without_inspection_kills_only_on_request() -> None:
+    cluster = cluster_from_file("c.toml", f'client = "etcd"\nrecipe = "false box docker"\n{NODES}')
     assert cluster.commands["kill"] == "false box docker kill {node}"
     assert (families(), families(faults="kill")) == ({"pause"}, {"kill"})
 
@@ -168,7 +168,7 @@ def test_a_pod_without_an_owner_is_not_deleted_and_the_context_is_pinned() -> No
     Path("kubectl").chmod(0o755)
     Path("config.json").write_text('{"contexts": [{"name": "staging", "context": {"namespace": "shop"}}]}')
     Path("get.json").write_text('{"kind": "Pod", "metadata": {}}')
-    cluster = described("c.toml", f'client = "etcd"\nrecipe = "./kubectl"\n{NODES}')
+    cluster = cluster_from_file("c.toml", f'client = "etcd"\nrecipe = "./kubectl"\n{NODES}')
     assert cluster.commands["kill"].startswith("./kubectl --context=staging --namespace=shop delete pod")
     with pytest.raises(UsageError, match=r"kill is refused: the pod of a has no owner.*--disposable"):
         families(faults="kill")
@@ -178,7 +178,7 @@ def test_a_pod_without_an_owner_is_not_deleted_and_the_context_is_pinned() -> No
         families()
 
 
-def test_parameters_of_drivers_are_passed_over() -> None:
+def test_parameters_of_drivers_are_ignored() -> None:
     cluster = cluster_of("postgres://app@a/shop?connect_timeout=10&application_name=shop&sslmode=disable")
     assert cluster.settings == {"user": "app", "database": "shop", "tls": "off"}
 

@@ -7,7 +7,7 @@ from splitbrain import Fault, Trigger, run
 from splitbrain.support.units import SECOND
 
 
-def away(server: str) -> list[Fault]:
+def pause_schedule(server: str) -> list[Fault]:
     served = Trigger(moment="served")
     return [Fault(unit=0, family="pause", on=server, at=served, until=served, lasts=60 * SECOND)]
 
@@ -15,19 +15,21 @@ def away(server: str) -> list[Fault]:
 @pytest.mark.parametrize("name", ["bound", "roaming", "stubborn"])
 @pytest.mark.parametrize("server", ["s1", "s2", "s3"])
 def test_one_client_of_a_remaining_server_is_enough(name: str, server: str) -> None:
-    record = run(f"echo_services:{name}", seed=1, schedule=away(server), operations=10).record
+    record = run(f"echo_services:{name}", seed=1, schedule=pause_schedule(server), operations=10).record
     assert record.grade == "valid", record.sentence
     assert record.liveness.sentence.endswith(f"also stayed available without {server}")
 
 
 def test_a_service_that_needs_the_server_that_is_away_fails() -> None:
-    result = run("echo_services:needs_first", seed=1, schedule=away("s1"), operations=10)
+    result = run("echo_services:needs_first", seed=1, schedule=pause_schedule("s1"), operations=10)
     assert result.found_by == ("liveness",)
     assert result.record.liveness.sentence == "no ping from any client succeeded within 30 s, while s1 was unavailable"
 
 
-def test_an_absence_is_not_judged_if_it_leaves_no_client_a_server() -> None:
-    liveness = run("echo_services:bound", seed=1, schedule=away("s1"), operations=10, clients=1).record.liveness
+def test_an_absence_is_not_checked_if_it_leaves_no_client_a_server() -> None:
+    liveness = run(
+        "echo_services:bound", seed=1, schedule=pause_schedule("s1"), operations=10, clients=1
+    ).record.liveness
     assert not liveness.promised
     assert liveness.sentence.endswith("use more --clients")
 

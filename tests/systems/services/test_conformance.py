@@ -27,7 +27,7 @@ KNOWN = {
 on_linux = pytest.mark.skipif(sys.platform != "linux", reason="the simulated kernel follows Linux")
 
 
-def compared(*suites: str) -> list[list[str]]:
+def compare_with_kernel(*suites: str) -> list[list[str]]:
     done = subprocess.run([sys.executable, kernel_conformance.__file__, *suites], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     return [json.loads(line) for line in done.stdout.splitlines()]
@@ -47,7 +47,7 @@ def test_the_table_of_the_manual_is_true(row: str) -> None:
 @on_linux
 @pytest.mark.slow
 def test_tiny_programs_behave_as_on_this_machine() -> None:
-    others = [case for case in compared("programs") if case[1] != "passed"]
+    others = [case for case in compare_with_kernel("programs") if case[1] != "passed"]
     assert [case[:2] for case in others] == [["other_process", "refused"]], others
 
 
@@ -58,7 +58,7 @@ def test_tiny_programs_behave_as_on_this_machine() -> None:
 def test_the_tests_of_asyncio_pass_in_a_node() -> None:
     if find_spec("test") is None or find_spec("test.test_asyncio") is None:
         pytest.skip("this Python comes without its tests")
-    cases = compared(*kernel_conformance.SUITES)
+    cases = compare_with_kernel(*kernel_conformance.SUITES)
     counts = Counter(outcome for _, outcome, _ in cases)
     print(dict(counts))  # noqa: T201
     assert [case for case in cases if case[1] == "hangs"] == []

@@ -19,7 +19,7 @@ LIBRARIES = {"aiohttp": ["aiohttp"], "redis": ["redis"], "starlette": ["starlett
 
 @pytest.mark.parametrize("library", LIBRARIES)
 @pytest.mark.slow
-def test_they_run_unmodified_and_the_same_in_fresh_processes(library: str) -> None:
+def test_libraries_run_unmodified_and_deterministically(library: str) -> None:
     for package in LIBRARIES[library]:
         pytest.importorskip(package)
     said = {

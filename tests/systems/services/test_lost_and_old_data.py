@@ -9,7 +9,7 @@ CUT = Fault(family="partition", at="500ms", lasts="1s", on="s1", shape="isolate"
 KILL = Fault(family="kill", at="1s", lasts="5s", on="s1")
 
 
-def played(faults, seed=1, system="system", **options):
+def run_service(faults, seed=1, system="system", **options):
     options = {"clients": 2, "operations": 2, "timeout": "2s", **options}
     return run(Test(f"counting_service:{system}", seed=seed, faults=faults, **options))
 
@@ -53,14 +53,14 @@ def test_old_messages_repeat_datagrams_and_never_the_data_of_a_connection(tmp_pa
 
 
 def test_without_a_promise_every_second_client_waits_longer_and_then_gives_up():
-    result = played([Fault(family="patient-clients", at=0, lasts="9s", timeout="5s")])
+    result = run_service([Fault(family="patient-clients", at=0, lasts="9s", timeout="5s")])
     waits = {each.node: each.completed - each.invoked for each in result.history.operations[:2]}
     assert waits == {"c0": 5 * SECOND, "c1": 2 * SECOND}
     assert result.record.grade == "vacuous"
 
 
-def test_a_service_that_promises_retries_must_answer_patient_clients():
-    record = played([Fault(family="patient-clients", at=0, lasts="9s")], system="promising", time="3s").record
+def test_a_service_that_promises_retries_must_respond_to_patient_clients():
+    record = run_service([Fault(family="patient-clients", at=0, lasts="9s")], system="promising", time="3s").record
     assert [each.timeout for each in plan_of(Test("counting_service:promising", faults="patient-clients")).faults] == [
         0
     ]

@@ -26,7 +26,7 @@ REFUSED = {
 
 
 @pytest.mark.parametrize("name", REFUSED)
-def test_what_is_not_simulated_is_refused(name: str) -> None:
+def test_unsimulated_features_are_rejected(name: str) -> None:
     with simulated(called_service.system) as asked, pytest.raises(ContractError) as error:
         asked.ask("attempt", "s1", name)
     assert REFUSED[name] in str(error.value)
@@ -34,7 +34,7 @@ def test_what_is_not_simulated_is_refused(name: str) -> None:
         assert "called_service.py:" in str(error.value)
 
 
-def test_a_main_that_ends_ends_the_run() -> None:
+def test_the_run_ends_when_main_exits() -> None:
     for main, reason in (
         (returns, "returned, but a server must keep running"),
         (fails, "has ended with ZeroDivisionError"),
@@ -52,7 +52,7 @@ async def fails(name: str, port: int, peers: tuple[str, ...], directory: str) ->
     1 / 0  # noqa: B018
 
 
-def test_what_nodes_could_not_find_again_is_told_at_once() -> None:
+def test_main_must_be_defined_at_module_level() -> None:
     with pytest.raises(UsageError, match="define it at module level"):
         service("x", lambda *_: returns("", 0, (), ""), called_service.Session)
 
@@ -96,7 +96,7 @@ circular = service("circular", called_service.main, RaisesFromItself, workloads=
 
 
 @pytest.mark.parametrize("system", [forking, forking_first, circular], ids=lambda system: str(system.name))
-def test_what_a_session_does_wrong_ends_the_run_with_its_line(system: System) -> None:
+def test_a_session_error_ends_the_run_with_its_line(system: System) -> None:
     record = run(Test(system=system, seed=1)).record
     assert record.grade == "crashed"
     assert "(test_refused.py:" in record.sentence
@@ -131,7 +131,7 @@ async def sleeps(name: str, port: int, peers: tuple[str, ...], directory: str) -
 
 
 @pytest.mark.parametrize("main", [key_error, leaves, exits_immediately, sleeps])
-def test_what_a_program_does_wrong_when_the_run_is_over_has_no_effect(main: Any) -> None:
+def test_program_errors_after_the_run_have_no_effect(main: Any) -> None:
     with simulated(service("x", main, called_service.Session)) as asked:
         asked.ask("remember", "s1", ("x", 1))
         assert asked.ask("recall", "s1", "x") == 1

@@ -10,7 +10,7 @@ PORT = called_service.PORT
 MEET = ("s2", PORT)
 
 
-def test_a_partition_holds_connections_up_until_it_is_mended() -> None:
+def test_a_partition_stalls_connections_until_healed() -> None:
     with simulated(called_service.system) as asked:
         unit = asked.begin("partition", "s2", shape="isolate")
         before = asked.simulation.now
@@ -18,7 +18,7 @@ def test_a_partition_holds_connections_up_until_it_is_mended() -> None:
         assert asked.simulation.now - before > 500_000_000
 
 
-def test_a_paused_server_answers_later() -> None:
+def test_a_paused_server_responds_later() -> None:
     with simulated(called_service.system) as asked:
         unit = asked.begin("pause", "s2")
         before = asked.simulation.now
@@ -26,7 +26,7 @@ def test_a_paused_server_answers_later() -> None:
         assert asked.simulation.now - before > 500_000_000
 
 
-def test_what_delays_messages_delays_connections() -> None:
+def test_message_delays_apply_to_connections() -> None:
     with simulated(called_service.system) as asked:
         asked.begin("messages.delay", "all", rate=1.0, delay=2 * 10**9)
         before = asked.simulation.now
@@ -66,6 +66,6 @@ def test_a_torn_write_is_cut_short() -> None:
 
 @pytest.mark.parametrize("family", ["messages.loss", "messages.duplicate"])
 @pytest.mark.parametrize("beyond", [False, True])
-def test_tcp_loses_and_doubles_nothing(family: str, beyond: bool) -> None:
+def test_tcp_neither_loses_nor_duplicates_data(family: str, beyond: bool) -> None:
     with pytest.raises(UsageError, match="connections are reliable"):
         run(Test(system="called_service:system", seed=1, faults=family, beyond_tolerance=beyond))

@@ -151,7 +151,7 @@ def libraries(tmp_path_factory: pytest.TempPathFactory):
         yield
 
 
-def ran(name: str):
+def run_service(name: str):
     return run(Test(system=f"{__name__}:{name}", seed=1, faults="none", operations=1, clients=1)).record
 
 
@@ -159,17 +159,17 @@ def ran(name: str):
 def test_a_set_has_the_order_in_which_its_objects_were_hashed(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "asked", kind, raising=False)
     monkeypatch.setattr(sys, "orders", [], raising=False)
-    ran("SETS")
-    ran("SETS")
+    run_service("SETS")
+    run_service("SETS")
     first, second = sys.orders
     start = first.index(0)
     assert first == second
     assert first[start:] + first[:start] == [*range(MANY)]
 
 
-def test_as_completed_gives_one_run(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_as_completed_is_deterministic(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "kept", [], raising=False)
-    records = [ran("GREETER") for _ in range(4)]
+    records = [run_service("GREETER") for _ in range(4)]
     assert not any(record.crashes for record in records)
     assert len({record.event_log for record in records}) == 1
 
@@ -179,6 +179,6 @@ def test_other_hashes_are_kept(monkeypatch: pytest.MonkeyPatch) -> None:
     before = [vars(kind).get("__hash__") for kind in (FunctionType, MethodType, threading.Thread)]
     thing = Outer.Inner()
     methods = {thing.method}
-    assert ran("CAREFUL").crashes == ran("CAREFUL").crashes == ()
+    assert run_service("CAREFUL").crashes == run_service("CAREFUL").crashes == ()
     assert [vars(kind).get("__hash__") for kind in (FunctionType, MethodType, threading.Thread)] == before
     assert thing.method in methods

@@ -18,16 +18,16 @@ from splitbrain import Tolerance, service
 
 
 @pytest.fixture
-def asked() -> Iterator[Asked]:
+def running_service() -> Iterator[Asked]:
     with simulated(called_service.system) as running:
         yield running
 
 
-def test_each_server_has_its_own_globals_and_loses_them_when_it_is_killed(asked: Asked) -> None:
-    asked.ask("remember", "s1", ("x", 1))
-    assert [asked.ask("recall", server, "x") for server in ("s1", "s2")] == [1, None]
-    asked.kill("s1")
-    assert asked.ask("recall", "s1", "x") is None
+def test_each_server_has_its_own_globals_and_loses_them_when_it_is_killed(running_service: Asked) -> None:
+    running_service.ask("remember", "s1", ("x", 1))
+    assert [running_service.ask("recall", server, "x") for server in ("s1", "s2")] == [1, None]
+    running_service.kill("s1")
+    assert running_service.ask("recall", "s1", "x") is None
 
 
 @pytest.mark.parametrize("main", [called_service.alone, called_service.looped])
@@ -47,7 +47,7 @@ def test_datagrams_arrive_unless_the_link_is_cut() -> None:
 
 
 @pytest.mark.parametrize("by", ["asyncio", "anyio"])
-def test_what_is_said_by_tls_arrives(by: str) -> None:
+def test_tls_data_is_delivered(by: str) -> None:
     pytest.importorskip(by)
     with simulated(called_service.system) as asked:
         assert asked.ask("talk_secretly", "s1", ("s1", by)) == ("TLSv1.3", "hello you\n")
@@ -61,17 +61,17 @@ def test_sets_of_objects_have_the_same_order_in_every_run() -> None:
     assert orders[0] == orders[1] == orders[2]
 
 
-def test_time_passes_as_the_simulation_has_it(asked: Asked) -> None:
-    before = asked.ask("clocks", "s1")
-    assert asked.ask("wait", "s1", 5.0) == 5.0
-    after = asked.ask("clocks", "s1")
+def test_clocks_follow_simulated_time(running_service: Asked) -> None:
+    before = running_service.ask("clocks", "s1")
+    assert running_service.ask("wait", "s1", 5.0) == 5.0
+    after = running_service.ask("clocks", "s1")
     assert all(5 < late - early < 5.1 for early, late in zip(before, after, strict=True))
     assert after[0] == pytest.approx(after[2])
     assert after[1] == after[3]
-    assert asked.ask("wait_in_thread", "s1", 2.0) == 2.0
+    assert running_service.ask("wait_in_thread", "s1", 2.0) == 2.0
 
 
-def test_chance_comes_from_the_seed() -> None:
+def test_randomness_comes_from_the_seed() -> None:
     drawn = []
     for seed in (1, 1, 2):
         with simulated(called_service.system, seed) as asked:
@@ -82,7 +82,7 @@ def test_chance_comes_from_the_seed() -> None:
     assert not {*map(str, first[0])} & {*map(str, other[0])}
 
 
-def test_what_is_printed_and_logged_is_in_the_log_of_the_node(capsys: pytest.CaptureFixture[str]) -> None:
+def test_prints_and_log_records_reach_the_node_log(capsys: pytest.CaptureFixture[str]) -> None:
     with simulated(called_service.system) as asked:
         asked.ask("say", "s2", "hello")
         assert [line.split(" ", 1)[1] for line in asked.simulation.logs["s2"]] == ["hello", "warned of hello"]
@@ -90,41 +90,41 @@ def test_what_is_printed_and_logged_is_in_the_log_of_the_node(capsys: pytest.Cap
     assert capsys.readouterr() == ("", "")
 
 
-def test_nobody_listens_at_other_ports_or_on_a_dead_machine(asked: Asked) -> None:
-    assert asked.ask("connect", "s1", ("s2", called_service.PORT)) == "connected"
-    assert asked.ask("connect", "s1", ("s2", 1)) == "ConnectionRefusedError"
-    asked.begin("kill", "s2")
-    assert asked.ask("connect", "s1", ("s2", called_service.PORT)) == "ConnectionRefusedError"
+def test_closed_ports_and_dead_machines_accept_no_connections(running_service: Asked) -> None:
+    assert running_service.ask("connect", "s1", ("s2", called_service.PORT)) == "connected"
+    assert running_service.ask("connect", "s1", ("s2", 1)) == "ConnectionRefusedError"
+    running_service.begin("kill", "s2")
+    assert running_service.ask("connect", "s1", ("s2", called_service.PORT)) == "ConnectionRefusedError"
 
 
-def test_a_killed_server_ends_its_connections(asked: Asked) -> None:
-    assert asked.ask("listen_to", "s1", "s2", meanwhile=lambda: asked.kill("s2")) == "b''"
+def test_a_killed_server_ends_its_connections(running_service: Asked) -> None:
+    assert running_service.ask("listen_to", "s1", "s2", meanwhile=lambda: running_service.kill("s2")) == "b''"
 
 
-def test_a_kill_keeps_what_was_synced_and_perhaps_more(asked: Asked) -> None:
-    asked.ask("write", "s1", ("log", "safe ", True))
+def test_a_kill_keeps_what_was_synced_and_perhaps_more(running_service: Asked) -> None:
+    running_service.ask("write", "s1", ("log", "safe ", True))
     kept = []
     for _ in range(8):
-        before = asked.ask("read", "s1", "log")
-        asked.ask("write", "s1", ("log", "more ", False))
-        asked.kill("s1")
-        kept.append(asked.ask("read", "s1", "log").removeprefix(before))
+        before = running_service.ask("read", "s1", "log")
+        running_service.ask("write", "s1", ("log", "more ", False))
+        running_service.kill("s1")
+        kept.append(running_service.ask("read", "s1", "log").removeprefix(before))
     assert set(kept) == {"", "more "}
 
 
-def test_a_new_name_may_be_lost_but_leaves_the_old_file_whole(asked: Asked) -> None:
+def test_a_new_name_may_be_lost_but_leaves_the_old_file_whole(running_service: Asked) -> None:
     found = []
     for value in range(10):
-        asked.ask("replace", "s1", ("state", str(value)))
-        asked.kill("s1")
-        found.append(asked.ask("read", "s1", "state"))
+        running_service.ask("replace", "s1", ("state", str(value)))
+        running_service.kill("s1")
+        found.append(running_service.ask("read", "s1", "state"))
     there = [each for each in found if each is not None]
     assert 1 < len({*there}) < len(found)
     assert there == sorted(there)
 
 
 @pytest.mark.parametrize("elsewhere", [False, True])
-def test_python_may_keep_what_it_compiles(elsewhere: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_python_may_cache_bytecode(elsewhere: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The server imports a module for the first time: it is no file of the service that is written then."""
     name = f"imports_{elsewhere}"
     (tmp_path / f"{name}.py").write_text(
@@ -154,19 +154,19 @@ def test_files_that_are_replaced_again_and_again_give_the_same_run() -> None:
     assert len(runs) == 1
 
 
-def test_a_server_that_is_killed_with_unread_data_resets_the_connection(asked: Asked) -> None:
+def test_a_server_that_is_killed_with_unread_data_resets_the_connection(running_service: Asked) -> None:
     connection = "sys.modules['called_service'].OPEN"
-    asked.ask("evaluate", "s1", f"{connection}.update(peer=socket.create_connection(('s2', port)))")
-    asked.begin("pause", "s2")
-    asked.ask("evaluate", "s1", f"{connection}['peer'].send(b'unread') and time.sleep(1)")
-    asked.begin("kill", "s2")
+    running_service.ask("evaluate", "s1", f"{connection}.update(peer=socket.create_connection(('s2', port)))")
+    running_service.begin("pause", "s2")
+    running_service.ask("evaluate", "s1", f"{connection}['peer'].send(b'unread') and time.sleep(1)")
+    running_service.begin("kill", "s2")
     error = f"{connection}['peer'].getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)"
-    assert asked.ask("evaluate", "s1", f"time.sleep(1) or {error} == errno.ECONNRESET")
+    assert running_service.ask("evaluate", "s1", f"time.sleep(1) or {error} == errno.ECONNRESET")
 
 
-def test_each_server_finalizes_its_own_generators(asked: Asked) -> None:
+def test_each_server_finalizes_its_own_generators(running_service: Asked) -> None:
     own = "sys.get_asyncgen_hooks().finalizer.__self__ is asyncio.get_running_loop()"
-    assert all(asked.ask("evaluate", server, own) for server in ("s1", "s2", "s3"))
+    assert all(running_service.ask("evaluate", server, own) for server in ("s1", "s2", "s3"))
 
 
 def test_each_server_has_its_own_copy_of_the_named_packages(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -190,24 +190,26 @@ def test_sets_of_tasks_and_futures_have_the_same_order_in_every_run() -> None:
     assert printed[0] == printed[1] == printed[2] != []
 
 
-def test_settings_of_a_server_stay_in_it(asked: Asked) -> None:
+def test_settings_of_a_server_stay_in_it(running_service: Asked) -> None:
     before = atexit._ncallbacks()
-    asked.ask("evaluate", "s1", "socket.setdefaulttimeout(5), atexit.register(print)")
-    timed = [asked.ask("evaluate", server, "socket.socket().gettimeout() == 5") for server in ("s1", "s2")]
+    running_service.ask("evaluate", "s1", "socket.setdefaulttimeout(5), atexit.register(print)")
+    timed = [running_service.ask("evaluate", server, "socket.socket().gettimeout() == 5") for server in ("s1", "s2")]
     assert timed == [True, False]
     assert (socket.getdefaulttimeout(), atexit._ncallbacks()) == (None, before)
 
 
-def test_standard_streams_that_are_opened_anew_write_to_the_log(asked: Asked) -> None:
-    asked.ask("evaluate", "s1", "[print(file, file=open(file, 'w'), flush=True) for file in (2, '/dev/stdout')]")
-    assert [line.split(" ", 1)[1] for line in asked.simulation.logs["s1"]] == ["2", "/dev/stdout"]
+def test_standard_streams_that_are_opened_again_write_to_the_log(running_service: Asked) -> None:
+    running_service.ask(
+        "evaluate", "s1", "[print(file, file=open(file, 'w'), flush=True) for file in (2, '/dev/stdout')]"
+    )
+    assert [line.split(" ", 1)[1] for line in running_service.simulation.logs["s1"]] == ["2", "/dev/stdout"]
 
 
-def test_a_temporary_file_in_the_directory_stays_deleted(asked: Asked) -> None:
+def test_a_temporary_file_in_the_directory_stays_deleted(running_service: Asked) -> None:
     """`tempfile` has taken `os.unlink` as a default argument."""
-    asked.ask("evaluate", "s1", "tempfile.NamedTemporaryFile(dir=directory).close(), os.sync()")
-    asked.kill("s1")
-    assert asked.ask("evaluate", "s1", "os.listdir(directory) == []")
+    running_service.ask("evaluate", "s1", "tempfile.NamedTemporaryFile(dir=directory).close(), os.sync()")
+    running_service.kill("s1")
+    assert running_service.ask("evaluate", "s1", "os.listdir(directory) == []")
 
 
 def test_finalizers_of_a_dead_server_have_no_effect(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
@@ -218,18 +220,22 @@ def test_finalizers_of_a_dead_server_have_no_effect(tmp_path: Path, capfd: pytes
     assert ([*tmp_path.iterdir()], capfd.readouterr()) == ([], ("", ""))
 
 
-def test_a_socket_subclass_has_its_own_private_attributes(asked: Asked) -> None:
+def test_a_socket_subclass_has_its_own_private_attributes(running_service: Asked) -> None:
     sock = "type('Proxied', (socket.socket,), dict(_fd='own', _endpoint='own', _timeout='own'))()"
-    assert asked.ask("evaluate", "s1", f"(lambda sock: sock._fd == sock._endpoint == sock._timeout == 'own')({sock})")
+    assert running_service.ask(
+        "evaluate", "s1", f"(lambda sock: sock._fd == sock._endpoint == sock._timeout == 'own')({sock})"
+    )
 
 
-def test_a_server_may_be_killed_while_it_waits_to_write(asked: Asked) -> None:
+def test_a_server_may_be_killed_while_it_waits_to_write(running_service: Asked) -> None:
     kept = "sys.modules['called_service'].OPEN"
-    asked.ask("evaluate", "s1", f"{kept}.update(ends=socket.socketpair())")
-    asked.ask("evaluate", "s1", f"{kept}.update(streams=await asyncio.open_connection(sock={kept}['ends'][0]))")
-    asked.ask("evaluate", "s1", f"{kept}['streams'][1].write(bytes(1 << 20))")
-    asked.kill("s1")
-    assert asked.ask("evaluate", "s1", f"not {kept}")
+    running_service.ask("evaluate", "s1", f"{kept}.update(ends=socket.socketpair())")
+    running_service.ask(
+        "evaluate", "s1", f"{kept}.update(streams=await asyncio.open_connection(sock={kept}['ends'][0]))"
+    )
+    running_service.ask("evaluate", "s1", f"{kept}['streams'][1].write(bytes(1 << 20))")
+    running_service.kill("s1")
+    assert running_service.ask("evaluate", "s1", f"not {kept}")
 
 
 def test_a_service_may_be_in_a_module_that_was_loaded_by_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

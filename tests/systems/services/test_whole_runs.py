@@ -19,56 +19,56 @@ from splitbrain.bench.runtimes.services.machine.native_code import unseeded
 LOCAL = pytest.param("local", marks=[pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="Linux")])
 
 
-def ran(name: str, directory: Path | None = None, **options: Any) -> RunResult:
+def run_service(name: str, directory: Path | None = None, **options: Any) -> RunResult:
     arguments: dict[str, Any] = {"seed": 1, "faults": "none", **options}
     return run(Test(system=f"small_services:{name}", **arguments), directory)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("count", [20, pytest.param(200, marks=pytest.mark.long)])
-def test_hold_ups_find_a_race_across_an_await(count: int) -> None:
+def test_task_delays_find_a_race_across_an_await(count: int) -> None:
     seeds = range(count)
 
     def found(name: str, **options: Any) -> int:
-        return sum(not ran(name, seed=seed, clients=8, keys=1, **options) for seed in seeds)
+        return sum(not run_service(name, seed=seed, clients=8, keys=1, **options) for seed in seeds)
 
     assert found("race") >= len(seeds) / 10
     assert found("correct") == found("race", task_order="fixed") == 0
 
 
 def test_the_task_order_is_recorded_and_is_only_for_services(tmp_path: Path) -> None:
-    assert "--task-order fixed" in ran("correct", tmp_path, task_order="fixed").record.command
+    assert "--task-order fixed" in run_service("correct", tmp_path, task_order="fixed").record.command
     assert json.loads((tmp_path / "test.json").read_text())["test"]["task_order"] == "fixed"
     with pytest.raises(UsageError, match="only to asyncio services"):
         run(Test(system="ping_pong", seed=1, task_order="fixed"))
     with pytest.raises(UsageError, match="varied or fixed"):
-        ran("correct", task_order="off")
+        run_service("correct", task_order="off")
 
 
 @pytest.mark.slow
 def test_threads_give_the_same_run_each_time_and_end_with_it() -> None:
     before = set(threading.enumerate())
-    assert ran("threads")
-    assert len({ran("threads", faults="kill,pause").record.event_log for _ in range(3)}) == 1
+    assert run_service("threads")
+    assert len({run_service("threads", faults="kill,pause").record.event_log for _ in range(3)}) == 1
     assert set(threading.enumerate()) <= before
 
 
 @pytest.mark.parametrize("world", ["simulated", LOCAL])
 @pytest.mark.parametrize("name", ["late", "udp", "families"])
 def test_no_operation_comes_before_the_service_is_ready(name: str, world: str) -> None:
-    result = ran(name, world=world, operations=20, timeout=20 * 10**9)
+    result = run_service(name, world=world, operations=20, timeout=20 * 10**9)
     assert result
     assert {each.outcome for each in result.history.operations} == {"ok"}
 
 
-def test_a_service_that_refuses_all_at_first_is_told_of_ready() -> None:
-    record = ran("hasty", operations=10).record
+def test_a_service_that_initially_refuses_requests_gets_a_hint_about_ready() -> None:
+    record = run_service("hasty", operations=10).record
     assert (record.grade, record.reason_code) == ("vacuous", "no-write-before-recovery")
     assert "`ready`" in record.sentence
 
 
 @pytest.mark.slow
-def test_a_story_counts_time_from_readiness_and_has_no_variables_of_asyncio(tmp_path: Path) -> None:
+def test_a_trace_counts_time_from_readiness_and_omits_asyncio_variables(tmp_path: Path) -> None:
     kill = Fault(unit=0, family="kill", on="s1", at=10**8, lasts=10**8)
     test = Test(system="small_services:late", seed=1, schedule=(kill,), operations=20, clients=1, keys=1, time="3s")
     record = run(
@@ -83,18 +83,18 @@ def test_a_story_counts_time_from_readiness_and_has_no_variables_of_asyncio(tmp_
 @pytest.mark.slow
 def test_a_server_on_its_loopback_address_is_never_ready() -> None:
     with pytest.raises(ContractError, match="s1 is not ready after 60 simulated seconds: `ready` raised ConnectionRef"):
-        ran("unreachable")
+        run_service("unreachable")
 
 
 @pytest.mark.slow
 def test_a_server_that_ignores_the_end_of_file_hangs_and_the_line_is_named() -> None:
-    result = ran("spinning", servers=2, schedule=Fault(unit=0, family="kill", on="s2", at=10**8, lasts=10**8))
+    result = run_service("spinning", servers=2, schedule=Fault(unit=0, family="kill", on="s2", at=10**8, lasts=10**8))
     assert result.found_by == ("liveness",)
     assert any("s1 blocked its event loop" in each and "small_services.py:" in each for each in result.record.warnings)
 
 
 def test_an_exception_that_asyncio_only_logs_is_a_warning_unless_a_connection_failed() -> None:
-    record = ran("raising").record
+    record = run_service("raising").record
     assert record.grade == "valid"
     (warning,) = (each for each in record.warnings if "a task on" in each)
     assert warning.startswith("a task on s1 raised KeyError at small_services.py:")
@@ -102,8 +102,11 @@ def test_an_exception_that_asyncio_only_logs_is_a_warning_unless_a_connection_fa
 
 @pytest.mark.slow
 def test_no_exact_replay_is_promised_with_native_randomness() -> None:
-    assert ran("native").record.again == "replays it, except for random numbers generated by native code (in ctypes)"
-    assert "except" not in ran("correct").record.again
+    assert (
+        run_service("native").record.again
+        == "replays it, except for random numbers generated by native code (in ctypes)"
+    )
+    assert "except" not in run_service("correct").record.again
 
 
 def test_native_randomness_is_found_in_the_libraries_of_a_library() -> None:
@@ -114,7 +117,7 @@ def test_native_randomness_is_found_in_the_libraries_of_a_library() -> None:
 
 @pytest.mark.slow
 def test_a_replay_says_that_the_simulation_was_corrected(tmp_path: Path) -> None:
-    ran("correct", tmp_path / "old", task_order="fixed")
+    run_service("correct", tmp_path / "old", task_order="fixed")
     file = tmp_path / "old" / "test.json"
     recorded = json.loads(file.read_text())
     del recorded["provenance"]["kernel"], recorded["test"]["task_order"]

@@ -18,7 +18,7 @@ from splitbrain.systems.sharded.system import GROUPS, first_two
 SERVERS = {group: [f"{group}s1"] for group in GROUPS}
 
 
-def recorded(random, count, wrong=0.0):
+def random_operations(random, count, wrong=0.0):
     """Overlapping operations on the real master. Some time out, and the share `wrong` of the outputs is inverted."""
     master, operations = ShardMaster(first_two(SERVERS)), []
     for index in range(count):
@@ -48,11 +48,11 @@ def verdict(operations):
 
 
 def test_the_real_master_is_valid():
-    assert {verdict(recorded(Random(seed), 60)) for seed in range(10)} == {"valid"}
+    assert {verdict(random_operations(Random(seed), 60)) for seed in range(10)} == {"valid"}
 
 
 def test_the_check_agrees_with_brute_force(share):
-    histories = [recorded(Random(seed), 5, wrong=0.2) for seed in range(int(400 * share))]
+    histories = [random_operations(Random(seed), 5, wrong=0.2) for seed in range(int(400 * share))]
     expected = ["valid" if any(map(is_legal, permutations(each))) else "invalid" for each in histories]
     assert [verdict(each) for each in histories] == expected
     assert set(expected) == {"valid", "invalid"}

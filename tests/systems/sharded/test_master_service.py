@@ -22,7 +22,7 @@ def servers(cluster: ShardedCluster) -> list[MasterServer]:
 
 @BOTH
 @pytest.mark.parametrize("rate", [0.0, 0.1])
-def test_orders_of_many_clients_are_carried_out_once_each_and_everywhere_alike(tested: System, rate: float) -> None:
+def test_concurrent_commands_execute_once_and_identically_on_all_replicas(tested: System, rate: float) -> None:
     """2015 concurrent leave and join, and unreliable; 2021 concurrent, and the same configuration on all servers."""
     cluster = ShardedCluster(system=tested, clients=6)
     loss = cluster.inject("messages.loss", "all", rate=rate)
@@ -46,7 +46,7 @@ def test_orders_of_many_clients_are_carried_out_once_each_and_everywhere_alike(t
     assert max(counts.values()) - min(counts[group] for group, _ in newest.groups) <= 1
 
 
-def test_what_everybody_has_executed_is_forgotten() -> None:
+def test_commands_executed_by_all_replicas_are_discarded() -> None:
     """2015 Min advances."""
     cluster = ShardedCluster()
     for turn in range(10):

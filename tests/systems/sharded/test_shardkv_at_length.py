@@ -107,7 +107,7 @@ def test_many_clients_while_groups_join_and_leave_linearizable(name: str, faults
 @pytest.mark.slow
 @NAMES
 @pytest.mark.parametrize("faults", ["partition", "partition,messages"])
-def test_partitions_of_master_and_groups_while_clients_go_on_linearizable(name: str, faults: str) -> None:
+def test_partitions_of_master_and_groups_while_clients_continue_linearizable(name: str, faults: str) -> None:
     """2025 PartitionRecovery, reliable and unreliable, with and without clerks: a controller here is a client."""
     record = run(
         Test(
@@ -118,7 +118,7 @@ def test_partitions_of_master_and_groups_while_clients_go_on_linearizable(name: 
 
 
 @BOTH
-def test_a_change_goes_on_whoever_is_cut_off_in_the_middle_of_it(tested: System) -> None:
+def test_reconfiguration_survives_the_isolation_of_any_participant(tested: System) -> None:
     """2025 RecoverCtrler and PartitionRecovery: leaders of master and groups are cut off again and again."""
     cluster = ShardedCluster(system=tested)
     chance = random.Random(3)

@@ -20,7 +20,7 @@ def test_04_shards_move_on_a_move() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("rate", [0.0, 0.2])
-def test_06_nobody_waits_for_2_s_while_minorities_are_cut_off(rate: float) -> None:
+def test_06_latency_is_under_2_s_while_minorities_are_isolated(rate: float) -> None:
     cluster = ShardedCluster(clients=4)
     cluster.inject("messages.loss", "all", rate=rate)
     cuts: list[int] = []
@@ -37,7 +37,7 @@ def test_06_nobody_waits_for_2_s_while_minorities_are_cut_off(rate: float) -> No
 
 @pytest.mark.slow
 @pytest.mark.parametrize("rate", [0.0, 0.2])
-def test_07_to_09_nobody_waits_for_4_s_while_shards_move_all_the_time(rate: float) -> None:
+def test_07_to_09_latency_is_under_4_s_while_shards_keep_moving(rate: float) -> None:
     cluster = ShardedCluster(clients=5)
     cluster.inject("messages.loss", "all", rate=rate)
     orders: list[int] = []
@@ -83,7 +83,7 @@ def test_everything_is_still_there_after_all_servers_were_down(tested: System) -
 
 
 @pytest.mark.parametrize("tested", [system, on_raft], ids=["paxos", "raft"])
-def test_who_has_handed_over_keeps_nothing(tested: System) -> None:  # 2021 Challenge1Delete, 2025 DeleteBasic
+def test_a_group_deletes_shards_after_handoff(tested: System) -> None:  # 2021 Challenge1Delete, 2025 DeleteBasic
     cluster = ShardedCluster(system=tested)
     cluster.put_all()
     for turn in range(4):

@@ -124,7 +124,9 @@ def test_data_on_both_sides_gets_a_caveat(run_store: Run) -> None:
         ("probe", False, ("invalid",)),
     ],
 )
-def test_temporary_files(run_store: Run, format_name: str, syncs: bool, expected: tuple[str, ...]) -> None:
+def test_verdicts_for_stores_that_use_temporary_files(
+    run_store: Run, format_name: str, syncs: bool, expected: tuple[str, ...]
+) -> None:
     assert outcome(run_store(".", format_name, syncs=syncs)) == expected
 
 
@@ -184,7 +186,7 @@ def test_a_shared_log_and_pid_file_are_harmless(run_store: Run) -> None:
 
 
 @pytest.mark.parametrize(("folder", "format_name"), [("/tmp", "log"), (".", "rename-or-copy")])
-def test_a_violation_before_any_restart_stays_one(run_store: Run, folder: str, format_name: str) -> None:
+def test_a_violation_before_any_restart_is_still_reported(run_store: Run, folder: str, format_name: str) -> None:
     assert outcome(run_store(folder, format_name, servers=2, keys=1, schedule=POWER[-1:])) == ("invalid",)
 
 

@@ -110,7 +110,7 @@ def test_each_client_type_replays_in_another_shell(client: str, monkeypatch: pyt
     assert failure_of("replay", **OTHER_SHELL)["same"]
 
 
-def test_a_client_that_depends_on_the_shell_never_gets_the_claim(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_exact_replay_is_not_promised_for_a_shell_dependent_client(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PAUSE", "0.0001")
     monkeypatch.setenv("SPLITBRAIN_SOURCE", str(HELPERS))
     Path("kvstore.py").write_text(SHELL_DEPENDENT)

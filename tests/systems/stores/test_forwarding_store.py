@@ -116,7 +116,7 @@ def test_network_faults_that_peers_bypass_get_a_caveat() -> None:
     assert "network-bypassed" in [caveat.code for caveat in record.caveats], record.sentence
 
 
-def test_a_server_at_a_fixed_path_is_told_the_fix() -> None:
+def test_a_server_at_a_fixed_path_gets_advice() -> None:
     with pytest.raises(ContractError, match=r"Unix socket kv\.sock .*\{endpoint\}"):
         run_store("at_fixed_path")
 

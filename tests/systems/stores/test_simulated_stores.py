@@ -72,18 +72,18 @@ def test_a_client_that_could_not_see_a_lost_write_fails_the_warm_up(run_store: R
 
 
 @pytest.mark.parametrize("wrong", [{"value": "{value}"}, {"value": re.compile(r"\w+$"), "missing": ()}])
-def test_text_that_is_mistaken_for_a_value_is_no_violation(run_store: Run, wrong: dict[str, Any]) -> None:
+def test_text_that_is_mistaken_for_a_value_is_not_a_violation(run_store: Run, wrong: dict[str, Any]) -> None:
     with pytest.raises(UsageError, match="was parsed as"):
         run_store(replace(CLIENT, **wrong))
 
 
-def test_stale_reads_and_localhost(run_store: Run) -> None:
+def test_stale_reads_workload_passes_with_localhost_ports(run_store: Run) -> None:
     command = SERVER.replace("{port}", "{port} localhost")
     result = run_store(CLIENT, command=command, port=0, localhost_ports=(7001,), workloads=["stale_reads"])
     assert (result.grade, result.test.workload) == ("valid", "stale_reads")
 
 
-def test_large_values(run_store: Run) -> None:
+def test_a_correct_store_passes_with_large_values(run_store: Run) -> None:
     assert run_store(CLIENT, {"faults": "none", "operations": 30, "options": {"values": "large"}}).grade == "valid"
 
 

@@ -89,7 +89,7 @@ class Link:
         (replace(LINES, until=None), [b"1", b"2", b""], 12),
     ],
 )
-def test_reads(protocol: Any, response: Any, expected: object) -> None:
+def test_read_responses_are_parsed(protocol: Any, response: Any, expected: object) -> None:
     assert Client(protocol, Servers(n1=[response]))("read") == expected
 
 
@@ -204,7 +204,9 @@ def test_a_connection_is_not_reused_after_a_timeout() -> None:
         (replace(LINES, value="VALUE {value}"), "read", b"ERR value 3 locked\n", "value", "guess"),
     ],
 )
-def test_recorded_meaning(protocol: Any, f: str, response: bytes, meaning: str, certainty: str) -> None:
+def test_exchanges_record_their_meaning_and_certainty(
+    protocol: Any, f: str, response: bytes, meaning: str, certainty: str
+) -> None:
     client = Client(protocol, Servers(n1=[response]))
     client(f, 7)
     assert [(each.meaning, each.certainty) for each in client.connection.store_exchanges] == [(meaning, certainty)]

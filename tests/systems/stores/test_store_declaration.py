@@ -36,7 +36,7 @@ def adapter(command: Any = "kvd", **more: Any) -> Any:
         ("{join} data", {"join": "-j {first.name}"}, ["-j", "n1", "data"]),
     ],
 )
-def test_fields(arguments: str, more: dict[str, Any], expected: list[str]) -> None:
+def test_command_placeholders_are_expanded(arguments: str, more: dict[str, Any], expected: list[str]) -> None:
     assert adapter(f"kvd {arguments}", **more).commands(site_of("n2")) == [["kvd", *expected]]
 
 
@@ -51,7 +51,7 @@ def test_the_client_port_next_to_localhost_ports(port: int, expected: int) -> No
     assert site_of("n2", port=port, localhost_ports={"n1": (9001,), "n2": (9002,)}).port == expected
 
 
-def test_groups() -> None:
+def test_each_group_gets_its_own_command() -> None:
     commands = {"front": "proxy {shard}", "shard": "kvd {member} {peers}"}
     sharded = adapter(commands, groups={"front": Group(1), "shard": Group(2)}, peer="{name}")
     groups = {"n1": "front", "n2": "shard", "n3": "shard"}

@@ -25,7 +25,7 @@ Name = Callable[[System], str]
 
 
 @pytest.fixture
-def named(monkeypatch: pytest.MonkeyPatch) -> Name:
+def register_system(monkeypatch: pytest.MonkeyPatch) -> Name:
     module = ModuleType("declared")
     monkeypatch.setitem(sys.modules, "declared", module)
 
@@ -41,8 +41,10 @@ def named(monkeypatch: pytest.MonkeyPatch) -> Name:
     # Every seventh cell covers each style, and each behavior with both declarations.
     [pytest.param(seed, *cell, marks=[pytest.mark.long] if seed % 7 else []) for seed, cell in CELLS],
 )
-def test_verdict(named: Name, seed: int, style: str, behavior: str, is_complete: bool) -> None:
-    system = named(declared(style, behavior, seed, is_complete=is_complete))
+def test_each_protocol_style_and_behavior_gets_the_expected_verdict(
+    register_system: Name, seed: int, style: str, behavior: str, is_complete: bool
+) -> None:
+    system = register_system(declared(style, behavior, seed, is_complete=is_complete))
     is_correct = behavior in ("correct", "recovers-late")
     options = {"schedule": [RESTART], "time": "2s", "rate": 20} if behavior == "recovers-late" else FAULT_FREE
     # With one client, no concurrent write can excuse the damaged read.
@@ -53,8 +55,8 @@ def test_verdict(named: Name, seed: int, style: str, behavior: str, is_complete:
         assert result.grade == "unknown"
 
 
-def test_a_question_is_stored_and_fails_a_test_suite(named: Name, tmp_path: Path) -> None:
-    system = named(declared("go-errors", "correct", 1, ok=("created", "updated")))
+def test_a_question_is_stored_and_fails_a_test_suite(register_system: Name, tmp_path: Path) -> None:
+    system = register_system(declared("go-errors", "correct", 1, ok=("created", "updated")))
     result = run(system, tmp_path / "run", seed=1, **FAULT_FREE | {"operations": 200})
     assert result.record.reason_code == "ambiguous-response"
     assert [(each.status, each.text) for each in result.record.responses] == [(503, "leader not found")]
@@ -63,18 +65,18 @@ def test_a_question_is_stored_and_fails_a_test_suite(named: Name, tmp_path: Path
         verify(result.test, runs_dir=tmp_path)
 
 
-def test_a_discarded_acknowledgement_is_a_caveat_unless_the_verdict_depends_on_it(named: Name) -> None:
+def test_a_discarded_acknowledgement_is_a_caveat_unless_the_verdict_depends_on_it(register_system: Name) -> None:
     def record_of(behavior: str, **options: Any) -> RunRecord:
         system = declared("envelope", behavior, 1, ok=None, unknown="page not found")
-        return run(named(system), seed=1, clients=1, **FAULT_FREE | {"operations": 300}, **options).record
+        return run(register_system(system), seed=1, clients=1, **FAULT_FREE | {"operations": 300}, **options).record
 
     assert [caveat.code for caveat in record_of("applies-declined").caveats] == ["discarded-acknowledgement"]
     assert record_of("correct").reason_code == "ambiguous-response"
     assert record_of("correct", planner=7).grade == "valid"
 
 
-def test_a_campaign_does_not_allow_for_an_unrecognized_read(named: Name) -> None:
-    record = run(named(declared("consul", "empties-values", 1)), seed=1, clients=1, **FAULT_FREE).record
+def test_a_campaign_does_not_allow_for_an_unrecognized_read(register_system: Name) -> None:
+    record = run(register_system(declared("consul", "empties-values", 1)), seed=1, clients=1, **FAULT_FREE).record
     assert record.reason_code == "unrecognized-read"
     assert 'missing=(404, "")' in record.sentence
     tally, test = Tally(), {"system": "store", "workload": "read_write", "faults": "none"}
@@ -86,15 +88,15 @@ def test_a_campaign_does_not_allow_for_an_unrecognized_read(named: Name) -> None
     assert [group.is_inconclusive for group in tally.buckets.values()] == [False]
 
 
-def test_the_warm_up_waits_for_a_store_with_stale_reads(named: Name) -> None:
-    result = run(named(declared("consul", "lags", 1)), workload="stale_reads", seed=1, **FAULT_FREE)
+def test_the_warm_up_waits_for_a_store_with_stale_reads(register_system: Name) -> None:
+    result = run(register_system(declared("consul", "lags", 1)), workload="stale_reads", seed=1, **FAULT_FREE)
     assert result.grade == "valid"
 
 
-def test_a_counterexample_has_its_raw_responses_and_no_guess(named: Name) -> None:
+def test_a_counterexample_has_its_raw_responses_and_no_guess(register_system: Name) -> None:
     # The phrase NOT_FOUND would also match SHARD_NOT_FOUND, and the run cannot tell which of the two is the error.
     system = declared("constants", "drops-writes", 1, missing="KEY_NOT_FOUND")
-    result: RunResult = run(named(system), seed=1, clients=1, **FAULT_FREE)
+    result: RunResult = run(register_system(system), seed=1, clients=1, **FAULT_FREE)
     assert result.grade == "invalid"
     assert {each.text.split()[0] for each in result.record.responses} == {"PUT_SUCCESS", "KEY_NOT_FOUND"}
     assert "'KEY_NOT_FOUND'" in result.explain()
@@ -107,6 +109,8 @@ def test_a_counterexample_has_its_raw_responses_and_no_guess(named: Name) -> Non
         ("memcached", {"missing": "END"}, "both `missing` and `value`"),
     ],
 )
-def test_a_value_that_is_never_read_back_stops_the_warm_up(named: Name, style: str, mistake: Any, shown: str) -> None:
+def test_a_value_that_is_never_read_back_stops_the_warm_up(
+    register_system: Name, style: str, mistake: Any, shown: str
+) -> None:
     with pytest.raises(UsageError, match=shown):
-        run(named(declared(style, "correct", 1, **mistake)), seed=1, **FAULT_FREE)
+        run(register_system(declared(style, "correct", 1, **mistake)), seed=1, **FAULT_FREE)

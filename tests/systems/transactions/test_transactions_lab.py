@@ -114,7 +114,7 @@ def test_02_messages_can_be_sent() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("rate", "moving"), [(0.0, False), (0.2, False), (0.2, True)], ids=["05", "06", "07"])
-def test_05_to_07_nobody_waits_for_4_s(rate: float, moving: bool) -> None:
+def test_05_to_07_latency_is_under_4_s(rate: float, moving: bool) -> None:
     cluster = Transactions(clients=6)
     cluster.order("join", "g3")
     cluster.inject("messages.loss", "all", rate=rate)
@@ -198,7 +198,7 @@ def test_a_group_that_a_shard_has_left_is_not_prepared_for_its_keys() -> None:
     assert cluster.get(cluster.mine[0], b) == ("1", "1")
 
 
-def test_transactions_in_each_others_way_are_all_carried_out() -> None:
+def test_conflicting_transactions_all_complete() -> None:
     cluster = Transactions(clients=5)
     keys = [*cluster.mine[:2], *cluster.yours[:2]]
     cluster.put(**{key: key for key in keys})

@@ -52,7 +52,7 @@ def test_a_participant_that_is_gone_is_a_vote_against() -> None:
     assert balances(made) == (10,) * 6
 
 
-def test_of_two_transfers_on_one_account_at_once_none_waits_for_the_other() -> None:
+def test_concurrent_transfers_on_one_account_do_not_block_each_other() -> None:
     made = cluster()
     both = [
         made.invoke("transfer", given, key=None, thread=thread) for thread, given in enumerate([(0, 1, 1), (1, 0, 2)])
@@ -101,7 +101,7 @@ def test_prepared_accounts_stay_locked_until_the_manager_is_back() -> None:
     assert sum(balances(made, thread=1)) == 60  # type: ignore[call-overload]
 
 
-def test_a_repeated_request_is_carried_out_once() -> None:
+def test_a_repeated_request_is_executed_once() -> None:
     made = cluster()
     made.inject("messages.duplicate", "all", rate=1.0)
     for _ in range(3):

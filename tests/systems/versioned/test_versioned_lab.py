@@ -46,7 +46,7 @@ def test_the_server_keeps_nothing_for_a_client() -> None:
     assert made.disk_use("s1") < 100
 
 
-def test_of_many_puts_on_one_version_one_takes_effect() -> None:
+def test_only_one_of_many_puts_on_a_version_takes_effect() -> None:
     made = cluster(clients=10)
     puts = [made.invoke("put", (thread, 0), thread=thread) for thread in range(10)]
     made.run(1000)
@@ -78,7 +78,7 @@ def test_a_repeated_put_whose_first_copy_took_effect_says_so() -> None:
         assert made.ask("put", (number, number)) is True
 
 
-def test_it_says_maybe_once_others_have_gone_on() -> None:
+def test_a_retried_put_is_indeterminate_after_later_versions() -> None:
     made = cluster(clients=2)
     late = made.inject("messages.delay", "c0", rate=1.0, delay=2000 * MS)
     put = made.invoke("put", ("mine", 0), thread=0)

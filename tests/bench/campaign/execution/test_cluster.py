@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 from dask_cluster import LOOPBACK
-from killable import CYCLES, DIRECTORY, begin, require_complete, wait_for_a_moment
+from killable import CYCLES, DIRECTORY, require_complete, start_campaign, wait_for_random_progress
 from traced import needs_tracer
 
 from splitbrain import Test
@@ -50,7 +50,7 @@ def address(tmp_path: Path, request: pytest.FixtureRequest, in_tmp_path: None) -
 
 
 @pytest.mark.slow
-def test_tests_run_there_and_what_is_kept_comes_back(address: str) -> None:
+def test_remote_runs_return_their_saved_files(address: str) -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
     assert main.run(["campaign", "ping_pong", "--seeds", "3", "--keep", "1", "--cluster", address, *bug]) == 1
     rows = [json.loads(line) for line in Path("runs/ping_pong/results.jsonl").read_text().splitlines()]
@@ -65,7 +65,7 @@ def test_tests_run_there_and_what_is_kept_comes_back(address: str) -> None:
 
 @needs_tracer
 @pytest.mark.slow
-def test_aimed_runs_learn_there_as_they_do_here(address: str) -> None:
+def test_crash_point_search_is_the_same_on_a_cluster_and_locally(address: str) -> None:
     store = Path(__file__).parents[3] / "helpers" / "compacting_store" / "__init__.py"
     campaign = ["campaign", str(store), "--world", "simulated", "--seeds", "3", "--time", "5s", "--clients", "1"]
 
@@ -128,8 +128,8 @@ def test_a_result_that_is_lost_with_its_worker_is_computed_again(address: str) -
 @pytest.mark.slow
 def test_a_killed_worker_loses_nothing(address: str) -> None:
     for seed in range(CYCLES):
-        campaign = begin("--cluster", address)
-        wait_for_a_moment(campaign, seed)
+        campaign = start_campaign("--cluster", address)
+        wait_for_random_progress(campaign, seed)
         with distributed.Client(address, set_as_default=False) as client:
             client.wait_for_workers(1)
             for worker in client.run(os.getpid).values():
@@ -139,7 +139,7 @@ def test_a_killed_worker_loses_nothing(address: str) -> None:
         shutil.rmtree(DIRECTORY)
 
 
-def test_files_come_back_whole_also_by_the_tarfile_of_python_3_11_2(
+def test_files_transfer_intact_with_the_tarfile_of_python_3_11_2(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its `extractall` takes no filter. What a server leaves in its directory may be linked to anywhere."""
@@ -156,7 +156,9 @@ def test_files_come_back_whole_also_by_the_tarfile_of_python_3_11_2(
     assert not made.exists()
 
 
-def test_an_address_where_nobody_is(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unreachable_or_malformed_cluster_address_is_rejected(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("splitbrain.bench.campaign.execution.dask_calls.CALL_TIMEOUT_SECONDS", 0.1)
     assert main.run(["campaign", "ping_pong", "--cluster", "tcp://127.0.0.1:1"]) == BAD_INPUT
     assert "tcp://127.0.0.1:1: no Dask scheduler responds" in capsys.readouterr().err

@@ -104,7 +104,7 @@ def test_a_bundled_system_runs_as_without_coverage_and_has_none_of_the_benchs_fi
     assert 0 < branches(measured.arcs).reached <= branches(measured.arcs).total
 
 
-def test_a_file_that_is_gone_is_passed_over(tmp_path: Path) -> None:
+def test_a_file_that_is_gone_is_ignored(tmp_path: Path) -> None:
     assert branches({str(tmp_path / "gone.py"): [(1, 2)]}).sentence == "no code of the system was measured"
 
 

@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 import pytest
-from killable import CYCLES, begin, lines, require_complete, wait_for_a_moment
+from killable import CYCLES, lines, require_complete, start_campaign, wait_for_random_progress
 
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runtimes.processes.throttling import process_tree
@@ -22,9 +22,9 @@ pytestmark = [
 
 
 @pytest.mark.slow
-def test_a_worker(seed: int) -> None:
-    campaign = begin("--processes", "2")
-    wait_for_a_moment(campaign, seed)
+def test_campaign_survives_a_killed_worker(seed: int) -> None:
+    campaign = start_campaign("--processes", "2")
+    wait_for_random_progress(campaign, seed)
     workers = [process.pid for process in process_tree(campaign.pid) if process.pid != campaign.pid]
     if workers:  # else all is over
         os.kill(random.Random(seed).choice(workers), signal.SIGKILL)
@@ -33,37 +33,37 @@ def test_a_worker(seed: int) -> None:
 
 
 @pytest.mark.slow
-def test_the_campaign_itself(seed: int) -> None:
-    campaign = begin("--processes", "2")
-    wait_for_a_moment(campaign, seed)
+def test_killed_campaign_resumes(seed: int) -> None:
+    campaign = start_campaign("--processes", "2")
+    wait_for_random_progress(campaign, seed)
     workers = [process for process in process_tree(campaign.pid) if process.pid != campaign.pid]
     campaign.kill()
     campaign.wait()
     while any(start_time_of(worker.pid) == worker.started for worker in workers):
         time.sleep(0.01)  # they end by themselves, or this never does
     before = [line for line in lines() if line.endswith("\n")]
-    assert begin("--processes", "2", "--resume").wait() == 1
+    assert start_campaign("--processes", "2", "--resume").wait() == 1
     assert lines()[: len(before)] == before
     require_complete()
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a small disk")
 @pytest.mark.slow
-def test_a_full_disk(seed: int) -> None:
+def test_campaign_resumes_after_a_full_disk(seed: int) -> None:
     runs = Path("runs")
     runs.mkdir()
     size = random.Random(seed).randint(12, 32)
     if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}k", "tmpfs", runs], capture_output=True).returncode:
         pytest.skip("root may not mount here")
     try:
-        code = begin().wait()
+        code = start_campaign().wait()
         before = lines()
         assert code == (1 if before else BAD_INPUT)  # what is known to be wrong is told
         with pytest.raises(OSError, match="No space"):  # a page that did not fit has left its room free
             (runs / "ballast").write_bytes(bytes(2048 * size))
-        assert begin().wait() == BAD_INPUT  # there is no room for another
+        assert start_campaign().wait() == BAD_INPUT  # there is no room for another
         subprocess.run(["mount", "-o", "remount,size=16m", runs], check=True)
-        assert begin("--resume").wait() == 1
+        assert start_campaign("--resume").wait() == 1
         assert lines()[: len(before)] == before
         require_complete()
     finally:

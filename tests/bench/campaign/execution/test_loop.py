@@ -32,20 +32,20 @@ class Backwards:
         return [row_without_result(self._running.pop(), "valid", "")]
 
 
-def test_every_test_is_told_of_once() -> None:
+def test_each_job_is_reported_once() -> None:
     executor, rows = Backwards(), list[ResultRow]()
     run_jobs(JOBS, executor, rows.append, lambda: True)
     assert executor.began == [*range(10)]
     assert sorted(row.number for row in rows) == [*range(10)]
 
 
-def test_those_that_run_are_waited_for_when_no_more_are_wanted() -> None:
+def test_running_jobs_finish_after_a_stop_request() -> None:
     executor, rows = Backwards(), list[ResultRow]()
     run_jobs(JOBS, executor, rows.append, lambda: len(rows) < 2)
     assert sorted(row.number for row in rows) == executor.began == [0, 1, 2, 3]
 
 
-def test_the_first_in_order_is_found_not_the_first_that_is_over() -> None:
+def test_run_until_finds_the_first_match_in_job_order() -> None:
     rows, found = run_until(JOBS, Backwards(), lambda row: row.number in (1, 2))
     assert ([row.number for row in rows], found) == ([0, 1], True)
     rows, found = run_until(JOBS, Backwards(), lambda row: False)

@@ -67,7 +67,7 @@ def test_a_test_whose_process_is_killed_runs_again() -> None:
 
 
 @pytest.mark.slow
-def test_who_interrupts_tests_that_begin_has_not_made_them_die(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_interrupt_during_worker_startup_is_not_a_crash(monkeypatch: pytest.MonkeyPatch) -> None:
     """Their processes are still starting then."""
     monkeypatch.setattr("splitbrain.bench.campaign.execution.pool.MODULE", "late_worker")
     rows: list[ResultRow] = []

@@ -36,14 +36,14 @@ VOTED, FORGOT = "one-vote: … has voted for … and …", "one-vote: … forgot
 READ, FORWARD = "a.py: on_Request 3-5, read 9", "a.py: on_Request 3 7, forward 12"
 
 
-def failed(cause: str, job: Job | None = None, **fields: object) -> ResultRow:
+def failed_row(cause: str, job: Job | None = None, **fields: object) -> ResultRow:
     row = row_without_result(job or Job(test=Test("raft")), "invalid", "")
     return replace(row, cause=cause, found_by=(cause.partition(":")[0],), **fields)
 
 
-def part(cause: str, faults: str | None = None, code: str = READ, bug: str | None = None) -> Part:
+def group_part(cause: str, faults: str | None = None, code: str = READ, bug: str | None = None) -> Part:
     """A symptom whose shrunk run needs these faults, and ends in this code. Without faults it was not shrunk."""
-    row = failed(cause, bug=bug)
+    row = failed_row(cause, bug=bug)
     group = Tally(known=["*dirty*"]).add(row)
     if faults is None:
         return Part(group, Explanation(row))
@@ -70,61 +70,61 @@ def part(cause: str, faults: str | None = None, code: str = READ, bug: str | Non
 @pytest.mark.parametrize(
     ("one", "other"),
     [
-        (part(STALE, "partition"), part(STALE_CAS, "pause messages.loss", "a.py: on_Request 3-4, read 10")),
-        (part(VOTED, "kill"), part(FORGOT, "kill disk.loss")),
-        (part(VOTED, "kill"), part("one-leader: … and … lead", "kill partition")),
-        (part(STALE, "partition", ""), part(STALE_CAS, "", "")),
-        (part(STALE), part(STALE_CAS)),
-        (part(STALE, "kill"), part(STALE_CAS)),
+        (group_part(STALE, "partition"), group_part(STALE_CAS, "pause messages.loss", "a.py: on_Request 3-4, read 10")),
+        (group_part(VOTED, "kill"), group_part(FORGOT, "kill disk.loss")),
+        (group_part(VOTED, "kill"), group_part("one-leader: … and … lead", "kill partition")),
+        (group_part(STALE, "partition", ""), group_part(STALE_CAS, "", "")),
+        (group_part(STALE), group_part(STALE_CAS)),
+        (group_part(STALE, "kill"), group_part(STALE_CAS)),
     ],
 )
-def test_alike(one: Part, other: Part) -> None:
+def test_similar_failures_share_a_group(one: Part, other: Part) -> None:
     assert belongs_to(other, [one])
 
 
 @pytest.mark.parametrize(
     ("one", "other"),
     [
-        (part(STALE, "partition"), part(LOST, "partition")),
-        (part(STALE, "partition"), part(LOST, "kill")),
-        (part(STALE, "partition"), part(STALE_CAS, "clock.drift")),
-        (part(STALE, "partition"), part(LOST, "partition", FORWARD)),
-        (part(STALE, "partition"), part(STALE_CAS, "partition", FORWARD)),
-        (part(STALE, "partition", ""), part(LOST, "partition", "")),
-        (part(STALE, "partition"), part(LOST)),
-        (part(STALE, ""), part(VOTED, "")),
-        (part(VOTED), part(FORGOT)),
-        (part(VOTED, "kill"), part(FORGOT, "kill", "a.py: start 1")),
-        (part(STALE, "kill"), part(STALE, "kill", bug="lazy-log")),
-        (part(STALE, "kill"), part("linearizable: dirty read, of get", "kill")),
-        (part("crash: … on_Ask: KeyError: …", ""), part("crash: … on_Ask: IndexError: …", "")),
+        (group_part(STALE, "partition"), group_part(LOST, "partition")),
+        (group_part(STALE, "partition"), group_part(LOST, "kill")),
+        (group_part(STALE, "partition"), group_part(STALE_CAS, "clock.drift")),
+        (group_part(STALE, "partition"), group_part(LOST, "partition", FORWARD)),
+        (group_part(STALE, "partition"), group_part(STALE_CAS, "partition", FORWARD)),
+        (group_part(STALE, "partition", ""), group_part(LOST, "partition", "")),
+        (group_part(STALE, "partition"), group_part(LOST)),
+        (group_part(STALE, ""), group_part(VOTED, "")),
+        (group_part(VOTED), group_part(FORGOT)),
+        (group_part(VOTED, "kill"), group_part(FORGOT, "kill", "a.py: start 1")),
+        (group_part(STALE, "kill"), group_part(STALE, "kill", bug="lazy-log")),
+        (group_part(STALE, "kill"), group_part("linearizable: dirty read, of get", "kill")),
+        (group_part("crash: … on_Ask: KeyError: …", ""), group_part("crash: … on_Ask: IndexError: …", "")),
     ],
 )
-def test_not_alike(one: Part, other: Part) -> None:
+def test_different_failures_have_separate_groups(one: Part, other: Part) -> None:
     assert not belongs_to(one, [other])
     assert not belongs_to(other, [one])
 
 
-def test_no_chain_of_symptoms_joins_two_causes() -> None:
-    cause = [part(STALE, "partition"), part(STALE_CAS)]
-    assert not belongs_to(part("linearizable: stale read, of append", "kill", FORWARD), cause)
+def test_no_chain_of_symptoms_merges_two_groups() -> None:
+    cause = [group_part(STALE, "partition"), group_part(STALE_CAS)]
+    assert not belongs_to(group_part("linearizable: stale read, of append", "kill", FORWARD), cause)
 
 
-def test_known_takes_the_new_name_and_the_old() -> None:
+def test_known_patterns_accept_current_and_former_names() -> None:
     for pattern in ("raft: stale read", "raft: linearizable: stale read, of cas", "raft: stale read, seen by cas"):
-        assert Tally(known=[pattern]).add(failed(STALE_CAS)).known
+        assert Tally(known=[pattern]).add(failed_row(STALE_CAS)).known
     for pattern in ("raft: one-vote", "raft: one-vote: *"):
-        assert Tally(known=[pattern]).add(failed(VOTED)).known
-    assert not Tally(known=["raft: stale read", "paxos: lost write"]).add(failed(LOST)).known
+        assert Tally(known=[pattern]).add(failed_row(VOTED)).known
+    assert not Tally(known=["raft: stale read", "paxos: lost write"]).add(failed_row(LOST)).known
 
 
-def test_a_cause_has_the_rate_of_its_tests_and_real_time_is_not_shrunk(tmp_path: Path) -> None:
+def test_a_group_has_its_failure_rate_and_real_time_runs_are_not_shrunk(tmp_path: Path) -> None:
     tests = [Test("raft", servers=servers, world="local") for servers in (3, 5, 7)]
     plan = CampaignPlan(tests=tuple(Job(test=test) for test in tests), seeds=1)
     night = CampaignRun(tmp_path, CampaignMetadata(plan=plan, provenance={}), FailureDatabase())
     tally = night.tally
-    tally.add(failed(STALE, plan.job(0), tested=RunCounts(episodes={"kill": 1, "pause": 2})))
-    tally.add(failed(STALE_CAS, plan.job(1), tested=RunCounts(episodes={"pause": 1})))
+    tally.add(failed_row(STALE, plan.job(0), tested=RunCounts(episodes={"kill": 1, "pause": 2})))
+    tally.add(failed_row(STALE_CAS, plan.job(1), tested=RunCounts(episodes={"pause": 1})))
     tally.add(row_without_result(plan.job(2), "valid", ""))
     (cause,) = overview(tmp_path, plan, triage_of(night), "", "", lambda _: "").groups
     assert (cause.failures, cause.runs) == (2, 2)
@@ -139,17 +139,17 @@ def test_time_is_left_for_shrinking_and_is_shared(tmp_path: Path) -> None:
     keeping = ExampleSaver(tmp_path, plan, tally, examples=1, shrink_seconds=60, concurrency=2)
     assert keeping.reserved_seconds() == 0
     for number, cause in enumerate((STALE, LOST, VOTED, FORGOT)):
-        tally.add(failed(cause, plan.job(number), seconds=0.1))
+        tally.add(failed_row(cause, plan.job(number), seconds=0.1))
     assert 0 < keeping.reserved_seconds() < 60
     first, _ = keeping.pending_jobs()
     assert [keeping.with_share(job, first, 20).wall_seconds for job in first] == [10, 10, 20, 20]
-    tally.add(failed(STALE_CAS, plan.job(4), seconds=30))
+    tally.add(failed_row(STALE_CAS, plan.job(4), seconds=30))
     assert keeping.reserved_seconds() == 60
     assert len(failure_groups_of(tally, lambda _: None)) == 4
 
 
 @pytest.mark.slow
-def test_each_cause_has_a_shrunk_run(
+def test_each_failure_group_has_a_shrunk_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -175,6 +175,6 @@ def test_each_cause_has_a_shrunk_run(
 def test_a_loss_stays_apart_from_stale_reads_at_the_same_crash_point(known, failures) -> None:
     tally = Tally(known=known)
     for cause in (STALE, STALE_CAS, LOST):
-        tally.add(failed(cause, sites=RunCoverage(blamed=("before sync log",))))
+        tally.add(failed_row(cause, sites=RunCoverage(blamed=("before sync log",))))
     groups = {cause.name: cause.count for cause in failure_groups_of(tally, lambda row: None)}
     assert (groups, tally.failures) == ({"stale read": 2, "lost write": 1}, failures)

@@ -10,34 +10,36 @@ from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.model.failure import cause
 
 
-def causes(system: str, bug: str, **options: object) -> list[str]:
+def failure_signatures(system: str, bug: str, **options: object) -> list[str]:
     """The causes of the first two runs that fail."""
     tests = seeds(system, bug=bug, **options)
     return [cause(first(tests, lambda result: result.found_by)) for _ in range(2)]
 
 
-def test_a_valid_run_has_none() -> None:
+def test_a_valid_run_has_no_signature() -> None:
     assert cause(run("ping_pong", faults="none")) == ""
 
 
-def test_what_clients_saw_is_named_with_the_operation_that_shows_it() -> None:
+def test_anomaly_signature_names_the_observing_operation() -> None:
     assert cause(run(stored("stale backup"))) == "linearizable: lost write, of get"
 
 
-def test_an_invariant_comes_before_what_it_led_to() -> None:
+def test_an_invariant_takes_precedence_over_its_consequences() -> None:
     result = run(stored("sequential"))
     assert "linearizable" in result.found_by
     assert cause(result).startswith("accepted-first: the primary … responded before")
 
 
-def test_it_stays_the_same_with_another_seed_and_when_the_test_gets_smaller() -> None:
-    whole, smaller = (causes("primary_backup", "no-backup-ack", operations=size, faults="none") for size in (100, 60))
+def test_signature_is_stable_across_seeds_and_shrinking() -> None:
+    whole, smaller = (
+        failure_signatures("primary_backup", "no-backup-ack", operations=size, faults="none") for size in (100, 60)
+    )
     assert len({*whole, *smaller}) == 1
 
 
 @pytest.mark.slow
-def test_how_many_findings_there_are_does_not_count() -> None:
-    assert causes("broadcast", "no-resend") == ["converged-set: missing at …"] * 2
+def test_signature_ignores_the_number_of_findings() -> None:
+    assert failure_signatures("broadcast", "no-resend") == ["converged-set: missing at …"] * 2
     assert cause(failing("snapshot", bug="one-marker")) == "liveness: client … no snapshot succeeded within … s"
 
 
@@ -49,11 +51,11 @@ def test_how_many_findings_there_are_does_not_count() -> None:
         ("KeyError: 'a' (store.py:4)", "KeyError: 17"),
     ],
 )
-def test_particulars_do_not_count(one: str, other: str) -> None:
+def test_message_normalization_removes_run_specific_details(one: str, other: str) -> None:
     assert normalize_message(one) == normalize_message(other)
 
 
-def test_a_crash_is_named_by_its_place() -> None:
+def test_a_crash_is_named_by_its_location() -> None:
     assert (
         normalize_message("s1: Server.on_Ask at 0.328 s: KeyError: 1 (nodes.py:34)") == "… Server.on_Ask: KeyError: …"
     )
@@ -62,7 +64,7 @@ def test_a_crash_is_named_by_its_place() -> None:
     )
 
 
-def test_names_without_digits_can_be_given() -> None:
+def test_message_normalization_removes_given_node_names() -> None:
     assert normalize_message("left leads, leftover does not", ("left",)) == "… leads, leftover does not"
     assert normalize_message("x" * 10_000, ("",)) == "x" * 160
 
@@ -91,7 +93,7 @@ def test_the_title_of_an_untested_run_has_no_gap_where_its_faults_stood() -> Non
         ("inert: … faults were planned, and not one had an effect", [], "no fault had an effect"),
     ],
 )
-def test_a_cause_is_named_by_its_invariant_or_anomaly(stored: str, found_by: list[str], name: str) -> None:
+def test_a_failure_group_is_named_by_its_invariant_or_anomaly(stored: str, found_by: list[str], name: str) -> None:
     assert name_of(stored, found_by) == name
 
 

@@ -80,7 +80,7 @@ def test_the_warnings_of_runs_that_pass_are_shown() -> None:
     ]
 
 
-def test_what_is_new_comes_first_and_what_is_known_last() -> None:
+def test_new_failures_are_listed_first_and_known_failures_last() -> None:
     tally = Tally(
         before={FailureSignature.of(row(0, cause=each)).key for each in ("old", "often")}, known=["raft: known*"]
     )
@@ -99,7 +99,7 @@ def test_what_is_new_comes_first_and_what_is_known_last() -> None:
     assert tally.count == 8
 
 
-def test_equal_causes_of_two_systems_are_two() -> None:
+def test_equal_failures_of_two_systems_form_separate_groups() -> None:
     tally = Tally()
     tally.add(row(0))
     tally.add(row(0, system="paxos"))
@@ -115,7 +115,7 @@ def test_known_failures_do_not_count_for_the_exit_code() -> None:
     assert set(tally.exit_codes) == {0, 2}
 
 
-def test_a_cause_is_still_known_by_its_former_wording() -> None:
+def test_a_known_failure_matches_its_former_wording() -> None:
     """The file has the causes of the same failing runs, after and before invariants were reworded."""
     recorded = json.loads(Path(__file__).with_name("former_causes.json").read_text(encoding="utf-8"))
     for cause, former in recorded.items():

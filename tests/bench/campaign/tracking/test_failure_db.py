@@ -88,7 +88,7 @@ class Scripted:
         return [row]
 
 
-class Nights:
+class NightlyCampaigns:
     """Plays one campaign after the other. `begun` has the jobs of the last one, `printed` its output."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
@@ -109,134 +109,142 @@ class Nights:
 
 
 @pytest.fixture
-def night(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], in_tmp_path: None) -> Nights:
-    return Nights(monkeypatch, capsys)
+def run_nightly(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], in_tmp_path: None
+) -> NightlyCampaigns:
+    return NightlyCampaigns(monkeypatch, capsys)
 
 
-def only(seed: int, letter: str = "x", otherwise: str = ".") -> Script:
+def failing_on_seed(seed: int, letter: str = "x", otherwise: str = ".") -> Script:
     return lambda test: letter if test.seed == seed else otherwise
 
 
 NEW, STILL, OPEN, GONE = (1, {"new": 1}), (1, {"still there": 1}), (1, {"not seen": 1}), (0, {"gone": 1})
 
 
-def test_the_example_is_repeated_first_and_a_cause_may_come_back(night: Nights) -> None:
-    assert night(only(1), 2) == NEW
-    assert night(only(1), 3) == STILL
-    assert (night.begun[0].test.seed, night.document["tests"]) == (1, 3)
-    assert night(".", 100) == GONE
-    assert night(".", 1) == (0, {})
-    assert night(only(1), 1) == (1, {"back": 1})
+def test_the_example_is_rerun_first_and_a_failure_may_regress(run_nightly: NightlyCampaigns) -> None:
+    assert run_nightly(failing_on_seed(1), 2) == NEW
+    assert run_nightly(failing_on_seed(1), 3) == STILL
+    assert (run_nightly.begun[0].test.seed, run_nightly.document["tests"]) == (1, 3)
+    assert run_nightly(".", 100) == GONE
+    assert run_nightly(".", 1) == (0, {})
+    assert run_nightly(failing_on_seed(1), 1) == (1, {"back": 1})
 
 
 @pytest.mark.parametrize(("kind", "causes"), [("stall", 1), ("write", 2)])
-def test_crash_points_tell_causes_apart_and_stall_points_do_not(night: Nights, kind: str, causes: int) -> None:
-    assert night(lambda test: f"x '{kind}: {test.seed % 2}'", 4) == (1, {"new": causes})
+def test_crash_points_separate_groups_and_suspension_points_do_not(
+    run_nightly: NightlyCampaigns, kind: str, causes: int
+) -> None:
+    assert run_nightly(lambda test: f"x '{kind}: {test.seed % 2}'", 4) == (1, {"new": causes})
 
 
-def test_the_passes_of_nights_add_up(night: Nights) -> None:
-    assert night(only(0), 4) == NEW
-    assert [night(".", 28), night(".", 28), night(".", 20)] == [OPEN, OPEN, GONE]
-    assert night.document["not_seen"][0]["looked"] == 28 + 28 + 20 + 3 * 32
+def test_passes_accumulate_across_campaigns(run_nightly: NightlyCampaigns) -> None:
+    assert run_nightly(failing_on_seed(0), 4) == NEW
+    assert [run_nightly(".", 28), run_nightly(".", 28), run_nightly(".", 20)] == [OPEN, OPEN, GONE]
+    assert run_nightly.document["not_seen"][0]["looked"] == 28 + 28 + 20 + 3 * 32
 
 
-def test_a_seed_counts_once(night: Nights) -> None:
-    night(only(0), 10)
+def test_a_seed_counts_once(run_nightly: NightlyCampaigns) -> None:
+    run_nightly(failing_on_seed(0), 10)
     for _ in range(2):
-        assert night(lambda test: "." if test.seed < 100 else "?", 100, "raft --seed 0") == OPEN
-        assert night.document["not_seen"][0]["looked"] == 100
+        assert run_nightly(lambda test: "." if test.seed < 100 else "?", 100, "raft --seed 0") == OPEN
+        assert run_nightly.document["not_seen"][0]["looked"] == 100
 
 
-def test_a_plan_that_fails_often_shows_the_fix_of_a_rare_cause_at_once(night: Nights) -> None:
-    assert night(lambda test: "x" if test.seed == 0 or test.plan else ".", 100) == NEW
-    assert night(lambda test: "x" if test.plan and test.seed % 4 == 3 else ".", 1) == STILL
-    assert night(".", 1) == GONE
+def test_a_reliable_schedule_resolves_a_rare_failure_immediately(run_nightly: NightlyCampaigns) -> None:
+    assert run_nightly(lambda test: "x" if test.seed == 0 or test.plan else ".", 100) == NEW
+    assert run_nightly(lambda test: "x" if test.plan and test.seed % 4 == 3 else ".", 1) == STILL
+    assert run_nightly(".", 1) == GONE
 
 
 @pytest.mark.parametrize(
     ("options", "letter"),
     [("raft --faults none", "."), ("raft --clients 1", "."), ("raft --operations 2", "."), ("raft", "?")],
 )
-def test_weaker_tests_do_not_show_that_it_is_gone(night: Nights, options: str, letter: str) -> None:
-    night(only(0), 10)
-    assert night(lambda test: letter if test.seed >= 10 else ".", 200, options)[1]["not seen"] == 1
-    assert night(only(0), 1, options) == STILL
+def test_weaker_tests_do_not_resolve_a_failure(run_nightly: NightlyCampaigns, options: str, letter: str) -> None:
+    run_nightly(failing_on_seed(0), 10)
+    assert run_nightly(lambda test: letter if test.seed >= 10 else ".", 200, options)[1]["not seen"] == 1
+    assert run_nightly(failing_on_seed(0), 1, options) == STILL
 
 
-def test_another_failure_of_the_example_is_a_new_cause_and_no_pass(night: Nights) -> None:
-    night("x", 3)
-    assert night("y", 20) == (1, {"new": 1, "not seen": 1})
+def test_a_different_failure_of_the_example_starts_a_new_group(run_nightly: NightlyCampaigns) -> None:
+    run_nightly("x", 3)
+    assert run_nightly("y", 20) == (1, {"new": 1, "not seen": 1})
 
 
 @pytest.mark.parametrize(("before", "now"), ["xX", "kr"])
-def test_a_cause_is_the_same_in_other_words(night: Nights, before: str, now: str) -> None:
-    night(only(0, before), 1)
-    assert night(only(0, now), 1) == STILL
-    assert night(".", 40) == GONE
+def test_a_reworded_failure_keeps_its_group(run_nightly: NightlyCampaigns, before: str, now: str) -> None:
+    run_nightly(failing_on_seed(0, before), 1)
+    assert run_nightly(failing_on_seed(0, now), 1) == STILL
+    assert run_nightly(".", 40) == GONE
 
 
-def test_a_cause_is_remembered_by_its_origin_whatever_its_sentence(night: Nights) -> None:
-    night(only(0, "k"), 10)
-    assert night(only(10, "K"), 1) == STILL
+def test_a_failure_is_tracked_by_origin_regardless_of_its_message(run_nightly: NightlyCampaigns) -> None:
+    run_nightly(failing_on_seed(0, "k"), 10)
+    assert run_nightly(failing_on_seed(10, "K"), 1) == STILL
 
 
 @pytest.mark.parametrize("seed", [0, 10], ids=["in the rerun of the example", "in a new test"])
-def test_another_reason_of_the_same_invariant_is_new(night: Nights, seed: int) -> None:
-    night(only(0, "k"), 10)
-    assert night(only(seed, "n"), 1) == (1, {"new": 1, "not seen": 1})
+def test_another_reason_of_the_same_invariant_is_new(run_nightly: NightlyCampaigns, seed: int) -> None:
+    run_nightly(failing_on_seed(0, "k"), 10)
+    assert run_nightly(failing_on_seed(seed, "n"), 1) == (1, {"new": 1, "not seen": 1})
 
 
-def test_without_an_origin_another_sentence_in_another_run_is_another_cause(night: Nights) -> None:
-    night(only(0, "v"), 10)
-    assert night(only(10, "V"), 1) == (1, {"new": 1, "not seen": 1})
+def test_without_an_origin_a_different_message_starts_a_new_group(run_nightly: NightlyCampaigns) -> None:
+    run_nightly(failing_on_seed(0, "v"), 10)
+    assert run_nightly(failing_on_seed(10, "V"), 1) == (1, {"new": 1, "not seen": 1})
 
 
-def test_known_causes_do_not_fail_and_are_still_remembered(night: Nights) -> None:
+def test_known_failures_are_tracked_but_do_not_fail_the_campaign(run_nightly: NightlyCampaigns) -> None:
     Path("n.toml").write_text('system = "raft"\nknown = ["raft: stale read", "rafts: lost write"]')
-    night(only(0), 100)
-    assert night(".", 1, "n.toml") == night(only(0), 1, "n.toml") == (0, {"known": 1})
-    assert night(only(0), 1) == STILL
-    night("y", 1, "n.toml")
-    assert '"rafts: lost write" in `known` does not match the failure group "raft: lost write"' in night.printed.err
+    run_nightly(failing_on_seed(0), 100)
+    assert run_nightly(".", 1, "n.toml") == run_nightly(failing_on_seed(0), 1, "n.toml") == (0, {"known": 1})
+    assert run_nightly(failing_on_seed(0), 1) == STILL
+    run_nightly("y", 1, "n.toml")
+    assert (
+        '"rafts: lost write" in `known` does not match the failure group "raft: lost write"' in run_nightly.printed.err
+    )
 
 
-def test_a_removed_system_does_not_fail_and_is_not_gone(night: Nights) -> None:
-    night(only(0), 1)
-    assert night(".", 50, "paxos") == (0, {"not tested": 1})
-    assert night(only(0), 1) == STILL
+def test_a_removed_system_is_neither_failing_nor_resolved(run_nightly: NightlyCampaigns) -> None:
+    run_nightly(failing_on_seed(0), 1)
+    assert run_nightly(".", 50, "paxos") == (0, {"not tested": 1})
+    assert run_nightly(failing_on_seed(0), 1) == STILL
 
 
-def test_a_system_is_known_by_its_declared_name(night: Nights) -> None:
-    night(only(0), 1, "graded_register:system")
-    assert night(only(0), 1, "graded_register:live") == STILL
+def test_a_system_is_known_by_its_declared_name(run_nightly: NightlyCampaigns) -> None:
+    run_nightly(failing_on_seed(0), 1, "graded_register:system")
+    assert run_nightly(failing_on_seed(0), 1, "graded_register:live") == STILL
     for system in ("graded_register", "graded_register:live"):
         Path("n.toml").write_text(f'system = "graded_register:live"\nknown = ["{system}: stale read"]')
-        assert night(only(0), 1, "n.toml") == (0, {"known": 1})
+        assert run_nightly(failing_on_seed(0), 1, "n.toml") == (0, {"known": 1})
 
 
 @pytest.mark.parametrize(
     ("broken", "fixed"), [("raft --bug reads-locally", "raft"), ("mvcc -o isolation=snapshot", "mvcc")]
 )
-def test_a_change_of_the_planted_bug_or_of_an_option_may_be_the_fix(night: Nights, broken: str, fixed: str) -> None:
+def test_a_change_of_the_planted_bug_or_of_an_option_may_be_the_fix(
+    run_nightly: NightlyCampaigns, broken: str, fixed: str
+) -> None:
     def script(test: Test) -> str:
         return "x" if test.bug or test.options else "."
 
-    assert [night(script, 3, broken), night(script, 3, fixed)] == [NEW, GONE]
+    assert [run_nightly(script, 3, broken), run_nightly(script, 3, fixed)] == [NEW, GONE]
 
 
-def test_todays_test_stands_in_for_an_example_that_cannot_run(night: Nights) -> None:
-    night("x", 3, "raft --workload kv")
-    assert night(lambda test: "!" if test.workload == "kv" else ".", 1) == GONE
+def test_the_current_test_replaces_an_example_that_cannot_run(run_nightly: NightlyCampaigns) -> None:
+    run_nightly("x", 3, "raft --workload kv")
+    assert run_nightly(lambda test: "!" if test.workload == "kv" else ".", 1) == GONE
 
 
-def test_a_failure_in_real_time_is_repeated_once_and_goes_by_its_passes(night: Nights) -> None:
+def test_a_real_time_failure_is_rerun_once_and_resolved_by_passes(run_nightly: NightlyCampaigns) -> None:
     options = "raft --world local --seed 0"
-    night(only(0), 2, options)
-    assert [night(".", 20, options), night(".", 20, options)] == [OPEN, GONE]
-    assert len(night.begun) == 21
+    run_nightly(failing_on_seed(0), 2, options)
+    assert [run_nightly(".", 20, options), run_nightly(".", 20, options)] == [OPEN, GONE]
+    assert len(run_nightly.begun) == 21
 
 
-def test_an_aimed_example_must_come_to_its_place(night: Nights) -> None:
+def test_a_crash_point_example_must_reach_its_crash_point(run_nightly: NightlyCampaigns) -> None:
     options = "compacting_store:system --world simulated"
 
     def fails_at(site: str) -> Script:
@@ -244,70 +252,72 @@ def test_an_aimed_example_must_come_to_its_place(night: Nights) -> None:
             f"x {site}" if test.plan and test.plan.aim and test.plan.aim.only in ((), (site,)) else ". elsewhere"
         )
 
-    night(lambda test: "x a" if test.plan and test.plan.aim else ".", 4, options)
-    assert night(fails_at("a"), 1, options) == STILL
-    assert night.begun[0].test.plan.aim.only == ("a",)
-    assert night(fails_at("b"), 1, options) == (1, {"new": 1, "not seen": 1})
-    assert night(". c", 1, options) == (0, {"gone": 2})
+    run_nightly(lambda test: "x a" if test.plan and test.plan.aim else ".", 4, options)
+    assert run_nightly(fails_at("a"), 1, options) == STILL
+    assert run_nightly.begun[0].test.plan.aim.only == ("a",)
+    assert run_nightly(fails_at("b"), 1, options) == (1, {"new": 1, "not seen": 1})
+    assert run_nightly(". c", 1, options) == (0, {"gone": 2})
 
 
-def test_an_aimed_example_keeps_the_large_values_that_the_search_chose(night: Nights) -> None:
+def test_a_crash_point_example_keeps_the_large_values_that_the_search_chose(run_nightly: NightlyCampaigns) -> None:
     def script(test: Test) -> str:
         return "x a" if test.plan and test.plan.aim and test.plan.aim.enlarges_values and test.options else ". b"
 
     options = "etcd --world simulated --faults kill,power"  # Walks and stalls would leave few aimed runs.
-    assert night(script, 40, options) == NEW
-    assert night(script, 1, options) == STILL
+    assert run_nightly(script, 40, options) == NEW
+    assert run_nightly(script, 1, options) == STILL
 
 
-def test_a_running_cluster_gets_only_the_tests_of_todays_plan(night: Nights) -> None:
+def test_a_running_cluster_gets_only_the_tests_of_the_current_plan(run_nightly: NightlyCampaigns) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         url = f"redis://127.0.0.1:{server.getsockname()[1]} --faults none"
-        night(only(0), 2, f"{url} --clients 3")
-        night(".", 2, f"{url} --clients 2")
-    assert [job.test.clients for job in night.begun] == [2, 2]
-    assert night.document["not_seen"][0]["looked"] == 2
+        run_nightly(failing_on_seed(0), 2, f"{url} --clients 3")
+        run_nightly(".", 2, f"{url} --clients 2")
+    assert [job.test.clients for job in run_nightly.begun] == [2, 2]
+    assert run_nightly.document["not_seen"][0]["looked"] == 2
 
 
-def test_an_interrupted_or_killed_campaign_forgets_nothing(night: Nights) -> None:
-    assert night(lambda test: "x.^"[min(2, test.seed)], 4, "raft --markdown n.md") == NEW
+def test_an_interrupted_or_killed_campaign_forgets_nothing(run_nightly: NightlyCampaigns) -> None:
+    assert run_nightly(lambda test: "x.^"[min(2, test.seed)], 4, "raft --markdown n.md") == NEW
     assert Path("n.md").read_text().startswith("## n: 1 new failure group; interrupted after 2 of 4 runs\n")
     Path("runs/n/causes.json").unlink()
-    assert night("^", 5) == OPEN
-    assert night(lambda test: "." if test.seed == 0 else "^", 5, "raft --seed 4 --resume") == OPEN
-    assert night(".", 40, "raft --seed 4 --resume") == GONE
-    assert 0 not in {job.test.seed for job in night.begun}
+    assert run_nightly("^", 5) == OPEN
+    assert run_nightly(lambda test: "." if test.seed == 0 else "^", 5, "raft --seed 4 --resume") == OPEN
+    assert run_nightly(".", 40, "raft --seed 4 --resume") == GONE
+    assert 0 not in {job.test.seed for job in run_nightly.begun}
 
 
-def test_damaged_files_do_not_stop_the_next_campaign(night: Nights) -> None:
-    night(only(0), 1)
+def test_damaged_files_do_not_stop_the_next_campaign(run_nightly: NightlyCampaigns) -> None:
+    run_nightly(failing_on_seed(0), 1)
     Path("runs/n/causes.json").write_text("{")
-    assert night(only(0), 1) == STILL
-    assert "rebuilding it" in night.printed.err
+    assert run_nightly(failing_on_seed(0), 1) == STILL
+    assert "rebuilding it" in run_nightly.printed.err
     Path("runs/n-2/causes.json").unlink()
     Path("runs/n-2/results.jsonl").write_text("nonsense\n")
-    assert night(only(0), 1) == STILL
-    assert "cannot load the failure groups of campaign n-2" in night.printed.err
+    assert run_nightly(failing_on_seed(0), 1) == STILL
+    assert "cannot load the failure groups of campaign n-2" in run_nightly.printed.err
     Path("runs/n-3/causes.json").write_text('{"format": 2}')
     assert main.run(["campaign", "raft", "--name", "n"]) == BAD_INPUT
 
 
-def test_old_campaigns_are_removed_but_not_open_examples(night: Nights, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_old_campaigns_are_removed_but_not_open_examples(
+    run_nightly: NightlyCampaigns, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("splitbrain.bench.campaign.tracking.retention.RETAINED_CAMPAIGNS", 2)
-    night(".", 1, "raft --name n-2")
-    night(only(1), 30)
+    run_nightly(".", 1, "raft --name n-2")
+    run_nightly(failing_on_seed(1), 30)
     (example,) = Path("runs/n").glob("*/test.json")
     for _ in range(3):
-        assert night(".", 1) == OPEN
+        assert run_nightly(".", 1) == OPEN
     assert sorted(path.parent.name for path in Path("runs").glob("*/campaign.json")) == ["n", "n-2", "n-4", "n-5"]
     assert example.exists()
-    assert night(".", 600) == GONE
+    assert run_nightly(".", 600) == GONE
     assert not Path("runs/n").exists()
 
 
-def test_junit_has_one_failed_case_for_each_cause(night: Nights) -> None:
-    night(only(0, "v"), 100, "raft paxos")
-    night(lambda test: {100: "x", 101: "y", 102: "x"}.get(test.seed, "."), 4, "raft --junit n.xml")
+def test_junit_has_one_failed_case_per_failure_group(run_nightly: NightlyCampaigns) -> None:
+    run_nightly(failing_on_seed(0, "v"), 100, "raft paxos")
+    run_nightly(lambda test: {100: "x", 101: "y", 102: "x"}.get(test.seed, "."), 4, "raft --junit n.xml")
     cases = ElementTree.parse("n.xml").iter("testcase")
     assert sorted((case.get("classname"), case.get("name"), case[0].tag) for case in cases) == [
         ("paxos", "one-vote", "skipped"),
@@ -315,7 +325,7 @@ def test_junit_has_one_failed_case_for_each_cause(night: Nights) -> None:
     ]
 
 
-def remembered(failures: int, runs: int, passes: int, repeats: RerunCounts) -> TrackedFailure:
+def tracked_failure(failures: int, runs: int, passes: int, repeats: RerunCounts) -> TrackedFailure:
     example = Example(cause="", name="", sentence="", test={})
     sample = Sample(test={}, failures=failures, runs=runs, passes=passes)
     return TrackedFailure(
@@ -324,12 +334,12 @@ def remembered(failures: int, runs: int, passes: int, repeats: RerunCounts) -> T
 
 
 @pytest.mark.parametrize(("failures", "runs", "missing"), [(3, 3, 3), (1, 10, 190), (1, 4, 76)])
-def test_the_missing_passes_are_told(failures: int, runs: int, missing: int) -> None:
-    assert missing_passes(remembered(failures, runs, 0, RerunCounts())) == missing
+def test_the_missing_passes_are_reported(failures: int, runs: int, missing: int) -> None:
+    assert missing_passes(tracked_failure(failures, runs, 0, RerunCounts())) == missing
 
 
 @pytest.mark.parametrize(("of_test", "of_plan"), [(0.3, 0.3), (0.05, 0.05), (0.05, 0.3), (0.02, 0.7), (0.2, 0.02)])
-def test_a_bug_that_is_still_there_is_seldom_called_gone(of_test: float, of_plan: float) -> None:
+def test_an_ongoing_bug_is_rarely_marked_resolved(of_test: float, of_plan: float) -> None:
     """The bug is found in 20 runs, and its plan measured in 8. Then tests and repeats take turns until one fails."""
     random, wrong, trials = Random(0), 0, 2000
 
@@ -342,13 +352,13 @@ def test_a_bug_that_is_still_there_is_seldom_called_gone(of_test: float, of_plan
         )
         both = min(passes(of_test), passes(of_plan))
         wrong += failures > 0 and is_resolved(
-            remembered(failures, 20, both, RerunCounts(failures=measured, runs=8, passes=both))
+            tracked_failure(failures, 20, both, RerunCounts(failures=measured, runs=8, passes=both))
         )
     assert wrong / trials <= 0.05
 
 
 @pytest.mark.parametrize(("failures", "before", "now"), [(1, 4, 3), (3, 3, 3), (2, 5, 6), (2, 3, 0)])
-def test_the_chance_is_that_of_all_ways_to_place_the_failures(failures: int, before: int, now: int) -> None:
+def test_chance_of_no_failure_matches_enumeration(failures: int, before: int, now: int) -> None:
     all_before = sum(max(places) < before for places in combinations(range(before + now), failures))
     assert chance_of_none(failures, before, now) == pytest.approx(all_before / comb(before + now, failures))
 
@@ -386,12 +396,12 @@ def test_the_campaign_of_a_release_is_compared(tmp_path: Path, capsys: pytest.Ca
     ],
 )
 def test_few_inconclusive_runs_pass_and_many_do_not(
-    night: Nights, scripts: list[str], known: str, objection: str
+    run_nightly: NightlyCampaigns, scripts: list[str], known: str, objection: str
 ) -> None:
     letters = dict(zip(("raft", "paxos", "sharded", "primary_backup", "ping_pong"), scripts, strict=False))
     Path("n.toml").write_text(f"system = {json.dumps([*letters])}\nknown = {json.dumps([known] * bool(known))}\n")
     options = "n.toml --junit j.xml --markdown m.md"
-    code, _ = night(lambda test: letters[test.system][test.seed], len(scripts[0]), options)
+    code, _ = run_nightly(lambda test: letters[test.system][test.seed], len(scripts[0]), options)
     assert code == (2 if objection else 0)
     assert ElementTree.parse("j.xml").getroot().get("failures") == str(int(bool(objection)))
     for text in (Path("m.md").read_text(), Path("runs/n/index.html").read_text()):
@@ -399,6 +409,6 @@ def test_few_inconclusive_runs_pass_and_many_do_not(
     assert ('class="failures"' in Path("runs/n/index.html").read_text()) == bool(objection)
 
 
-def test_one_run_that_does_not_start_fails_a_campaign_and_so_does_no_run_at_all(night: Nights) -> None:
-    assert night(only(0, "!"), 20)[0] == BAD_INPUT
+def test_one_run_that_does_not_start_fails_a_campaign_and_so_does_no_run_at_all(run_nightly: NightlyCampaigns) -> None:
+    assert run_nightly(failing_on_seed(0, "!"), 20)[0] == BAD_INPUT
     assert main.run(["campaign", "raft", "--for", "1us"]) == 2

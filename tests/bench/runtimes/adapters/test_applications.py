@@ -74,7 +74,7 @@ class TestSimulated:
         assert "api1 exited with code 1 and was restarted" in result.record.warnings
         assert any(each.startswith("worker1 exited") for each in result.record.warnings)
 
-    def test_the_assertions_of_clients_are_judged(self) -> None:
+    def test_the_assertions_of_clients_are_checked(self) -> None:
         result = simulated("asserts")
         assert result.found_by == ("small job",)
         assert '{"job": 102}' in result.record.sentence
@@ -103,7 +103,7 @@ class TestSimulated:
         ({"checks": lambda _: [Check("paid", str, within="soon")]}, "`within` of the check paid is 'soon'"),
     ],
 )
-def test_mistakes_are_named(attributes: dict[str, object], message: str) -> None:
+def test_declaration_errors_are_reported(attributes: dict[str, object], message: str) -> None:
     with pytest.raises(UsageError, match=message):
         external("shop", "a shop", type("Shop", (Database,), attributes)(), workloads=("register",))
 
@@ -138,7 +138,7 @@ def test_a_recorded_run_brings_its_python_path(tmp_path: Path, monkeypatch: pyte
     assert os.environ["PYTHONPATH"] == sys.path[0] == str(tmp_path)
 
 
-def test_an_application_seldom_gets_aimed_runs_and_stalls(tmp_path: Path) -> None:
+def test_an_application_rarely_gets_crash_point_runs_and_suspensions(tmp_path: Path) -> None:
     test = Test("applications:jobs", world="simulated", seed=1)
     jobs = SearchJobs([Job(test=test)], tmp_path)
     rare = {}

@@ -13,7 +13,7 @@ from splitbrain.systems.database import Database
 SITE: Any = SimpleNamespace(name="n1", group="server")
 
 
-def giving(commands: Any) -> Database:
+def adapter_with_commands(commands: Any) -> Database:
     class Sleeper(Database):
         def commands(self, site: object) -> Any:
             return commands
@@ -21,17 +21,20 @@ def giving(commands: Any) -> Database:
     return Sleeper()
 
 
-def test_ports_and_paths_are_words() -> None:
-    assert commands_of(giving([[Path("/bin/sleep"), 10], ("true",)]), SITE) == [["/bin/sleep", "10"], ["true"]]
-    assert commands_of(giving(iter([["true"]])), SITE) == [["true"]]
+def test_ports_and_paths_are_converted_to_strings() -> None:
+    assert commands_of(adapter_with_commands([[Path("/bin/sleep"), 10], ("true",)]), SITE) == [
+        ["/bin/sleep", "10"],
+        ["true"],
+    ]
+    assert commands_of(adapter_with_commands(iter([["true"]])), SITE) == [["true"]]
 
 
 @pytest.mark.parametrize("commands", ["sleep 10", ["sleep", "10"], [["true"], "sleep"], None])
-def test_one_command_is_no_list_of_commands(commands: object) -> None:
+def test_commands_must_return_a_list_of_commands(commands: object) -> None:
     with pytest.raises(ContractError, match=r"Sleeper\.commands returned .*: return a list of commands, each"):
-        commands_of(giving(commands), SITE)
+        commands_of(adapter_with_commands(commands), SITE)
 
 
-def test_what_is_no_word_is_named() -> None:
+def test_invalid_command_argument_is_reported() -> None:
     with pytest.raises(ContractError, match="returned None as a command argument: use a string"):
-        commands_of(giving([["sleep", None]]), SITE)
+        commands_of(adapter_with_commands([["sleep", None]]), SITE)

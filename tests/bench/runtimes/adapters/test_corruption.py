@@ -9,7 +9,7 @@ from splitbrain.bench.runtimes.adapters.corruption import corrupt, stored_files
 LOG = b"record" * 100 + bytes(50_000)
 
 
-def test_it_hits_the_data_of_a_file_that_the_server_has_written(tmp_path: Path) -> None:
+def test_corruption_hits_only_data_that_the_server_wrote(tmp_path: Path) -> None:
     (tmp_path / "settings").write_text("port = 1")
     prepared, kinds = stored_files(tmp_path), set()
     (tmp_path / "empty").write_bytes(bytes(100))

@@ -76,7 +76,7 @@ def example() -> System:
 
 
 @pytest.fixture
-def shared(monkeypatch: pytest.MonkeyPatch) -> None:
+def threaded_clients(monkeypatch: pytest.MonkeyPatch) -> None:
     """Clients are threads, so that they see what a test has patched."""
     monkeypatch.setattr(Database, "shares_memory", True)
 
@@ -92,7 +92,7 @@ def world(database: Database, **other: object) -> AdapterRuntime:
 
 
 @contextmanager
-def patched(name: str, system: System) -> Iterator[str]:
+def registered_system(name: str, system: System) -> Iterator[str]:
     """A module with that system, and how it is named."""
     module = ModuleType(name)
     vars(module)["system"] = system
@@ -103,7 +103,7 @@ def patched(name: str, system: System) -> Iterator[str]:
         del sys.modules[name]
 
 
-def of(schedule: Sequence[Fault]) -> Test:
+def with_schedule(schedule: Sequence[Fault]) -> Test:
     return changed(TEST, faults="by.json", schedule=tuple(schedule), time=2 * SECOND, operations=400, rate=200)
 
 
@@ -112,7 +112,7 @@ def test_a_server_is_killed_and_paused_and_serves_again(root: Path) -> None:
     short = 200_000_000
     back = Trigger(moment="stop", follows=0, wait=short)
     result = run(
-        of(
+        with_schedule(
             [
                 Fault(unit=0, family="kill", at=short, lasts=short, on="one"),
                 Fault(unit=1, family="pause", at=back, lasts=short, on="one"),
@@ -131,8 +131,8 @@ def test_a_server_is_killed_and_paused_and_serves_again(root: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("by_hand", "hit"), [(False, ["n1", "n1", "", ""]), (True, ["n1", "n1", "n1", "n2"])])
-@pytest.mark.usefixtures("shared")
-def test_who_does_not_serve_yet_is_away_unless_faults_are_written_by_hand(
+@pytest.mark.usefixtures("threaded_clients")
+def test_a_starting_server_counts_as_down_unless_the_schedule_is_explicit(
     by_hand: bool, hit: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It may be killed once more while it starts, so that it does start in the end."""
@@ -162,10 +162,10 @@ def test_a_kill_is_over_when_the_server_serves() -> None:
 
 @pytest.mark.skipif(shutil.which("cc") is None and shutil.which("gcc") is None, reason="there is no C compiler")
 @pytest.mark.slow
-def test_clocks_and_files_of_a_program_go_wrong() -> None:
+def test_clock_and_file_faults_affect_a_program() -> None:
     result = run(
         changed(
-            of(
+            with_schedule(
                 [
                     Fault(unit=0, family="clock.jump", at=100_000_000, lasts=SECOND, on="one", delay=SECOND),
                     Fault(unit=1, family="files.full", at=200_000_000, lasts=SECOND, on="one", rate=1.0),
@@ -181,7 +181,7 @@ def test_clocks_and_files_of_a_program_go_wrong() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("excused", [False, True])
-@pytest.mark.usefixtures("shared")
+@pytest.mark.usefixtures("threaded_clients")
 def test_a_server_that_ends_by_itself_is_a_crash_or_a_note(monkeypatch: pytest.MonkeyPatch, excused: bool) -> None:
     import registers
 
@@ -206,10 +206,8 @@ def test_a_server_that_ends_by_itself_is_a_crash_or_a_note(monkeypatch: pytest.M
 
 @pytest.mark.slow
 @pytest.mark.parametrize("problem", [Unknown("half a greeting"), Refused("not now"), OSError("gone")])
-@pytest.mark.usefixtures("shared")
-def test_a_client_that_gets_no_connection_has_asked_nothing(
-    monkeypatch: pytest.MonkeyPatch, problem: Exception
-) -> None:
+@pytest.mark.usefixtures("threaded_clients")
+def test_a_client_without_a_connection_has_sent_no_request(monkeypatch: pytest.MonkeyPatch, problem: Exception) -> None:
     import registers
 
     class Shy(registers.Client):
@@ -228,7 +226,7 @@ def test_a_client_that_gets_no_connection_has_asked_nothing(
 
 
 @pytest.mark.slow
-def test_what_a_server_starts_does_not_outlive_the_run() -> None:
+def test_child_processes_of_a_server_do_not_outlive_the_run() -> None:
     class Forks(type(example().database)):  # type: ignore[misc]
         def commands(self, site: Site) -> Sequence[Sequence[str]]:
             return [["sh", "-c", "setsid sleep 1000 & exec sleep 1000"], *super().commands(site)]
@@ -250,7 +248,7 @@ def test_a_server_that_does_not_start_is_an_error_that_shows_its_log() -> None:
 
 
 @pytest.mark.slow
-def test_a_server_that_is_never_ready_is_told_where_it_listens(tmp_path: Path) -> None:
+def test_readiness_timeout_reports_the_listening_address(tmp_path: Path) -> None:
     class Elsewhere(type(example().database)):  # type: ignore[misc]
         starts_within = 2.0
 
@@ -298,14 +296,14 @@ def test_a_server_may_go_into_the_background_and_clients_connect_when_they_like(
             pass
 
     system = replace(example(), database=Background())
-    with patched("background", system) as name:
+    with registered_system("background", system) as name:
         result = run(changed(TEST, system=name, operations=20))
     assert (result.record.grade, result.record.crashes) == ("valid", ())
     assert {operation.outcome for operation in result.history} == {"ok"}
 
 
 @pytest.mark.slow
-def test_what_is_on_disk_is_kept_where_that_is_wanted(tmp_path: Path) -> None:
+def test_server_files_are_kept_on_request(tmp_path: Path) -> None:
     result = run(changed(TEST, operations=20), tmp_path / "run", keep_data=True)
     assert result.directory is not None
     kept = json.loads((result.directory / "data" / "n1" / "registers.json").read_text())
@@ -344,7 +342,7 @@ def test_a_missing_program_is_an_error_that_says_what_to_install() -> None:
         ({"options": (("reads", "some"),)}, "has no option 'reads': none are defined"),
     ],
 )
-def test_what_cannot_be_done_is_an_error_before_anything_starts(other: dict[str, object], error: str) -> None:
+def test_unsupported_options_are_rejected_before_startup(other: dict[str, object], error: str) -> None:
     with pytest.raises(UsageError, match=error):
         run(changed(TEST, **other))
 
@@ -375,7 +373,7 @@ def test_processes_do_not_outlive_the_bench(
 
 
 @pytest.mark.slow
-def test_a_report_names_settings_left_alone_and_what_is_not_promised() -> None:
+def test_a_report_lists_default_settings_and_missing_guarantees() -> None:
     model = replace(example().fault_model, note="reads may be stale; writes may be lost")
     options = {"reads": ("plain", "sync"), "flush": ("on", "off")}
     system = replace(example(), fault_model=model, options=options)

@@ -10,7 +10,7 @@ from splitbrain.bench.runtimes.adapters.programs import find
 from splitbrain.systems.database import programs_of
 
 
-def test_one_that_a_package_has_put_beside_another_python(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_package_script_outside_the_path_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """As `pip install --user` does, where the folder need not be on the PATH."""
     packages = tmp_path / "lib" / "site-packages"
     (packages / "served-1.0.dist-info").mkdir(parents=True)
@@ -40,7 +40,7 @@ def test_links_are_kept_since_programs_act_by_their_names(
     assert find(needed, {}) == find(needed, {"served": program}) == {"served": str(folder / "served")}
 
 
-def test_what_is_no_program_need_not_be_executable(tmp_path: Path) -> None:
+def test_a_jar_file_need_not_be_executable(tmp_path: Path) -> None:
     for name in ("served-2.jar", "served"):
         (tmp_path / name).touch()
     needed = {"served.jar": Program(install="it")}
@@ -51,7 +51,7 @@ def test_what_is_no_program_need_not_be_executable(tmp_path: Path) -> None:
         find(needed, {"served.jar": str(tmp_path / "served")})
 
 
-def test_a_program_in_python_beside_ours_is_found_whether_or_not_it_is_on_the_path(
+def test_a_script_next_to_the_interpreter_is_found_without_the_path(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As `pip install patroni` puts it there. One that only starts what its package carries comes after that."""
@@ -79,13 +79,13 @@ def test_programs_may_be_names_alone(programs: Any) -> None:
     assert find(programs_of(database(programs)), {}).keys() == {"sh"}
 
 
-def test_what_is_missing_is_named() -> None:
+def test_missing_programs_are_reported() -> None:
     with pytest.raises(UsageError, match="nobodyd not found: install it, or pass --binary nobodyd=PATH"):
         find(programs_of(database(("nobodyd",))), {})
 
 
 @pytest.mark.parametrize("programs", [{"sh": "apt install dash"}, (Program(install="it"),), 7])
-def test_what_names_no_program_is_refused(programs: Any) -> None:
+def test_invalid_programs_attribute_is_rejected(programs: Any) -> None:
     with pytest.raises(ContractError, match=r"Adapter\.programs is .*: expected names, such as \('redis-server',\)"):
         programs_of(database(programs))
 

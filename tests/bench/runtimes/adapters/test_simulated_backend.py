@@ -112,7 +112,7 @@ def test_a_run_of_a_series_that_passes_is_the_whole_run() -> None:
     ("system", "given"),
     [("raft", {}), ("etcd", {"world": "local"}), ("etcd", {"world": "simulated", "workload": "set"})],
 )
-def test_a_series_changes_no_test_that_is_cheap_or_in_real_time_or_judged_only_at_its_end(
+def test_a_series_changes_no_test_that_is_cheap_or_in_real_time_or_checked_only_at_its_end(
     system: str, given: dict[str, Any]
 ) -> None:
     test = Test(system, seed=1, **given)
@@ -151,7 +151,7 @@ def test_the_adapter_prepares_a_server_in_that_server_s_own_temporary_folder() -
 
 
 @pytest.mark.slow
-def test_a_server_that_stops_at_a_limit_is_told_the_limit() -> None:
+def test_the_limit_that_stopped_a_server_is_reported() -> None:
     with pytest.raises(ContractError) as raised:
         simulated("with_message_queue")
     assert "called mq_open, which is not simulated" in str(raised.value)
@@ -159,14 +159,14 @@ def test_a_server_that_stops_at_a_limit_is_told_the_limit() -> None:
 
 
 @pytest.mark.slow
-def test_a_server_at_the_wrong_address_is_told_where_it_listens() -> None:
+def test_a_wrong_listening_address_is_reported() -> None:
     with pytest.raises(ContractError, match=r"127\.0\.0\.1:7000"):
         simulated("misplaced")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("world", ["local", "simulated"])
-def test_an_error_in_prepare_is_the_adapter_s(world: str) -> None:
+def test_an_error_in_prepare_is_an_adapter_error(world: str) -> None:
     with pytest.raises(ContractError, match="prepare for n1: ValueError: no settings"):
         simulated("unprepared", world=world, network="loopback")
 
@@ -225,7 +225,7 @@ def test_a_plan_with_a_fault_that_the_system_does_not_tolerate_says_what_to_chan
         ("plain", {"network": "proxies"}, "--network proxies requires --mode real"),
     ],
 )
-def test_what_is_not_simulated_is_refused(variant: str, options: dict[str, Any], error: str) -> None:
+def test_unsimulated_features_are_rejected(variant: str, options: dict[str, Any], error: str) -> None:
     with pytest.raises(UsageError, match=error):
         simulated(variant, **options)
 
@@ -243,7 +243,7 @@ def test_a_crash_quotes_only_the_lines_of_the_last_start() -> None:
     ("driver", "serves_again"),
     [("plain", True), ("deaf", True), ("pool", False), ("thread", False), ("child", False), ("reconnects", False)],
 )
-def test_a_worker_serves_again_only_if_no_late_answer_can_reach_it(driver: str, serves_again: bool) -> None:
+def test_a_worker_serves_again_only_if_no_late_response_can_reach_it(driver: str, serves_again: bool) -> None:
     given = {"options": {"driver": driver}, "clients": 1, "timeout": "300ms", "time": "3s"}
     history = run("echoes:system", **SHORT | given).history
     answered = [op for op in history if op.outcome == "ok"]

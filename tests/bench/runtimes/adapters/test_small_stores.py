@@ -121,14 +121,14 @@ def test_a_majority_that_serves_nobody_is_named(name, servers):
     assert any("served no client" in each for each in (record.sentence, *record.warnings)) == bool(servers)
 
 
-def test_a_store_with_a_lone_primary_begins_with_crash_points_and_has_walks():
+def test_a_store_with_a_lone_primary_starts_with_crash_points_and_gets_churn():
     test = Test(system="lagging_store:grouped", seed=1)
     assert "walk" in kinds_of(test)
     assert Scheduler(test, kinds_of(test), CoverageTable()).next_test(0, test).test.plan.aim is not None
 
 
 @pytest.mark.slow
-def test_a_walk_stays_within_its_group():
+def test_churn_stays_within_its_group():
     test = Test(system="lagging_store:grouped", seed=1, faults="partition", clients=3)
     result = run(with_churn_plan(test, 4))
     isolated = [each.detail.removesuffix(" (isolate)").split(" | ") for each in result.record.effects]
@@ -169,7 +169,7 @@ def test_bytecode_does_not_move_the_objects_of_a_python_server(tmp_path):
 
 
 @pytest.mark.slow
-def test_without_roles_a_write_on_the_other_side_ends_the_first_cut():
+def test_without_roles_a_write_on_the_other_side_ends_the_first_partition():
     plan = Plan((), Outline(30 * SECOND), aim=Aim(("depose",), None, None, 0))
     [cut] = run(Test(system="lagging_store:everyone_writes", seed=1, clients=3, plan=plan)).record.effects
     assert cut.stopped - cut.started < 5 * SECOND

@@ -81,7 +81,7 @@ def test_a_plt_stub_gives_its_slot() -> None:
     assert aarch64.plt_slot(code(NOP, *stub), 0x1FFC) == aarch64.plt_slot(b"", 0) == 0
 
 
-def test_a_store_to_the_stack_is_no_field() -> None:
+def test_a_store_to_the_stack_is_not_a_field() -> None:
     assert aarch64.first_stored_field(code(0xB9000BE1, 0xB9010801)) == 264  # str w1, [sp, 8]; str w1, [x0, 264]
 
 

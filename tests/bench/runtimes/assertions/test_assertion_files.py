@@ -50,7 +50,7 @@ def line(kind: str = "always", message: str = "it holds", **fields: Any) -> str:
     return json.dumps({"antithesis_assert": {"assert_type": kind, "message": message, **fields}}) + "\n"
 
 
-def doubt(record: RuntimeRecord) -> str:
+def unknown_reason(record: RuntimeRecord) -> str:
     assert record.inconclusive_reason is not None
     assert record.inconclusive_reason[0] == "unknown"
     return record.inconclusive_reason[1]
@@ -79,7 +79,7 @@ def doubt(record: RuntimeRecord) -> str:
         ("reachability", {"condition": False, "hit": False, "must_hit": False}, "unreachable", False, False),
     ],
 )
-def test_each_kind(
+def test_each_assertion_type_is_parsed_and_evaluated(
     server: Server, assert_type: str, fields: dict[str, Any], kind: Any, met: bool, broken: bool
 ) -> None:
     server.write(line(assert_type, **fields))
@@ -88,7 +88,7 @@ def test_each_kind(
     assert (bool(record.findings), record.inconclusive_reason) == (broken, None)
 
 
-def test_a_finding_is_the_first_false_result_with_its_place_and_details(server: Server) -> None:
+def test_a_finding_is_the_first_false_result_with_its_location_and_details(server: Server) -> None:
     location = {"file": str(Path.cwd() / "src/log.rs"), "function": "append", "class": "", "begin_line": 7}
     for server.now, condition in ((1, True), (2, False), (3, False)):
         server.write(line(condition=condition, location=location, details={"at": server.now}))
@@ -118,7 +118,7 @@ def test_a_line_may_come_in_pieces_or_share_its_end_with_another(server: Server)
     assert ([each.monitor for each in record.findings], record.inconclusive_reason) == (["one", "two"], None)
 
 
-def test_a_line_that_a_kill_has_cut_is_no_error_and_does_not_reach_the_next_life(server: Server) -> None:
+def test_a_line_truncated_by_a_kill_is_dropped_at_restart(server: Server) -> None:
     server.write(line(condition=False)[:30])
     first = server.path
     assert server.end() == RuntimeRecord(effects=())
@@ -132,7 +132,7 @@ def test_a_line_that_a_kill_has_cut_is_no_error_and_does_not_reach_the_next_life
 @pytest.mark.parametrize("size", [0, 4096])
 def test_a_file_that_ends_where_a_buffer_does_keeps_the_run_from_passing(server: Server, size: int) -> None:
     server.write((line(condition=True) * 100)[:size])
-    assert "flush after each line" in doubt(server.end())
+    assert "flush after each line" in unknown_reason(server.end())
 
 
 def test_the_numbers_inf_and_nan_of_the_sdk_for_cpp_are_read(server: Server) -> None:
@@ -143,7 +143,7 @@ def test_the_numbers_inf_and_nan_of_the_sdk_for_cpp_are_read(server: Server) -> 
     assert record.inconclusive_reason is None
 
 
-def test_the_placeholders_of_the_sdk_for_java_are_no_place(server: Server) -> None:
+def test_java_sdk_placeholders_are_not_source_locations(server: Server) -> None:
     server.write(line(condition=False, location={"file": "file", "function": "function", "begin_line": 0}))
     assert server.end().findings[0].sentence == "the assertion is false"
 
@@ -157,7 +157,7 @@ def test_hints_to_a_fuzzer_have_a_limit_of_their_own(server: Server, monkeypatch
     assert (len(record.findings), record.inconclusive_reason) == (1, None)
     server.start()
     server.write(hint * 300)
-    assert "fuzzer guidance" in doubt(server.end())
+    assert "fuzzer guidance" in unknown_reason(server.end())
 
 
 @pytest.mark.parametrize(
@@ -178,7 +178,7 @@ def test_hints_to_a_fuzzer_have_a_limit_of_their_own(server: Server, monkeypatch
 def test_a_line_that_cannot_be_read_keeps_the_run_from_passing(server: Server, text: str, reason: str) -> None:
     server.write(text + line(message="later", condition=True))
     record = server.end()
-    assert reason in doubt(record)
+    assert reason in unknown_reason(record)
     assert [each.message for each in record.assertions] == ["later"]
 
 
@@ -188,7 +188,7 @@ def test_a_second_process_that_truncates_the_file_is_read_and_noticed(server: Se
     server.write(line(message=message, condition=False, details=1), "w")
     record = server.end()
     assert [each.monitor for each in record.findings] == [message]
-    assert "overwrote lines" in doubt(record)
+    assert "overwrote lines" in unknown_reason(record)
 
 
 def test_a_child_may_have_a_file_beside_that_of_its_parent(server: Server) -> None:
@@ -205,10 +205,10 @@ def test_a_file_beyond_the_limit_is_emptied_and_keeps_the_run_from_passing(
     for _ in range(3):
         server.write(line(condition=True, details="x" * 600_000))
     assert server.path.stat().st_size == 0
-    assert "more than 1 MiB" in doubt(server.end())
+    assert "more than 1 MiB" in unknown_reason(server.end())
 
 
-def test_lists_are_bounded_but_each_assertion_is_judged(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lists_are_bounded_but_each_assertion_is_checked(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(collector, "MAX_ASSERTIONS", 2)
     monkeypatch.setattr(collector, "MAX_EVENTS", 4)
     for number in range(9):
@@ -219,7 +219,7 @@ def test_lists_are_bounded_but_each_assertion_is_judged(server: Server, monkeypa
     assert (len(record.assertions), len(record.warnings)) == (2, 2)
 
 
-def test_shares_count_all_runs_and_begin_with_what_none_met() -> None:
+def test_coverage_counts_all_runs_and_lists_unmet_assertions_first() -> None:
     shares = AssertionCoverage()
     for run in range(4):
         seen = [

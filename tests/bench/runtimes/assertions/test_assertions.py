@@ -65,7 +65,7 @@ def _in_own_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
-def in_go(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def go_server(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     if "servers" not in request.config.option.markexpr:
         pytest.skip("`pytest -m servers` builds programs in other languages")
     require("go")
@@ -73,7 +73,7 @@ def in_go(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_p
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
 
 
-def restarted(system: str, directory: str | None = None, family: Any = "kill", **options: Any) -> RunResult:
+def run_with_restart(system: str, directory: str | None = None, family: Any = "kill", **options: Any) -> RunResult:
     """A short run of a simulated service, whose server is killed once."""
     kill = Fault(unit=0, family=family, at=KILLED, lasts=DOWN, on="s1")
     options = {"seed": 1, "time": "1s", "rate": 50, "clients": 2, "keys": 1, "schedule": (kill,), **options}
@@ -94,11 +94,11 @@ def around_a_restart(server: str, *requests: Request) -> dict[str, Any]:
     }
 
 
-def met(result: RunResult) -> dict[str, bool]:
+def assertions_met(result: RunResult) -> dict[str, bool]:
     return {each.message: each.met for each in result.record.assertions}
 
 
-def assert_only_the_assertion_shows_it(result: RunResult, message: str, source: str) -> None:
+def assert_only_the_assertion_fails(result: RunResult, message: str, source: str) -> None:
     assert (result.grade, result.exit_code, result.found_by) == ("invalid", 1, (message,))
     assert all(verdict.validity is Validity.VALID for verdict in result.verdicts)
     (finding,) = result.record.findings
@@ -126,10 +126,10 @@ def assert_shrinks_and_replays(capsys: pytest.CaptureFixture[str], variant: str)
     runpy.run_path("test_it.py")["test_numbers_rise"]()
 
 
-def test_a_correct_service_passes_and_says_what_it_has_met() -> None:
-    result = restarted("correct", keys=4)
+def test_a_correct_service_passes_and_reports_its_met_assertions() -> None:
+    result = run_with_restart("correct", keys=4)
     assert (result.grade, result.record.warnings) == ("valid", ()), result
-    assert met(result) == {
+    assert assertions_met(result) == {
         "numbers rise": True,
         "numbers are positive": True,
         "requests have keys": True,
@@ -144,17 +144,17 @@ def test_a_correct_service_passes_and_says_what_it_has_met() -> None:
 def test_a_run_does_not_depend_on_the_runs_before_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The SDK writes each result only once in a process, and all simulated servers are in this one."""
     monkeypatch.setenv(OUTPUT_VARIABLE, str(tmp_path / "of the user"))
-    first, second = restarted("forgetful"), restarted("forgetful")
-    assert_only_the_assertion_shows_it(first, "numbers rise", "journal.py")
+    first, second = run_with_restart("forgetful"), run_with_restart("forgetful")
+    assert_only_the_assertion_fails(first, "numbers rise", "journal.py")
     assert first.record == second.record
     assert first.record.findings[0].time > KILLED + DOWN
-    assert not met(restarted("correct", schedule=(), faults="none"))["a journal is recovered"]
+    assert not assertions_met(run_with_restart("correct", schedule=(), faults="none"))["a journal is recovered"]
 
 
 @pytest.mark.slow
 def test_a_replay_in_a_new_process_reports_the_same() -> None:
-    restarted("forgetful", seed=2)
-    recorded = restarted("forgetful", "recorded").record
+    run_with_restart("forgetful", seed=2)
+    recorded = run_with_restart("forgetful", "recorded").record
     again = [sys.executable, "-m", "splitbrain", "replay", "recorded", "--json"]
     done = subprocess.run(again, env={**os.environ, "PYTHONPATH": str(SERVERS)}, capture_output=True, check=False)
     document = json.loads(done.stdout)
@@ -162,8 +162,8 @@ def test_a_replay_in_a_new_process_reports_the_same() -> None:
     assert document["assertions"] == json.loads(Path("recorded/results.json").read_text())["record"]["assertions"]
 
 
-def test_each_life_has_its_events_at_their_virtual_times_and_they_stay_text() -> None:
-    restarted("correct", "recorded")
+def test_events_of_each_incarnation_keep_their_virtual_times_and_text() -> None:
+    run_with_restart("correct", "recorded")
     servers = read_servers(Path("recorded"))
     assert servers is not None
     events = [(each.time, each.text.split()[0]) for each in servers.events]
@@ -175,12 +175,12 @@ def test_each_life_has_its_events_at_their_virtual_times_and_they_stay_text() ->
 
 
 def test_the_loss_of_a_disk_does_not_take_the_assertions() -> None:
-    result = restarted("correct", family="disk.loss", beyond_tolerance=True, time="300ms", rate=100)
-    assert met(result)["numbers rise"]
+    result = run_with_restart("correct", family="disk.loss", beyond_tolerance=True, time="300ms", rate=100)
+    assert assertions_met(result)["numbers rise"]
 
 
 def test_a_run_can_stop_at_the_assertion() -> None:
-    record = restarted("forgetful", stop_on_violation=True).record
+    record = run_with_restart("forgetful", stop_on_violation=True).record
     assert record.grade == "invalid"
     assert record.findings[0].time <= record.ended_at < record.findings[0].time + 50 * MILLISECOND
 
@@ -236,37 +236,37 @@ def test_an_installed_library_with_assertions_must_be_named(tmp_path: Path, monk
 
 @pytest.mark.slow
 def test_the_bug_of_a_service_shrinks_and_replays(capsys: pytest.CaptureFixture[str]) -> None:
-    restarted("forgetful", "recorded")
+    run_with_restart("forgetful", "recorded")
     assert_shrinks_and_replays(capsys, "forgetful")
 
 
 @pytest.mark.servers
 @pytest.mark.slow
 @pytest.mark.long
-@pytest.mark.usefixtures("in_go")
+@pytest.mark.usefixtures("go_server")
 @needs_tracer
 def test_the_bug_of_a_server_in_go_is_found_shrunk_and_replayed(capsys: pytest.CaptureFixture[str]) -> None:
     needless = (Request("read", "y", None, 0), Request("write", "y", 3, 0))
     result = run("journals:forgetful_go", "recorded", world="simulated", **around_a_restart("n1", *WRITES, *needless))
-    assert_only_the_assertion_shows_it(result, "numbers rise", "journal.go")
+    assert_only_the_assertion_fails(result, "numbers rise", "journal.go")
     assert result.record.again == EXACT_REPLAY
     assert [each.targets for each in read_trace(result.directory).key_events if each.kind == "fault"] == [("n1",)]
     assert_shrinks_and_replays(capsys, "forgetful_go")
 
 
 @pytest.mark.servers
-@pytest.mark.usefixtures("in_go")
+@pytest.mark.usefixtures("go_server")
 @pytest.mark.parametrize("variant", ["correct_go", "forgetful_go"])
 def test_a_server_in_go_in_real_time(variant: str) -> None:
     result = run(f"journals:{variant}", world="local", **around_a_restart("n1", *WRITES))
-    assert met(result) == {"numbers rise": True, "a journal is recovered": True}
+    assert assertions_met(result) == {"numbers rise": True, "a journal is recovered": True}
     assert result.found_by == (("numbers rise",) if variant == "forgetful_go" else ())
 
 
 @pytest.mark.slow
 def test_a_service_in_real_time() -> None:
     result = run("journals:forgetful", world="local", **around_a_restart("s1", *WRITES))
-    assert_only_the_assertion_shows_it(result, "numbers rise", "journal.py")
+    assert_only_the_assertion_fails(result, "numbers rise", "journal.py")
 
 
 @pytest.mark.slow
@@ -278,14 +278,14 @@ def test_a_program_of_maelstrom_with_the_sdk(world: str, variant: str) -> None:
     options = around_a_restart("n0", Request("ping", None, "one", 0, at=0), Request("ping", None, "two", 0))
     options |= {"world": world, "workload": "echo", "servers": 1, "beyond_tolerance": True}
     result = run("maelstrom", "recorded", binaries={"node": node}, **options)
-    assert met(result) == {"an echo is asked for": True, "the count is that of the file": True}
+    assert assertions_met(result) == {"an echo is asked for": True, "the count is that of the file": True}
     servers = read_servers(Path("recorded"))
     assert servers is not None
     assert [each.text for each in servers.events] == ["started", "started"]
     if variant == "correct":
         assert not result.record.findings
     else:
-        assert_only_the_assertion_shows_it(result, "the count is that of the file", "echo.py")
+        assert_only_the_assertion_fails(result, "the count is that of the file", "echo.py")
 
 
 @needs_tracer

@@ -91,7 +91,7 @@ def own_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture(scope="module")
-def started(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
+def running_project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
     with running(tmp_path_factory.mktemp("redis"), COMPOSE.read_text()) as project:
         project.wait(2)
         docker("exec", "shop-primary-1", "redis-cli", "set", "mine", "precious")
@@ -99,11 +99,11 @@ def started(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
 
 
 @pytest.fixture
-def shop(started: Project) -> Iterator[Project]:
+def shop(running_project: Project) -> Iterator[Project]:
     """Every test must leave it as it was."""
-    before = state(started)
-    yield started
-    assert state(started) == before
+    before = state(running_project)
+    yield running_project
+    assert state(running_project) == before
     assert abandoned() == []
     until(lambda: not helpers(), seconds=0.2)  # the engine removes that of a tunnel after it has ended
     until(lambda: keys(7002) == keys(7001), seconds=0.2)
@@ -267,7 +267,7 @@ def test_the_default_faults_kill_servers_that_keep_their_data(shop: Project) -> 
     assert families(str(shop.file)) == {"kill", "pause", "partition"}
 
 
-def test_ports_are_not_taken_for_local_because_of_a_mounted_socket(shop: Project) -> None:
+def test_ports_are_not_mistaken_for_local_because_of_a_mounted_socket(shop: Project) -> None:
     record, said = splitbrain(f"run {shop.file} --faults none --operations 30", *OTHER_NETWORK)
     assert record.grade == "valid", record.sentence
     assert "127.0.0.1:7001" not in said
@@ -357,7 +357,7 @@ def test_a_role_that_was_given_at_run_time_is_not_lost_by_the_default_faults() -
     assert "the cluster has changed: copy was a replica, and is now a second leader" in record.warnings
 
 
-def test_data_behind_a_link_to_a_tmpfs_is_not_taken_for_safe(tmp_path: Path) -> None:
+def test_data_behind_a_link_to_a_tmpfs_is_not_mistaken_for_safe(tmp_path: Path) -> None:
     Path("link").symlink_to("/dev/shm")
     with containers(
         f"--name=db -p 127.0.0.1:7003:6379 -v {tmp_path}:/data {IMAGE} {REDIS} --appendonly yes --dir link"
@@ -401,7 +401,7 @@ def test_unlogged_tables_are_not_emptied_and_early_commits_are_in_doubt() -> Non
             families(file, faults="kill")
 
 
-def test_another_address_is_foreseen_followed_and_named() -> None:
+def test_an_address_change_is_predicted_followed_and_reported() -> None:
     server = f"--name=db {IMAGE} {REDIS} --appendonly yes"
     with containers(f"--name=job {IMAGE} sleep 1d", server) as file:
         free, old = (each.addresses[0] for each in Engine().inspect(["job", "db"]))
@@ -424,7 +424,7 @@ def test_commands_of_the_user_do_not_make_a_kill_harmless() -> None:
             families(file, faults="kill")
 
 
-def test_podman(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_podman_is_supported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     settings = '[containers]\ndefault_ulimits = []\n[engine]\ncgroup_manager = "cgroupfs"\nruntime = "runc"\n'
     Path("containers.conf").write_text(f'{settings}events_logger = "none"\n')
     Path("storage.conf").write_text(f'[storage]\ndriver = "vfs"\nrunroot = "/run/pods"\ngraphroot = "{tmp_path}/pods"')

@@ -52,17 +52,17 @@ def own_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture(scope="class")
-def started(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
+def running_project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
     with running(tmp_path_factory.mktemp("etcd"), (FILES / "etcd.yaml").read_text()) as project:
         yield project
 
 
 @pytest.fixture
-def etcd(started: Project) -> Iterator[Project]:
+def etcd(running_project: Project) -> Iterator[Project]:
     """Every test must leave it without faults and helpers, and its job must not have run again."""
-    started.wait(3)
-    yield started
-    assert (started.faults(), started.rules()) == (set(), "")
+    running_project.wait(3)
+    yield running_project
+    assert (running_project.faults(), running_project.rules()) == (set(), "")
     assert docker("logs", "shop-init-1") == "ran\n"
     assert abandoned() == []
     until(lambda: not helpers(), seconds=0.2)  # the engine removes that of a tunnel after it has ended
@@ -79,7 +79,9 @@ class TestEtcd:
     @pytest.mark.parametrize(
         ("is_root", "reads", "grade"), [(False, "serializable", "invalid"), (True, "linearizable", "valid")]
     )
-    def test_a_partition(self, etcd: Project, tmp_path: Path, is_root: bool, reads: str, grade: str) -> None:
+    def test_partition_causes_a_failover_and_the_expected_verdict(
+        self, etcd: Project, tmp_path: Path, is_root: bool, reads: str, grade: str
+    ) -> None:
         line = f"run {etcd.file} {until_failover('partition')} -o reads={reads} --workload readers"
         record, _ = splitbrain(line, *(() if is_root else member(tmp_path)))
         assert (record.grade, record.tested.failovers > 0) == (grade, True), record.sentence
@@ -123,7 +125,7 @@ class TestEtcd:
         until(lambda: not any(records.glob("splitbrain/runs/*")))
         assert subprocess.run(["pgrep", "-f", "delay_line.py"], capture_output=True).stdout == b""
 
-    def test_clean_mends_a_partition_whose_helpers_are_gone(self, etcd: Project, tmp_path: Path) -> None:
+    def test_clean_heals_a_partition_whose_helpers_are_gone(self, etcd: Project, tmp_path: Path) -> None:
         with bench_during(etcd, "partition", *member(tmp_path)) as bench:
             kill_with_guardian(bench)
         docker("rm", "--force", *docker("ps", "--quiet", "--filter=name=splitbrain_").split())
@@ -210,7 +212,7 @@ services:
 """
 
 
-def test_a_server_is_found_again_at_the_port_that_docker_has_chosen_anew(tmp_path: Path) -> None:
+def test_a_server_is_found_again_at_the_port_that_docker_has_chosen_again(tmp_path: Path) -> None:
     Path("login.txt").write_text("from secret\n")
     server = """
     command: sh -c 'exec redis-server --appendonly yes --requirepass "$$(cat $$REDIS_PASSWORD_FILE)"'

@@ -44,7 +44,7 @@ def all_keys(made: Project, *, write: bool = False) -> object:
 
 
 @pytest.fixture(scope="module")
-def started(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
+def running_project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
     try:
         etcd = find(Etcd.programs, {})["etcd"]
     except UsageError as error:
@@ -55,16 +55,16 @@ def started(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
 
 
 @pytest.fixture
-def team(started: Project, monkeypatch: pytest.MonkeyPatch) -> Iterator[Project]:
+def etcd_cluster(running_project: Project, monkeypatch: pytest.MonkeyPatch) -> Iterator[Project]:
     """The cluster. Every test must leave it without faults, and with exactly the keys that it had."""
-    monkeypatch.chdir(started.directory)
+    monkeypatch.chdir(running_project.directory)
     for name in ("PATH", "SERVICES"):
-        monkeypatch.setenv(name, started.environment[name])
-    before = all_keys(started)
-    yield started
-    assert started.faults() == set()
-    until(lambda: all_keys(started))
-    assert all_keys(started) == before
+        monkeypatch.setenv(name, running_project.environment[name])
+    before = all_keys(running_project)
+    yield running_project
+    assert running_project.faults() == set()
+    until(lambda: all_keys(running_project))
+    assert all_keys(running_project) == before
     assert abandoned() == []
 
 
@@ -89,7 +89,7 @@ def variant(recipe: str) -> str:
         ('recipe = "pid files"\ntarget = "services/{node}.pid"', "pause", "did not respond"),
     ],
 )
-def test_recipes(team: Project, recipe: str, fault: str, effect: str) -> None:
+def test_each_recipe_injects_its_fault(etcd_cluster: Project, recipe: str, fault: str, effect: str) -> None:
     _, record = splitbrain(f"run {variant(recipe)} --faults {fault} --time 3s --rate 10")
     assert record.effects[0].done.endswith(effect)
     assert ("a graceful stop" in record.effects[0].downgraded) == ("kubectl" in recipe)
@@ -104,7 +104,7 @@ def test_recipes(team: Project, recipe: str, fault: str, effect: str) -> None:
     ],
 )
 def test_a_command_that_fails_or_has_no_effect_is_named(
-    team: Project, monkeypatch: pytest.MonkeyPatch, variable: str, verb: str, grade: str, words: str
+    etcd_cluster: Project, monkeypatch: pytest.MonkeyPatch, variable: str, verb: str, grade: str, words: str
 ) -> None:
     monkeypatch.setenv(variable, verb)
     code, record = splitbrain(f"run cluster.toml --faults {verb} --time 2s --rate 20")
@@ -113,7 +113,7 @@ def test_a_command_that_fails_or_has_no_effect_is_named(
     assert words in record.sentence
 
 
-def test_a_probe_without_effect_is_inert_and_the_printed_command_repeats_it(team: Project) -> None:
+def test_a_probe_without_effect_is_inert_and_the_printed_command_repeats_it(etcd_cluster: Project) -> None:
     code, record = splitbrain("probe cluster.toml --before 1s --after 200ms --rate 10 --undo 'echo a b' -- true")
     assert (code, record.grade) == (2, "inert")
     first, test = LATEST.resolve(), read_recorded(LATEST).test
@@ -122,7 +122,7 @@ def test_a_probe_without_effect_is_inert_and_the_printed_command_repeats_it(team
     assert read_recorded(LATEST).test == test
 
 
-def test_a_probe_says_whether_the_leader_changed(team: Project) -> None:
+def test_a_probe_says_whether_the_leader_changed(etcd_cluster: Project) -> None:
     splitbrain("probe cluster.toml --before 200ms --after 200ms --rate 10 -- true")
     roles = {span["role"]: span["server"] for span in json.loads((LATEST / "servers.json").read_text())["roles"]}
     commands = "--undo 'systemctl kill -s CONT {0}' -- systemctl kill -s STOP {0}"
@@ -136,7 +136,7 @@ def test_a_probe_says_whether_the_leader_changed(team: Project) -> None:
     assert "no failover was tested" not in record.sentence
 
 
-def test_an_isolated_member_gives_stale_serializable_reads(team: Project) -> None:
+def test_an_isolated_member_gives_stale_serializable_reads(etcd_cluster: Project) -> None:
     isolate = "for n in etcd1 etcd2; do ./{0}.sh etcd3 $n; ./{0}.sh $n etcd3; done"
     code, record = splitbrain(
         "probe cluster.toml -o reads=serializable --workload readers --before 1s --after 8s --rate 40 "
@@ -146,11 +146,11 @@ def test_an_isolated_member_gives_stale_serializable_reads(team: Project) -> Non
     assert "etcd3" in record.effects[0].targets
 
 
-def test_an_undo_that_fails_is_left_to_clean(team: Project, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_undo_that_fails_is_left_to_clean(etcd_cluster: Project, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FAIL", "start")
     file = variant('recipe = "systemctl"\nrecovery_time = "5s"')
     code, record = splitbrain(f"run {file} --faults kill --time 2s --rate 10")
-    assert (code, record.grade, team.faults()) == (2, "unknown", {"kill"})
+    assert (code, record.grade, etcd_cluster.faults()) == (2, "unknown", {"kill"})
     assert any("run `splitbrain clean`" in warning for warning in record.warnings)
     history, asked = load(LATEST), json.loads((LATEST / "servers.json").read_text())["asked"]
     (lost,) = (event for event in history.nemesis if event.what == "lost")
@@ -161,7 +161,7 @@ def test_an_undo_that_fails_is_left_to_clean(team: Project, monkeypatch: pytest.
     until(lambda: run(["clean"]) == 0)  # the member may take longer than this recovery time
 
 
-def test_a_kill_that_comes_after_its_undo_is_undone_again(team: Project) -> None:
+def test_a_kill_that_comes_after_its_undo_is_undone_again(etcd_cluster: Project) -> None:
     late = """kill = 'true'
 start = 'if mkdir started; then (sleep 1; systemctl kill {node}) & else systemctl start {node}; fi'
 """
@@ -187,26 +187,26 @@ def guardian_of(bench: subprocess.Popen[bytes]) -> int:
     return int(subprocess.check_output(["pgrep", "-P", str(bench.pid), "-f", "cleanup_process"]))
 
 
-def test_the_users_commands_are_undone_when_the_bench_is_terminated(team: Project) -> None:
-    with bench_during(team, "partition") as bench:
+def test_the_users_commands_are_undone_when_the_bench_is_terminated(etcd_cluster: Project) -> None:
+    with bench_during(etcd_cluster, "partition") as bench:
         os.killpg(bench.pid, signal.SIGTERM)
     assert bench.returncode == 2
     until(lambda: not any(ledger.is_held("guardian") for ledger in abandoned()))
 
 
-def test_the_bench_restores_the_cluster_if_the_guardian_is_killed(team: Project) -> None:
-    with bench_during(team, "pause") as bench:
+def test_the_bench_restores_the_cluster_if_the_guardian_is_killed(etcd_cluster: Project) -> None:
+    with bench_during(etcd_cluster, "pause") as bench:
         os.kill(guardian_of(bench), signal.SIGKILL)
     assert bench.returncode == 2
 
 
-def test_clean_restores_the_cluster_if_both_are_killed(team: Project, monkeypatch: pytest.MonkeyPatch) -> None:
-    with bench_during(team, "kill") as bench:
+def test_clean_restores_the_cluster_if_both_are_killed(etcd_cluster: Project, monkeypatch: pytest.MonkeyPatch) -> None:
+    with bench_during(etcd_cluster, "kill") as bench:
         assert run(["clean"]) == 0
         bench.send_signal(signal.SIGSTOP)
         os.kill(guardian_of(bench), signal.SIGKILL)
         bench.kill()
-    assert team.faults() == {"kill"}, "clean must leave a run alone that is still going on"
+    assert etcd_cluster.faults() == {"kill"}, "clean must leave a run alone that is still going on"
     monkeypatch.chdir("/")
     assert run(["clean"]) == 0
 
@@ -226,18 +226,20 @@ class Store:
 """
 
 
-def test_a_client_that_knows_no_prefix_leaves_the_key_x_alone(team: Project) -> None:
+def test_a_client_that_knows_no_prefix_leaves_the_key_x_alone(etcd_cluster: Project) -> None:
     Path("own_store.py").write_text(OWN)
     Path("own.toml").write_text(Path("cluster.toml").read_text().replace('"etcd"', '"own_store:Store"'))
     assert splitbrain("run own.toml --faults none --operations 60")[0] == 0
 
 
-def test_all_problems_are_listed_before_anything_runs(team: Project, capsys: pytest.CaptureFixture[str]) -> None:
+def test_all_problems_are_listed_before_anything_runs(
+    etcd_cluster: Project, capsys: pytest.CaptureFixture[str]
+) -> None:
     text = Path("cluster.toml").read_text().replace("mend.sh", "absent.sh").replace(":23792", ":23799")
     Path("broken.toml").write_text(text)
-    asked = (team.services / "asked").read_text()
+    asked = (etcd_cluster.services / "asked").read_text()
     assert run(["run", "broken.toml"]) == BAD_INPUT
     error = capsys.readouterr().err
     assert "./absent.sh is not an executable file" in error
     assert ":23799: Connection refused" in error
-    assert (team.services / "asked").read_text() == asked
+    assert (etcd_cluster.services / "asked").read_text() == asked

@@ -41,7 +41,7 @@ def test_a_symptom_from_before_the_command_does_not_count() -> None:
     assert watched.symptoms("read", None) == set()
 
 
-def test_latency_and_refusals() -> None:
+def test_latency_and_refusals_are_symptoms() -> None:
     watched = Watched()
     assert watched.symptoms("read", Status("replica"), milliseconds=2) == set()
     assert watched.symptoms("read", Status("replica"), milliseconds=50) == set()
@@ -49,7 +49,7 @@ def test_latency_and_refusals() -> None:
     assert watched.symptoms("read", Status("replica"), "fail") == {"a refused operations"}
 
 
-def test_moments_of_slowness_are_no_symptom() -> None:
+def test_brief_slowness_is_not_a_symptom() -> None:
     watched = Watched()
     for milliseconds in (1, 110, 1, 110, 1):
         assert watched.symptoms("read", Status("replica"), milliseconds=milliseconds) == set()

@@ -64,7 +64,7 @@ def test_errors_have_no_password_and_the_keys_are_removed(tmp_path: Path, monkey
 
 
 @pytest.mark.slow
-def test_a_comparison_of_the_servers_that_did_not_finish_is_no_pass(
+def test_a_comparison_of_the_servers_that_did_not_finish_does_not_pass(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def unreachable(*_: object) -> str:

@@ -20,7 +20,7 @@ from splitbrain.nemesis.fault import Fault, Trigger
 
 
 @pytest.fixture
-def ends() -> Iterator[tuple[socket.socket, Channel[FromServer]]]:
+def channel_ends() -> Iterator[tuple[socket.socket, Channel[FromServer]]]:
     one, other = socket.socketpair()
     channel: Channel[FromServer] = Channel(other, FromServer)
     yield one, channel
@@ -28,8 +28,8 @@ def ends() -> Iterator[tuple[socket.socket, Channel[FromServer]]]:
     channel.close()
 
 
-def test_frames_arrive_whole_and_in_order(ends: tuple[socket.socket, Channel[FromServer]]) -> None:
-    bench, server = ends[1], Channel[Command](ends[0], Command)
+def test_frames_arrive_whole_and_in_order(channel_ends: tuple[socket.socket, Channel[FromServer]]) -> None:
+    bench, server = channel_ends[1], Channel[Command](channel_ends[0], Command)
     fault = Fault(unit=3, family="messages.loss", at=Trigger(moment="role", type="leader"), lasts=5, rate=0.1)
     bench.send(Thaw())
     bench.send(Freeze(memory=True))
@@ -44,8 +44,8 @@ def test_frames_arrive_whole_and_in_order(ends: tuple[socket.socket, Channel[Fro
     assert bench.receive() == state
 
 
-def test_the_end_is_seen_after_what_was_sent_before(ends: tuple[socket.socket, Channel[FromServer]]) -> None:
-    bench, server = ends[1], Channel[Command](ends[0], Command)
+def test_eof_is_seen_after_all_earlier_frames(channel_ends: tuple[socket.socket, Channel[FromServer]]) -> None:
+    bench, server = channel_ends[1], Channel[Command](channel_ends[0], Command)
     server.send(Failed("why"))
     server.close()
     assert bench.receive() == Failed("why")
@@ -66,24 +66,24 @@ class Bomb:
         return os.mkdir, (self.path,)
 
 
-def test_a_pickle_is_no_frame_and_nothing_comes_of_it(
-    ends: tuple[socket.socket, Channel[FromServer]], tmp_path: Path
+def test_a_pickle_is_rejected_without_being_loaded(
+    channel_ends: tuple[socket.socket, Channel[FromServer]], tmp_path: Path
 ) -> None:
     data = pickle.dumps(("state", "", {}, Bomb(tmp_path / "made")))
-    ends[0].sendall(struct.pack(">I", len(data)) + data)
+    channel_ends[0].sendall(struct.pack(">I", len(data)) + data)
     with pytest.raises(InvalidFrameError):
-        ends[1].receive()
+        channel_ends[1].receive()
     assert not (tmp_path / "made").exists()
 
 
 @pytest.mark.parametrize("data", [b'{"type":"Thaw"}', b'{"type":"Port","port":"1"}', b"\xff", b"[" * 100_000, b""])
-def test_what_no_server_says_is_refused(ends: tuple[socket.socket, Channel[FromServer]], data: bytes) -> None:
-    ends[0].sendall(struct.pack(">I", len(data)) + data)
+def test_invalid_frames_are_rejected(channel_ends: tuple[socket.socket, Channel[FromServer]], data: bytes) -> None:
+    channel_ends[0].sendall(struct.pack(">I", len(data)) + data)
     with pytest.raises(InvalidFrameError):
-        ends[1].receive()
+        channel_ends[1].receive()
 
 
-def test_a_frame_that_is_too_long_is_not_waited_for(ends: tuple[socket.socket, Channel[FromServer]]) -> None:
-    ends[0].sendall(struct.pack(">I", FRAME_LIMIT_BYTES))
+def test_a_frame_that_is_too_long_is_not_waited_for(channel_ends: tuple[socket.socket, Channel[FromServer]]) -> None:
+    channel_ends[0].sendall(struct.pack(">I", FRAME_LIMIT_BYTES))
     with pytest.raises(InvalidFrameError, match="a frame of 268,435,456 bytes"):
-        ends[1].receive()
+        channel_ends[1].receive()

@@ -31,7 +31,7 @@ def sleeper() -> Iterator[subprocess.Popen[bytes]]:
         process.kill()
 
 
-def left_behind(root: Path, *processes: tuple[int, int]) -> Path:
+def orphaned_workspace(root: Path, *processes: tuple[int, int]) -> Path:
     """A workspace of a bench that is gone, with such processes."""
     workspace = root / "1-gone"
     workspace.mkdir()
@@ -40,7 +40,7 @@ def left_behind(root: Path, *processes: tuple[int, int]) -> Path:
     return workspace
 
 
-def test_a_workspace_of_a_bench_that_lives_is_left_alone() -> None:
+def test_workspace_of_a_live_bench_is_kept() -> None:
     workspace = Workspace()
     assert clean() == Removed(0, 0)
     assert workspace.path.is_dir()
@@ -48,38 +48,36 @@ def test_a_workspace_of_a_bench_that_lives_is_left_alone() -> None:
     assert not workspace.path.exists()
 
 
-def test_processes_of_a_bench_that_is_gone_are_ended(root: Path, sleeper: subprocess.Popen[bytes]) -> None:
+def test_orphaned_processes_are_killed(root: Path, sleeper: subprocess.Popen[bytes]) -> None:
     started = start_time_of(sleeper.pid)
     assert started is not None
-    workspace = left_behind(root, (sleeper.pid, started))
+    workspace = orphaned_workspace(root, (sleeper.pid, started))
     assert clean() == Removed(1, 1)
     assert sleeper.wait() == -9
     assert not workspace.exists()
 
 
-def test_a_process_with_a_number_that_was_given_out_again_is_left_alone(
-    root: Path, sleeper: subprocess.Popen[bytes]
-) -> None:
-    left_behind(root, (sleeper.pid, 1))
+def test_a_process_with_a_reused_pid_is_not_killed(root: Path, sleeper: subprocess.Popen[bytes]) -> None:
+    orphaned_workspace(root, (sleeper.pid, 1))
     assert clean() == Removed(1, 0)
     assert sleeper.poll() is None
 
 
-def test_a_bench_that_did_not_come_to_write_anything_down_is_known_by_the_name(root: Path) -> None:
+def test_a_workspace_without_a_record_is_identified_by_its_name(root: Path) -> None:
     (root / f"{2**22 + 1}-gone").mkdir()
     (root / f"{os.getpid()}-here").mkdir()
     assert clean() == Removed(1, 0)
     assert [path.name for path in root.iterdir()] == [f"{os.getpid()}-here"]
 
 
-def test_a_record_that_was_not_written_to_its_end_counts_as_far_as_it_goes(root: Path) -> None:
-    workspace = left_behind(root)
+def test_a_truncated_record_is_used_up_to_its_end(root: Path) -> None:
+    workspace = orphaned_workspace(root)
     with (workspace / PROCESS_LIST_FILE).open("a") as record:
         record.write("123")
     assert clean() == Removed(1, 0)
 
 
-def test_what_a_simulation_had_on_disk_is_removed_once_it_is_gone(root: Path) -> None:
+def test_files_of_a_dead_simulation_are_removed(root: Path) -> None:
     code = (
         "import os; from splitbrain.systems.temporary import TemporaryDirectory as new; new(); os.kill(os.getpid(), 9)"
     )

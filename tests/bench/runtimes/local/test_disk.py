@@ -18,7 +18,7 @@ STEPS = st.lists(
 )
 
 
-def carry_out(steps: list[tuple[str, ...] | None], disk: Disk) -> None:
+def apply_steps(steps: list[tuple[str, ...] | None], disk: Disk) -> None:
     for step in steps:
         if step is None:
             disk.finish(disk.mark())
@@ -28,13 +28,13 @@ def carry_out(steps: list[tuple[str, ...] | None], disk: Disk) -> None:
 
 @pytest.mark.slow
 @given(STEPS)
-def test_what_is_read_back_is_what_was_written(steps: list[tuple[str, ...] | None]) -> None:
+def test_disk_contents_round_trip(steps: list[tuple[str, ...] | None]) -> None:
     in_memory = Disk()
-    carry_out(steps, in_memory)
+    apply_steps(steps, in_memory)
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory) / "disk"
         in_file = FileDisk(path)
-        carry_out(steps, in_file)
+        apply_steps(steps, in_file)
         in_file.flush()
         in_file.close()
         found = read(path)
@@ -46,7 +46,7 @@ def test_what_is_read_back_is_what_was_written(steps: list[tuple[str, ...] | Non
         assert (read(path).visible, read(path).unsynced) == (in_memory.visible, 0)
 
 
-def test_a_write_that_was_cut_short_is_none(tmp_path: Path) -> None:
+def test_a_truncated_write_is_discarded(tmp_path: Path) -> None:
     path = tmp_path / "disk"
     disk = FileDisk(path)
     disk.put("a", 1)
@@ -58,5 +58,5 @@ def test_a_write_that_was_cut_short_is_none(tmp_path: Path) -> None:
     assert read(path).visible == {"a": 1}
 
 
-def test_there_may_be_no_file(tmp_path: Path) -> None:
+def test_a_missing_file_is_an_empty_disk(tmp_path: Path) -> None:
     assert read(tmp_path / "disk").visible == {}

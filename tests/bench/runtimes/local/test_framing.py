@@ -104,7 +104,7 @@ def run(test: Callable[[], Awaitable[None]]) -> None:
         "a message too long",
     ],
 )
-def test_who_does_not_prove_to_belong_to_the_run_is_not_heard(answer: Callable[[bytes], bytes]) -> None:
+def test_unauthenticated_peers_are_ignored(answer: Callable[[bytes], bytes]) -> None:
     async def test() -> None:
         async with listener() as listening:
             await refused(listening.place, answer)
@@ -113,7 +113,7 @@ def test_who_does_not_prove_to_belong_to_the_run_is_not_heard(answer: Callable[[
     run(test)
 
 
-def test_a_first_frame_that_was_overheard_is_worth_nothing() -> None:
+def test_a_replayed_first_frame_is_rejected() -> None:
     async def test() -> None:
         async with listener() as listening:
             reader, writer = await asyncio.open_connection(*listening.place)
@@ -139,7 +139,7 @@ def test_a_hello_cannot_be_used_for_other_names() -> None:
     run(test)
 
 
-def test_who_brings_no_challenge_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_connection_is_retried_after_a_challenge_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.runtimes.processes.networks.framing.CHALLENGE_TIMEOUT_SECONDS", 0.05)
 
     async def test() -> None:

@@ -74,7 +74,7 @@ def arrives(end: socket.socket, seconds: float = PATIENCE) -> bool:
 
 
 @pytest.mark.slow
-def test_a_cut_connection_stalls_and_goes_on_when_it_is_mended(
+def test_a_partitioned_connection_stalls_until_healed(
     pair: tuple[Network, socket.socket, socket.socket],
 ) -> None:
     made, one, other = pair
@@ -125,7 +125,7 @@ def test_a_cut_in_one_direction_lets_the_other_through(pair: tuple[Network, sock
 
 
 @pytest.mark.slow
-def test_what_two_units_cut_is_cut_until_both_have_ended(pair: tuple[Network, socket.socket, socket.socket]) -> None:
+def test_overlapping_partitions_last_until_both_end(pair: tuple[Network, socket.socket, socket.socket]) -> None:
     made, one, other = pair
     made.cut("a", "b", 0)
     made.cut("a", "b", 1)
@@ -191,7 +191,7 @@ def test_the_best_network_is_found_by_trying(monkeypatch: pytest.MonkeyPatch) ->
 
 @needs_namespaces
 @pytest.mark.slow
-def test_packets_are_lost_late_and_captured(tmp_path: Path) -> None:
+def test_packets_are_dropped_delayed_and_captured(tmp_path: Path) -> None:
     made = Namespaces(["a", "b"], lambda _: None, capture=tmp_path / "network.pcap")
     with made.new_socket("a") as one, made.new_socket("b") as listening:
         made.disturb("a", "b", Fault(unit=3, family="packets.delay", at=0, lasts=1, delay=50 * MILLISECOND))
@@ -313,7 +313,7 @@ def test_a_switch_that_ends_ends_the_run() -> None:
     made.close()
 
 
-def test_a_machine_that_cannot_do_it_says_why(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unsupported_machine_reports_the_reason(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lacking = dataclasses.replace(SWITCHED, tools=("no-such-tool",))
     monkeypatch.setitem(network.KINDS, "namespaces", lacking)
     with pytest.raises(UsageError, match=r"no-such-tool not found .*: install iproute2, util-linux; or use --network"):
@@ -342,7 +342,7 @@ def test_a_machine_that_cannot_do_it_says_why(root: Path, monkeypatch: pytest.Mo
         ),
     ],
 )
-def test_what_a_network_cannot_do_is_an_error_before_anything_starts(
+def test_unsupported_network_faults_are_rejected_before_startup(
     tmp_path: Path, changes: dict[str, Any], reason: str
 ) -> None:
     with pytest.raises(UsageError, match=reason):
@@ -357,7 +357,7 @@ def test_a_capture_needs_packets() -> None:
 
 @pytest.mark.slow
 @needs_namespaces
-def test_a_run_keeps_its_packets_where_that_is_asked_for(tmp_path: Path) -> None:
+def test_a_run_saves_its_packets_on_request(tmp_path: Path) -> None:
     test = Test(
         system="ping_pong",
         workload="ping",

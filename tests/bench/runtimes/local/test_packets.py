@@ -18,13 +18,13 @@ MILLISECOND = 1_000_000
 FRAMES = [bytes([number % 256]) * 1000 for number in range(2000)]
 
 
-def way(family: Family, unit: int = 0, seed: int = 1, **amounts: Any) -> PacketLink:
+def faulty_link(family: Family, unit: int = 0, seed: int = 1, **amounts: Any) -> PacketLink:
     made = PacketLink()
     made.disturb(Fault(unit=unit, family=family, at=0, lasts=1, **amounts), random.Random(seed))
     return made
 
 
-def fates(made: PacketLink, every: int = MILLISECOND) -> Iterator[list[tuple[int, bytes]]]:
+def deliveries(made: PacketLink, every: int = MILLISECOND) -> Iterator[list[tuple[int, bytes]]]:
     """What becomes of each frame, where one is sent each millisecond: how late it is, and what it is then."""
     for number, frame in enumerate(FRAMES):
         now = number * every
@@ -33,16 +33,16 @@ def fates(made: PacketLink, every: int = MILLISECOND) -> Iterator[list[tuple[int
 
 @pytest.mark.parametrize("rate", [0.01, 0.3, 1.0])
 def test_packets_are_lost_at_the_rate_and_counted(rate: float) -> None:
-    made = way("packets.loss", rate=rate)
-    lost = sum(not fate for fate in fates(made))
+    made = faulty_link("packets.loss", rate=rate)
+    lost = sum(not fate for fate in deliveries(made))
     assert lost == pytest.approx(rate * len(FRAMES), rel=0.3)
     assert made.take_counts() == {0: lost}
     assert made.take_counts() == {}
 
 
 def test_packets_are_late_by_no_more_than_the_jitter_and_keep_their_order() -> None:
-    made = way("packets.delay", delay=20 * MILLISECOND, jitter=5 * MILLISECOND)
-    came = [late + number * MILLISECOND for number, ((late, _),) in enumerate(fates(made))]
+    made = faulty_link("packets.delay", delay=20 * MILLISECOND, jitter=5 * MILLISECOND)
+    came = [late + number * MILLISECOND for number, ((late, _),) in enumerate(deliveries(made))]
     delays = [due - number * MILLISECOND for number, due in enumerate(came)]
     assert came == sorted(came)
     assert 15 * MILLISECOND <= min(delays) < 18 * MILLISECOND
@@ -50,39 +50,39 @@ def test_packets_are_late_by_no_more_than_the_jitter_and_keep_their_order() -> N
     assert made.take_counts() == {0: len(FRAMES)}
 
 
-def test_packets_are_doubled() -> None:
-    made = way("packets.duplicate", rate=0.25)
-    lengths = [len(fate) for fate in fates(made)]
+def test_packets_are_duplicated() -> None:
+    made = faulty_link("packets.duplicate", rate=0.25)
+    lengths = [len(fate) for fate in deliveries(made)]
     assert set(lengths) == {1, 2}
     assert made.take_counts() == {0: lengths.count(2)}
 
 
-def test_packets_that_are_kept_are_overtaken() -> None:
-    made = way("packets.reorder", rate=0.1, delay=10 * MILLISECOND)
-    lates = [late for ((late, _),) in fates(made)]
+def test_delayed_packets_are_reordered() -> None:
+    made = faulty_link("packets.reorder", rate=0.1, delay=10 * MILLISECOND)
+    lates = [late for ((late, _),) in deliveries(made)]
     kept = [late for late in lates if late]
     assert made.take_counts() == {0: len(kept)}
     assert all(5 * MILLISECOND <= late <= 10 * MILLISECOND for late in kept)
     assert lates.count(0) == len(FRAMES) - len(kept)
 
 
-def test_packets_that_are_damaged_differ_in_one_bit_of_what_they_carry() -> None:
-    made = way("packets.corrupt", rate=1.0)
-    for frame, ((_, what),) in zip(FRAMES, fates(made), strict=True):
+def test_corrupted_packets_differ_in_one_payload_bit() -> None:
+    made = faulty_link("packets.corrupt", rate=1.0)
+    for frame, ((_, what),) in zip(FRAMES, deliveries(made), strict=True):
         assert what[:IP_PAYLOAD_OFFSET] == frame[:IP_PAYLOAD_OFFSET]
         assert sum((one ^ other).bit_count() for one, other in zip(frame, what, strict=True)) == 1
 
 
-def test_bandwidth_is_what_passes_and_a_queue_is_not_endless() -> None:
-    made = way("packets.bandwidth", bandwidth=10_000)
-    came = [late + number * MILLISECOND for number, fate in enumerate(fates(made)) for late, _ in fate]
+def test_bandwidth_limits_throughput_and_the_queue_is_bounded() -> None:
+    made = faulty_link("packets.bandwidth", bandwidth=10_000)
+    came = [late + number * MILLISECOND for number, fate in enumerate(deliveries(made)) for late, _ in fate]
     assert came == [passed * SECOND // 10 for passed in range(1, len(came) + 1)]
-    assert all(late <= MAX_QUEUE_DELAY_NS + SECOND // 10 for fate in fates(made) for late, _ in fate)
+    assert all(late <= MAX_QUEUE_DELAY_NS + SECOND // 10 for fate in deliveries(made) for late, _ in fate)
     assert len(came) < len(FRAMES)
 
 
-def test_units_are_added_up_and_end_one_by_one() -> None:
-    made = way("packets.delay", unit=0, delay=3)
+def test_faults_combine_and_end_independently() -> None:
+    made = faulty_link("packets.delay", unit=0, delay=3)
     made.disturb(Fault(unit=1, family="packets.delay", at=0, lasts=1, delay=4), random.Random(1))
     assert made.apply_faults(b"x", 100) == ((107, b"x"),)
     made.restore(0)
@@ -100,8 +100,8 @@ def test_units_are_added_up_and_end_one_by_one() -> None:
     assert made.take_counts() == {0: 1, 1: 2, 2: 2}
 
 
-def test_the_seed_decides() -> None:
-    first, again, other = (list(fates(way("packets.loss", rate=0.5, seed=seed))) for seed in (1, 1, 2))
+def test_packet_loss_is_determined_by_the_seed() -> None:
+    first, again, other = (list(deliveries(faulty_link("packets.loss", rate=0.5, seed=seed))) for seed in (1, 1, 2))
     assert first == again
     assert first != other
 

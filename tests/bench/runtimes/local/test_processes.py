@@ -60,7 +60,7 @@ def test_a_world_leaves_no_process_file_or_descriptor_behind(root: Path) -> None
 
 @pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full here")
-def test_a_server_serves_on_when_there_is_no_room_for_its_log(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_server_keeps_serving_when_its_log_cannot_be_written(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.runtimes.local.machines.ThisMachine.log", lambda *_: Path("/dev/full"))
     with world() as opened:
         driver = Driver(opened)
@@ -99,7 +99,7 @@ def test_a_system_that_cannot_be_started_is_an_error_that_says_why() -> None:
 
 
 @pytest.mark.slow
-def test_a_message_that_is_longer_than_any_may_be_is_an_error_that_names_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_oversized_message_is_reported_by_name(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.runtimes.local.node.MESSAGE_LIMIT_BYTES", 1000)
     with world() as opened:
         driver = Driver(opened)
@@ -131,7 +131,7 @@ def test_processes_do_not_outlive_the_bench(
         assert bench.stderr is not None
         while "0.0 s into the run" not in (line := bench.stderr.readline()) and "operations" not in line:
             assert line, "the bench ended too early"
-        servers = [owned.Process(*map(int, line.split())) for line in recorded(root)[1:]]
+        servers = [owned.Process(*map(int, line.split())) for line in recorded_processes(root)[1:]]
         strike(bench)
         bench.communicate()
     assert bench.returncode == code
@@ -145,12 +145,12 @@ def test_processes_do_not_outlive_the_bench(
     load(history)
 
 
-def recorded(root: Path) -> list[str]:
+def recorded_processes(root: Path) -> list[str]:
     return [line for record in root.glob(f"*/{owned.PROCESS_LIST_FILE}") for line in record.read_text().splitlines()]
 
 
 @pytest.mark.slow
-def test_a_run_is_kept_and_judged_as_in_the_simulated_world(tmp_path: Path) -> None:
+def test_a_run_is_kept_and_checked_as_in_the_simulated_world(tmp_path: Path) -> None:
     test = Test(
         system="primary_backup", workload="kv", seed=1, faults="partition,kill", world="local", operations=60, rate=100
     )

@@ -30,7 +30,7 @@ def test_nothing_is_late_on_a_link_without_faults() -> None:
     assert Link().due(100, 7) == 7
 
 
-def test_what_is_lost_comes_when_tcp_would_send_it_again() -> None:
+def test_lost_data_arrives_after_the_tcp_retransmission_delay() -> None:
     made = link("packets.loss", rate=0.5)
     late = [made.due(100, 0) for _ in range(1000)]
     assert set(late) == {0, INITIAL_RTO_NS, 3 * INITIAL_RTO_NS, 7 * INITIAL_RTO_NS, 15 * INITIAL_RTO_NS}
@@ -43,7 +43,7 @@ def test_delays_stay_within_the_jitter() -> None:
     assert 15 * MILLISECOND <= min(late) - 1000 < max(late) - 1000 <= 25 * MILLISECOND
 
 
-def test_bandwidth_is_a_queue() -> None:
+def test_limited_bandwidth_queues_data() -> None:
     made = link("packets.bandwidth", bandwidth=1000)
     assert [made.due(100, 0) for _ in range(3)] == [SECOND // 10, SECOND // 5, 3 * SECOND // 10]
     assert made.due(100, SECOND) == SECOND + SECOND // 10
@@ -76,7 +76,7 @@ def test_total_loss_selects_every_packet(rate: float) -> None:
     assert packet_selector(fault("packets.loss", rate=rate)) == ""
 
 
-def test_counters_are_read_from_what_nft_lists() -> None:
+def test_counters_are_parsed_from_nft_output() -> None:
     listed = """table bridge u7 {
 \tcounter hits {
 \t\tpackets 12 bytes 3400

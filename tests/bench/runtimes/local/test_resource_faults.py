@@ -29,7 +29,7 @@ def driver(world: LocalRuntime) -> Iterator[Driver]:
     world._injector.heal()
 
 
-def see(world: LocalRuntime, server: str, wanted: str) -> None:
+def wait_for_state(world: LocalRuntime, server: str, wanted: str) -> None:
     """Wait until the process is in one of these states."""
     path = Path(f"/proc/{world.pids()[server]}/stat")
     while path.read_text().rpartition(")")[2].split()[0] not in wanted:
@@ -43,20 +43,20 @@ def kill_and_start(world: LocalRuntime, driver: Driver, server: str) -> None:
         driver.reports += world.advance(None)
 
 
-def may_open(world: LocalRuntime, server: str) -> int:
+def open_file_limit(world: LocalRuntime, server: str) -> int:
     return resource.prlimit(world.pids()[server], resource.RLIMIT_NOFILE)[0]
 
 
 @pytest.mark.slow
-def test_a_slow_server_stands_still_again_and_again_and_answers(world: LocalRuntime, driver: Driver) -> None:
+def test_a_slow_server_is_paused_repeatedly_and_still_responds(world: LocalRuntime, driver: Driver) -> None:
     unit = driver.begin("cpu.slow", "s1", rate=0.6)
     assert unit.nodes == ("s1",)
     for _ in range(2):
-        see(world, "s1", "T")
-        see(world, "s1", "RS")
+        wait_for_state(world, "s1", "T")
+        wait_for_state(world, "s1", "RS")
     driver.notes("s1")
     world.perform(Undo(unit.fault.unit))
-    see(world, "s1", "RS")
+    wait_for_state(world, "s1", "RS")
     assert driver.count(unit) > 50
     (effect,) = [effect for effect in world.effects if effect.unit == unit.fault.unit]
     assert effect.done.endswith(" ms of CPU throttling")
@@ -69,15 +69,15 @@ def test_a_slow_server_may_be_paused_and_killed_and_is_slow_again_when_it_is_bac
 ) -> None:
     slow = driver.begin("cpu.slow", "s1", rate=0.5)
     paused = driver.begin("pause", "s1")
-    see(world, "s1", "T")
+    wait_for_state(world, "s1", "T")
     driver.ask("look", "s1")
     assert driver.silence()
     world.perform(Undo(paused.fault.unit))
     kill_and_start(world, driver, "s1")
     driver.notes("s1")
-    see(world, "s1", "T")
+    wait_for_state(world, "s1", "T")
     world.perform(Undo(slow.fault.unit))
-    see(world, "s1", "RS")
+    wait_for_state(world, "s1", "RS")
     assert driver.count(slow) > 0
 
 
@@ -88,12 +88,12 @@ def test_a_server_is_not_made_slow_twice(driver: Driver) -> None:
 
 
 def test_open_files_are_limited_and_the_limit_is_lifted(world: LocalRuntime, driver: Driver) -> None:
-    before = may_open(world, "s1")
+    before = open_file_limit(world, "s1")
     unit = driver.begin("files.limit", "s1")
-    assert may_open(world, "s1") < 100 < before
+    assert open_file_limit(world, "s1") < 100 < before
     assert driver.count(unit) == 1
     world.perform(Undo(unit.fault.unit))
-    assert may_open(world, "s1") == before
+    assert open_file_limit(world, "s1") == before
 
 
 @pytest.mark.slow
@@ -108,7 +108,7 @@ def test_a_connection_that_a_limited_server_cannot_accept_is_made_later(world: L
 
 
 @pytest.mark.parametrize("faults", ["cpu.slow", "files.limit,kill"])
-def test_nodes_of_the_simulated_world_are_no_processes(tmp_path: Path, faults: str) -> None:
+def test_resource_faults_are_rejected_for_simulated_nodes(tmp_path: Path, faults: str) -> None:
     test = Test(system="primary_backup", workload="kv", seed=1, faults=faults)
     name = faults.partition(",")[0]
     with pytest.raises(UsageError, match=f"use --mode real for {name}"):

@@ -31,7 +31,7 @@ SERVICES = ("lin-kv", "seq-kv", "lww-kv", "lin-tso")
 linux = pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="programs are run on Linux only")
 
 
-def ran(program: str, workload: str, **more: object) -> RunResult:
+def run_node(program: str, workload: str, **more: object) -> RunResult:
     """A short run of a node of the tests, or of another program."""
     name, *arguments = program.split()
     path = NODES / name
@@ -61,9 +61,9 @@ def op(f: str, value: Value = None, key: Value = None) -> Invocation:
 
 @pytest.mark.slow
 @linux
-def test_echo_and_what_is_left_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_echo_passes_and_leaves_no_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))  # where no other run leaves anything
-    result = ran("echo.py", "echo")
+    result = run_node("echo.py", "echo")
     assert result.record.grade == "valid"
     assert not list(root().iterdir())
     assert ("messages", "130, 0 of them between nodes: 0.00 per operation") in result.record.facts
@@ -71,38 +71,38 @@ def test_echo_and_what_is_left_behind(tmp_path: Path, monkeypatch: pytest.Monkey
 
 @pytest.mark.slow
 @linux
-def test_ids_that_are_given_out_twice_are_found() -> None:
-    assert ran("echo.py", "unique_ids").record.grade == "valid"
-    assert ran("echo.py bad", "unique_ids").record.grade == "invalid"
+def test_duplicate_ids_are_found() -> None:
+    assert run_node("echo.py", "unique_ids").record.grade == "valid"
+    assert run_node("echo.py bad", "unique_ids").record.grade == "invalid"
 
 
 @linux
 @pytest.mark.slow
 def test_a_proxy_is_no_more_consistent_than_its_service() -> None:
-    assert ran("proxy.py lww-kv", "lin_kv", operations=150).record.grade == "invalid"
-    stale = ran("proxy.py seq-kv", "lin_kv", operations=150)
+    assert run_node("proxy.py lww-kv", "lin_kv", operations=150).record.grade == "invalid"
+    stale = run_node("proxy.py seq-kv", "lin_kv", operations=150)
     assert stale.record.grade == "invalid"
     assert any("sequentially consistent" in sentence for sentence in stale.record.beyond)
 
 
 @linux
 @pytest.mark.slow
-def test_a_broadcast_that_is_told_once_does_not_survive_a_partition() -> None:
+def test_a_broadcast_without_retries_does_not_survive_a_partition() -> None:
     faults = {"faults": "partition", "operations": 120, "rate": 100, "options": (("settle", "3s"),)}
-    assert ran("broadcast.py", "broadcast", **faults).record.grade == "valid"
-    assert ran("broadcast.py once", "broadcast", **faults).record.grade == "invalid"
+    assert run_node("broadcast.py", "broadcast", **faults).record.grade == "valid"
+    assert run_node("broadcast.py once", "broadcast", **faults).record.grade == "invalid"
 
 
 @linux
 @pytest.mark.slow
 def test_nodes_are_killed_and_paused_where_the_program_survives_it() -> None:
-    result = ran(
+    result = run_node(
         "proxy.py lin-kv", "lin_kv", system="maelstrom_restarts", faults="kill,pause,partition,messages", operations=150
     )
     assert result.record.grade == "valid"
     assert any(effect.count for effect in result.record.effects)
     with pytest.raises(UsageError, match="beyond the system's fault model"):
-        ran("proxy.py lin-kv", "lin_kv", faults="kill")
+        run_node("proxy.py lin-kv", "lin_kv", faults="kill")
 
 
 @pytest.mark.slow
@@ -121,23 +121,23 @@ def test_nodes_are_killed_and_paused_where_the_program_survives_it() -> None:
         ),
     ],
 )
-def test_a_program_that_breaks_the_protocol_is_an_error_of_one_line(program: str, problem: str) -> None:
+def test_a_program_that_breaks_the_protocol_is_a_one_line_error(program: str, problem: str) -> None:
     with pytest.raises(ContractError, match=problem) as raised:
-        ran(program, "echo")
+        run_node(program, "echo")
     assert "\n" not in str(raised.value)
 
 
 @linux
-def test_a_program_that_is_not_there_is_an_error_of_one_line() -> None:
+def test_a_program_that_is_not_there_is_a_one_line_error() -> None:
     with pytest.raises(UsageError, match=r"\./nothing is not an executable"):
-        ran("./nothing", "echo")
+        run_node("./nothing", "echo")
 
 
 @linux
 @pytest.mark.slow
-def test_a_bundled_system_as_a_node() -> None:
+def test_a_bundled_system_runs_as_a_maelstrom_node() -> None:
     command = f"{sys.executable} -m splitbrain maelstrom-node raft"
-    record = ran(command, "lin_kv", rate=100, **paced_faults("partition", "partition")).record
+    record = run_node(command, "lin_kv", rate=100, **paced_faults("partition", "partition")).record
     assert record.grade == "valid", record.sentence
     assert "partition" in record.tested.episodes
 
@@ -170,7 +170,7 @@ def test_errors_say_whether_the_operation_has_happened() -> None:
         ("maelstrom_kafka", op("send", 3, "0")),
     ],
 )
-def test_a_bundled_system_is_asked_for_what_the_bench_asks(workload: str, asked: Invocation) -> None:
+def test_requests_round_trip_to_operations(workload: str, asked: Invocation) -> None:
     key = None if asked.key is None else "xyz"[int(str(asked.key))]
     body = request(workload, op(asked.f, asked.input, key))
     assert operations_of(body) == [RequestedOperation(asked.f, asked.key, asked.input)]
@@ -184,7 +184,7 @@ def test_a_bundled_system_is_asked_for_what_the_bench_asks(workload: str, asked:
         ("committed", ("x", "z"), (("x", 4), ("z", 0))),
     ],
 )
-def test_several_logs_are_asked_for_at_once(f: str, value: tuple[Value, ...], output: Value) -> None:
+def test_one_request_can_query_several_logs(f: str, value: tuple[Value, ...], output: Value) -> None:
     asked = op(f, value)
     body = request("maelstrom_kafka", asked)
     operations = operations_of(body)
@@ -196,7 +196,7 @@ def test_several_logs_are_asked_for_at_once(f: str, value: tuple[Value, ...], ou
     assert (ended.outcome, ended.output) == ("ok", output)
 
 
-def test_replies_of_bundled_systems_are_those_of_the_protocol() -> None:
+def test_replies_of_bundled_systems_follow_the_protocol() -> None:
     def there_and_back(workload: str, asked: Invocation, output: Value) -> tuple[str, Value]:
         body = request(workload, asked)
         operations = operations_of(body)
@@ -213,7 +213,7 @@ def test_replies_of_bundled_systems_are_those_of_the_protocol() -> None:
 
 
 @pytest.mark.parametrize("name", SERVICES[:3])
-def test_stores_answer_what_the_protocol_says(name: str) -> None:
+def test_store_responses_follow_the_protocol(name: str) -> None:
     store = services({service: Random(1) for service in SERVICES})[name]
     missing = store.respond("n0", {"type": "read", "key": "k"})
     assert (missing["type"], missing["code"]) == ("error", 20)
@@ -229,7 +229,7 @@ def test_stores_answer_what_the_protocol_says(name: str) -> None:
     assert store.respond("n0", {"type": "write", "key": "k", "value": [1]})["type"] == "write_ok"
 
 
-def test_the_sequential_store_shows_everybody_a_past_that_goes_on() -> None:
+def test_sequential_store_reads_are_stale_but_monotonic() -> None:
     store = services({service: Random(1) for service in SERVICES})["seq-kv"]
     for value in range(20):
         store.respond("n0", {"type": "write", "key": "k", "value": value})
@@ -246,7 +246,7 @@ def test_timestamps_grow() -> None:
 
 
 @pytest.mark.parametrize("name", OPTIONS["topology"])
-def test_topologies_join_all_both_ways(name: str) -> None:
+def test_topologies_are_connected_and_symmetric(name: str) -> None:
     names = [f"n{number}" for number in range(7)]
     neighbours = TOPOLOGIES[name](names)
     assert all(one in neighbours[other] for one in names for other in neighbours[one])
@@ -258,19 +258,19 @@ def test_topologies_join_all_both_ways(name: str) -> None:
     assert reached == set(names)
 
 
-def test_trees_have_as_many_children_as_they_say() -> None:
+def test_trees_have_their_declared_fanout() -> None:
     names = [f"n{number}" for number in range(25)]
     most = {name: max(map(len, TOPOLOGIES[name](names).values())) - 1 for name in ("tree", "tree2", "tree3", "tree4")}
     assert most == {"tree": 2, "tree2": 2, "tree3": 3, "tree4": 4}
 
 
-def test_a_grid_is_a_grid() -> None:
+def test_grid_topology_links_adjacent_nodes() -> None:
     grid = TOPOLOGIES["grid"]([f"n{number}" for number in range(6)])
     assert grid["n1"] == ["n0", "n2", "n4"]
     assert grid["n3"] == ["n0", "n4"]
 
 
-def test_a_line_that_is_no_message_is_shown_in_part() -> None:
+def test_a_line_that_is_not_a_message_is_shown_in_part() -> None:
     with pytest.raises(ContractError, match=r"x{100}…"):
         parse_message(b"x" * 500, "n0")
 

@@ -58,12 +58,12 @@ def simulated(program: str, directory: str | None = None, **options: Any) -> Run
     return splitbrain.run("maelstrom", directory, binaries={"node": program}, **options)
 
 
-def echoing(expression: str) -> str:
+def echo_command(expression: str) -> str:
     Path("echo.py").write_text(ECHO % expression)
     return shlex.join([sys.executable, "-S", "echo.py"])
 
 
-def beats(result: RunResult, node: str) -> list[tuple[int, list[str]]]:
+def heartbeats(result: RunResult, node: str) -> list[tuple[int, list[str]]]:
     """When the node sent each heartbeat that arrived, and the words of its note."""
     assert result.directory is not None
     lines = map(json.loads, (result.directory / "messages.jsonl").read_text().splitlines())
@@ -71,7 +71,7 @@ def beats(result: RunResult, node: str) -> list[tuple[int, list[str]]]:
     return [(line["sent"] - result.record.started_at, line["fields"]["note"].split()) for line in sent]
 
 
-def under(family: str, **amounts: Any) -> RunResult:
+def run_with_fault(family: str, **amounts: Any) -> RunResult:
     fault = Fault(unit=0, family=family, at=SECOND, lasts=SECOND, on="n0", **amounts)
     return simulated(HEARTBEAT, family, schedule=[fault], time="3s", beyond_tolerance=True)
 
@@ -90,21 +90,21 @@ def test_twenty_runs_of_a_seed_are_equal_to_the_byte(language: str, toolchain: C
 
 @pytest.mark.slow
 def test_a_run_is_replayed_and_a_changed_program_is_noticed(capsys: pytest.CaptureFixture[str]) -> None:
-    program = echoing("os.urandom(4).hex()")
+    program = echo_command("os.urandom(4).hex()")
     given = ("--world", "simulated", "--servers", "1", "--time", "1s", "--faults", "none", "--no-shrink")
     assert command(["run", "maelstrom", "--bin", program, "--seed", "1", *given]) == 1
     assert "\nReproduce:" in capsys.readouterr().out
     assert command(["replay", "latest"]) == 1
     assert "Same as recorded" in capsys.readouterr().out
-    echoing("body['echo']")
+    echo_command("body['echo']")
     assert command(["replay", "latest", "--exact"]) == BAD_INPUT
     assert re.search(r"echo.py \(\w{12}\), now ", capsys.readouterr().err)
 
 
 @pytest.mark.slow
-def test_a_failure_that_the_seed_does_not_decide_is_not_said_to_replay(tmp_path: Path) -> None:
+def test_replay_is_not_promised_for_a_nondeterministic_failure(tmp_path: Path) -> None:
     counter = f"open({str(tmp_path / 'outside')!r}, 'a+b', 0)"
-    result = simulated(echoing(f"-(file := {counter}).write(b'x') - file.tell()"), "run", servers=1)
+    result = simulated(echo_command(f"-(file := {counter}).write(b'x') - file.tell()"), "run", servers=1)
     assert result.grade == "invalid"
     assert "a rerun differed" in result.record.again
     operation, call, cause = result.record.warnings[-3:]
@@ -115,7 +115,7 @@ def test_a_failure_that_the_seed_does_not_decide_is_not_said_to_replay(tmp_path:
 
 @pytest.mark.slow
 def test_a_forced_interruption_is_named_and_no_replay_is_promised() -> None:
-    result = simulated(echoing("any(iter(int, 1))"), "run", servers=1, time="200ms", timeout="100ms")
+    result = simulated(echo_command("any(iter(int, 1))"), "run", servers=1, time="200ms", timeout="100ms")
     assert any(warning.startswith("n0 computed for 2 s without a system call") for warning in result.record.warnings)
     assert "not exactly" in result.record.again
 
@@ -129,7 +129,7 @@ def test_a_call_that_is_not_simulated_is_named_when_a_program_does_not_start() -
 
 @pytest.mark.slow
 def test_a_program_that_ends_has_crashed() -> None:
-    result = simulated(echoing("os._exit(3)"), servers=1)
+    result = simulated(echo_command("os._exit(3)"), servers=1)
     assert result.grade == "crashed"
     crash = result.record.crashes[0]
     assert (crash.node, crash.origin.error) == ("n0", "exit code 3")
@@ -138,7 +138,7 @@ def test_a_program_that_ends_has_crashed() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("world", ["simulated", "local"])
 def test_a_program_has_crashed_although_its_child_keeps_the_output(world: str) -> None:
-    program = echoing("os._exit(3) if os.fork() else __import__('time').sleep(1000)")
+    program = echo_command("os._exit(3) if os.fork() else __import__('time').sleep(1000)")
     result = simulated(program, servers=1, world=world, timeout="5s")
     assert result.grade == "crashed"
     crash = result.record.crashes[0]
@@ -154,13 +154,13 @@ def test_a_flood_ends_the_run_and_is_named() -> None:
 
 
 @pytest.mark.slow
-def test_answers_to_many_requests_are_no_flood() -> None:
-    assert simulated(echoing("body['echo']"), servers=1, rate=200, options={"flood": "10"}).grade == "valid"
+def test_responses_to_many_requests_are_not_a_flood() -> None:
+    assert simulated(echo_command("body['echo']"), servers=1, rate=200, options={"flood": "10"}).grade == "valid"
 
 
 @pytest.mark.slow
 def test_an_event_loop_may_turn_hundreds_of_times_for_a_request() -> None:
-    program = echoing("[__import__('select').select([], [], [], 0) for _ in range(600)] and body['echo']")
+    program = echo_command("[__import__('select').select([], [], [], 0) for _ in range(600)] and body['echo']")
     result = simulated(program, servers=1, timeout="100ms", options={"availability": "total"})
     assert (result.grade, result.record.warnings) == ("valid", ())
 
@@ -180,7 +180,7 @@ def test_a_program_may_have_spaces_in_its_path() -> None:
         ("cat", {"faults": "between-writes", "beyond_tolerance": True}, "between-writes: .* not to external programs"),
     ],
 )
-def test_a_wrong_command_is_told_what_to_do(program: str, options: dict[str, Any], said: str) -> None:
+def test_an_invalid_command_gets_advice(program: str, options: dict[str, Any], said: str) -> None:
     with pytest.raises(UsageError, match=said):
         simulated(program, **options)
 
@@ -194,7 +194,7 @@ def test_a_program_that_is_built_in_the_run_gets_a_warning() -> None:
 
 @pytest.mark.slow
 def test_an_emitted_test_finds_its_program_from_another_folder(monkeypatch: pytest.MonkeyPatch) -> None:
-    result, file = simulated(echoing("-1"), servers=1), Path("tests/test_echo.py").absolute()
+    result, file = simulated(echo_command("-1"), servers=1), Path("tests/test_echo.py").absolute()
     file.parent.mkdir()
     file.write_text(regression_test_source(result, file.parent))
     monkeypatch.chdir("..")
@@ -205,24 +205,26 @@ def test_an_emitted_test_finds_its_program_from_another_folder(monkeypatch: pyte
 
 @pytest.mark.slow
 def test_a_paused_node_is_silent_and_other_nodes_draw_the_same_numbers() -> None:
-    paused, plain = under("pause"), simulated(HEARTBEAT, "plain", time="3s")
-    times = [time for time, _ in beats(paused, "n0")]
+    paused, plain = run_with_fault("pause"), simulated(HEARTBEAT, "plain", time="3s")
+    times = [time for time, _ in heartbeats(paused, "n0")]
     assert not [time for time in times if SECOND + MILLISECOND < time < 2 * SECOND]
     assert max(times) > 2 * SECOND
     for node in ("n0", "n1"):
-        assert [note[1] for _, note in beats(paused, node)][:15] == [note[1] for _, note in beats(plain, node)][:15]
+        assert [note[1] for _, note in heartbeats(paused, node)][:15] == [
+            note[1] for _, note in heartbeats(plain, node)
+        ][:15]
 
 
 @pytest.mark.slow
 def test_a_killed_node_starts_as_a_new_process() -> None:
-    notes = beats(under("kill"), "n0")
+    notes = heartbeats(run_with_fault("kill"), "n0")
     assert len({note[2] for _, note in notes}) == 2
     assert len({note[1] for _, note in notes}) == len(notes)
 
 
 @pytest.mark.slow
 def test_a_jump_moves_the_wall_clock_and_no_timer() -> None:
-    notes = beats(under("clock.jump", delay=100 * SECOND), "n0")
+    notes = heartbeats(run_with_fault("clock.jump", delay=100 * SECOND), "n0")
     offsets = [int(note[0]) - time for time, note in notes]
     assert {abs(offset - offsets[0]) > 10 * MILLISECOND for offset in offsets[10:19]} == {True}
     assert abs(offsets[-1] - offsets[0]) < MILLISECOND
@@ -231,20 +233,20 @@ def test_a_jump_moves_the_wall_clock_and_no_timer() -> None:
 
 @pytest.mark.slow
 def test_a_drift_changes_the_pace_of_timers() -> None:
-    times = [time for time, _ in beats(under("clock.drift", rate=0.5), "n0")]
+    times = [time for time, _ in heartbeats(run_with_fault("clock.drift", rate=0.5), "n0")]
     gaps = [round((later - time) / MILLISECOND) for time, later in pairwise(times)]
     assert gaps[0] == gaps[-1] == 100
     assert gaps[12] != 100
 
 
 @pytest.mark.slow
-def test_services_answer_in_virtual_time() -> None:
+def test_services_respond_in_virtual_time() -> None:
     result = simulated(shlex.join([sys.executable, str(NODES / "proxy.py"), "lin-kv"]), workload="lin_kv", time="3s")
     assert result.grade == "valid"
 
 
 @pytest.mark.slow
-def test_the_story_follows_a_client_that_asks_again_in_the_nanosecond_of_its_answer() -> None:
+def test_the_trace_follows_a_request_sent_at_the_time_of_the_previous_response() -> None:
     program = shlex.join([sys.executable, str(NODES / "broadcast.py"), "once"])
     cut = Fault(unit=0, family="partition", at=0, lasts=SECOND, on="n1", shape="isolate")
     requests = [Request("add", None, value, 0, 100 * MILLISECOND) for value in (7, 8)]
@@ -256,9 +258,7 @@ def test_the_story_follows_a_client_that_asks_again_in_the_nanosecond_of_its_ans
     assert at_once == ["deliver", "complete", "invoke", "send"]
 
 
-def test_a_machine_without_the_tracer_is_told_why(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_a_missing_tracer_is_explained(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     monkeypatch.setattr(simulation, "tracer_unavailable_reason", lambda: "this machine or container forbids ptrace")
     assert command(["run", "maelstrom", "--bin", "cat", "--world", "simulated"]) == BAD_INPUT
     said = capsys.readouterr().err
@@ -269,7 +269,7 @@ def test_a_machine_without_the_tracer_is_told_why(
 @pytest.mark.slow
 def test_a_failure_in_real_time_suggests_the_simulator(capsys: pytest.CaptureFixture[str]) -> None:
     given = ("--servers", "1", "--operations", "3", "--timeout", "60s", "--faults", "none")
-    assert command(["run", "maelstrom", "--bin", echoing("-1"), *given]) == 1
+    assert command(["run", "maelstrom", "--bin", echo_command("-1"), *given]) == 1
     assert re.search("shrinks: splitbrain run .*--mode simulated.* --until-failure", capsys.readouterr().out)
 
 

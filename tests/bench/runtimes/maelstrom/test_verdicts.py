@@ -37,7 +37,7 @@ NODES = Path(__file__).parent / "maelstrom_nodes"
 linux = pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="programs are run on Linux only")
 
 
-def ran(program: str, workload: str, directory: Path | None = None, **more: object) -> RunResult:
+def run_node(program: str, workload: str, directory: Path | None = None, **more: object) -> RunResult:
     """A short run of a node of the tests."""
     chosen = {
         "faults": "none",
@@ -62,8 +62,8 @@ TRANSACTION = op("txn", (("r", 1, None), ("w", 1, 3)))
 
 @pytest.mark.slow
 @linux
-def test_requests_are_passed_on_under_the_clients_name_and_nodes_talk_as_they_like() -> None:
-    result = ran("passes_on.py", "lin-kv", faults="swarm", timeout=60 * SECOND)
+def test_forwarded_requests_and_arbitrary_peer_messages_are_allowed() -> None:
+    result = run_node("passes_on.py", "lin-kv", faults="swarm", timeout=60 * SECOND)
     assert result.record.grade == "valid"
     assert {operation.outcome for operation in result.history.operations} == {"ok"}
 
@@ -73,7 +73,7 @@ def test_requests_are_passed_on_under_the_clients_name_and_nodes_talk_as_they_li
 @pytest.mark.slow
 def test_acknowledgements_credited_to_the_wrong_peer_are_found(how: str, validity: Validity, tmp_path: Path) -> None:
     cut = Fault(unit=0, family="partition", at=0, lasts=60 * SECOND, on="n0,n1", shape="isolate")
-    result = ran(
+    result = run_node(
         f"quorum.py{how}",
         "lin-kv",
         servers=5,
@@ -94,10 +94,10 @@ def test_acknowledgements_credited_to_the_wrong_peer_are_found(how: str, validit
 
 @pytest.mark.slow
 @linux
-def test_the_node_that_asks_the_others_most_is_taken_for_the_leader() -> None:
+def test_the_node_with_most_peer_requests_is_assumed_to_lead() -> None:
     when = Trigger(moment="role", n=1)
     cut = Fault(unit=0, family="partition", at=when, lasts=60 * SECOND, on="primaries", shape="isolate")
-    result = ran("echo.py leads", "echo", faults="partition", schedule=(cut,), options=(("latency", "0ms"),))
+    result = run_node("echo.py leads", "echo", faults="partition", schedule=(cut,), options=(("latency", "0ms"),))
     (effect,) = result.record.effects
     assert effect.detail == "n0 n2 n3 n4 | n1 (isolate)"
 
@@ -107,24 +107,24 @@ def test_the_node_that_asks_the_others_most_is_taken_for_the_leader() -> None:
 @pytest.mark.parametrize("workload", ["txn-list-append", "txn-rw-register"])
 @pytest.mark.parametrize(("how", "grade"), [(" torn", "invalid"), ("", "valid")])
 def test_transactions_take_effect_at_once(workload: str, how: str, grade: str) -> None:
-    result = ran(f"transacts.py{how}", workload, servers=2, operations=200)
+    result = run_node(f"transacts.py{how}", workload, servers=2, operations=200)
     assert result.record.grade == grade
 
 
 @pytest.mark.slow
 @linux
-def test_answers_of_the_wrong_type_are_a_finding() -> None:
-    result = ran("echo.py same", "echo", operations=5, timeout=100 * MILLISECOND)
+def test_responses_of_the_wrong_type_are_a_finding() -> None:
+    result = run_node("echo.py same", "echo", operations=5, timeout=100 * MILLISECOND)
     assert result.record.grade == "invalid"
     assert 'the answer must be of type echo_ok, and has "echo"' in result.record.sentence
 
 
 @linux
 @pytest.mark.slow
-def test_how_much_must_be_answered_can_be_said() -> None:
+def test_availability_option_sets_the_required_success_rate() -> None:
     total = (("availability", "total"),)
-    assert ran("echo.py", "echo", options=total).record.grade == "valid"
-    result = ran("echo.py moody", "echo", options=total)
+    assert run_node("echo.py", "echo", options=total).record.grade == "valid"
+    result = run_node("echo.py moody", "echo", options=total)
     assert result.record.grade == "invalid"
     assert result.found_by == ("availability",)
 
@@ -132,7 +132,7 @@ def test_how_much_must_be_answered_can_be_said() -> None:
 # Requests
 
 
-def test_requests_are_those_of_maelstroms_clients() -> None:
+def test_requests_match_maelstroms_clients() -> None:
     assert request("maelstrom_kafka", op("send", 3, "y")) == {"type": "send", "key": "1", "msg": 3}
     both = request("maelstrom_kafka", op("poll", (("k3", 4), ("x", 0))))
     assert both == {"type": "poll", "offsets": {"3": 4, "0": 0}}
@@ -140,7 +140,7 @@ def test_requests_are_those_of_maelstroms_clients() -> None:
 
 
 @pytest.mark.parametrize(("workload", "f"), [("broadcast", "add"), ("g-set", "add"), ("lin-kv", "write")])
-def test_the_first_value_is_0_which_some_programs_take_for_nothing(workload: str, f: str) -> None:
+def test_generated_values_start_at_zero(workload: str, f: str) -> None:
     test = Test(system="maelstrom", workload=workload, seed=1)
     requests, context = resolve(test)[1].calls(test, Random(1)).faults, Context(0, (0,), (0,))
     steps = [requests.next(context) for _ in range(100)]
@@ -171,7 +171,7 @@ def test_workloads_go_by_maelstroms_names_too() -> None:
     assert called("kafka", "kafka") == "kafka"
 
 
-def test_transactions_are_judged_by_what_they_promise() -> None:
+def test_transactions_are_checked_at_their_promised_level() -> None:
     def judge(*options: tuple[str, str]) -> str:
         _, workload = resolve(Test(system="maelstrom", workload="txn-rw-register", seed=1, options=options))
         return workload.checkers[0].name
@@ -180,7 +180,7 @@ def test_transactions_are_judged_by_what_they_promise() -> None:
     assert judge(("consistency", "read-committed")) == "read-committed"
 
 
-def test_settings_take_any_time_and_any_part() -> None:
+def test_duration_and_fraction_options_are_validated() -> None:
     def test(**options: str) -> Test:
         return Test(system="maelstrom", workload="echo", seed=1, options=tuple(options.items()))
 
@@ -193,7 +193,7 @@ def test_settings_take_any_time_and_any_part() -> None:
 @pytest.mark.parametrize(
     ("system", "families"), [("maelstrom", {"partition"}), ("maelstrom_restarts", {"partition", "kill", "pause"})]
 )
-def test_faults_are_those_of_maelstrom_unless_others_are_named(system: str, families: set[str]) -> None:
+def test_default_faults_match_maelstrom(system: str, families: set[str]) -> None:
     plans = [plan_of(Test(system=system, workload="lin_kv", seed=seed)).faults for seed in range(30)]
     faults = [fault for plan in plans for fault in plan]
     assert {fault.family for fault in faults} == families
@@ -226,7 +226,7 @@ def test_faults_are_those_of_maelstrom_unless_others_are_named(system: str, fami
         ("txn_rw_register", TRANSACTION, {"type": "txn_ok", "txn": [["r", 2, 2], ["w", 1, 3]]}, 'has ["r",2,2] for'),
     ],
 )
-def test_answers_have_the_type_and_the_fields_of_the_protocol(
+def test_responses_have_the_type_and_the_fields_of_the_protocol(
     workload: str, asked: Invocation, reply: dict[str, object], problem: str
 ) -> None:
     ended, said, _ = parse_reply(workload, asked, reply)
@@ -234,7 +234,7 @@ def test_answers_have_the_type_and_the_fields_of_the_protocol(
     assert ended.outcome in ("fail", "info")
 
 
-def test_what_does_no_harm_is_taken() -> None:
+def test_harmless_protocol_deviations_are_accepted() -> None:
     found = parse_reply("txn_rw_register", TRANSACTION, {"type": "txn_ok", "txn": [["r", 1, 0], ["w", 1, 3]]})
     assert found.completed.output == TRANSACTION.input  # 0 is what Go has where there is nothing
 
@@ -257,7 +257,7 @@ def test_what_does_no_harm_is_taken() -> None:
     assert (ended.output, problem, odd) == ((3, 0), "", "messages of read_ok contains a duplicate element")
 
 
-def test_how_long_a_value_is_missing() -> None:
+def test_propagation_latency_is_measured() -> None:
     everywhere = PropagationLatency("values")
 
     def take(f: str, asked: int, now: int, value: Value = None, output: Value = None) -> None:
@@ -275,7 +275,7 @@ def test_how_long_a_value_is_missing() -> None:
 # Services
 
 
-def test_requests_that_change_nothing_may_act_on_an_old_state_of_the_sequential_store() -> None:
+def test_read_only_requests_may_see_an_old_state_of_the_sequential_store() -> None:
     def outcomes(body: dict[str, object]) -> set[str]:
         found = set()
         for seed in range(40):
@@ -301,7 +301,7 @@ def offsets(asked: Request) -> Sequence[tuple[str, int]]:
     return cast("Sequence[tuple[str, int]]", asked.input)
 
 
-def consumed(shows: bool, operations: int = 300) -> tuple[list[Request], list[Request], int]:
+def consumer_requests(shows: bool, operations: int = 300) -> tuple[list[Request], list[Request], int]:
     """What consumers ask of logs that keep all, and show it or not: while there are faults, and after that; and the
     time that they took then."""
     logs: dict[Value, list[Value]] = {"x": [], "y": []}
@@ -340,8 +340,8 @@ def consumed(shows: bool, operations: int = 300) -> tuple[list[Request], list[Re
     return *requests, now - began
 
 
-def test_consumers_ask_for_and_commit_only_what_they_were_shown() -> None:
-    during, after, took = consumed(shows=True)
+def test_consumers_poll_and_commit_only_offsets_they_have_seen() -> None:
+    during, after, took = consumer_requests(shows=True)
     seen: dict[tuple[int | None, Value], int] = {}
     for request_ in during:
         for log, offset in offsets(request_) if request_.f in ("commit", "poll") else ():
@@ -358,8 +358,8 @@ def test_consumers_ask_for_and_commit_only_what_they_were_shown() -> None:
     assert took == 0
 
 
-def test_messages_that_nobody_was_shown_are_asked_for_again_for_a_while() -> None:
-    _, after, took = consumed(shows=False)
+def test_unseen_messages_are_polled_again_for_a_while() -> None:
+    _, after, took = consumer_requests(shows=False)
     assert took == 10 * SECOND
     assert len(after) < 100
 
@@ -369,14 +369,14 @@ def test_messages_that_nobody_was_shown_are_asked_for_again_for_a_while() -> Non
 
 @pytest.mark.slow
 @linux
-def test_a_node_that_answers_nobody_any_more_is_named_with_the_error_in_its_log() -> None:
-    result = ran("deaf.py", "echo", servers=1, operations=10, timeout=50 * MILLISECOND)
+def test_an_unresponsive_node_is_reported_with_its_logged_error() -> None:
+    result = run_node("deaf.py", "echo", servers=1, operations=10, timeout=50 * MILLISECOND)
     [warning] = [each for each in result.record.warnings if "responded to none" in each]
     assert "requests, since " in warning
     assert warning.endswith("s: its log shows KeyError: 'node_id' (deaf.py:16)")
 
 
-def test_whoever_passes_requests_on_is_not_silent(tmp_path: Path) -> None:
+def test_a_forwarding_node_is_not_reported_as_unresponsive(tmp_path: Path) -> None:
     silence = UnresponsiveNodes()
     for number in range(6):
         silence.record_request("n0", number, number)
@@ -390,7 +390,7 @@ def test_whoever_passes_requests_on_is_not_silent(tmp_path: Path) -> None:
     ]
 
 
-def test_what_is_here_is_found_from_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_relative_paths_in_a_command_are_resolved(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for folder in ("lib", "raft"):
         (tmp_path / folder).mkdir()
     for file in ("node.py", "conf.json"):

@@ -10,7 +10,7 @@ from splitbrain.bench.runtimes.adapters.listening import describe_wrong_endpoint
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="reads the kernel's tables")
-def test_addresses_are_readable_though_a_library_has_replaced_what_writes_them(
+def test_addresses_are_formatted_even_if_inet_ntop_is_replaced(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """PySyncObj puts a function for Windows into the module `socket`, on every platform."""
@@ -20,7 +20,7 @@ def test_addresses_are_readable_though_a_library_has_replaced_what_writes_them(
         assert f"127.0.0.1:{port}" in listening_endpoints([os.getpid()])
 
 
-def test_who_listens_elsewhere_is_not_reached() -> None:
+def test_a_server_listening_on_another_address_is_unreachable() -> None:
     found = ["127.0.0.1:80", "0.0.0.0:80", "198.18.0.1:80", "[::]:80", "[::ffff:c612:1]:80", "[::1]:80", "/run/a:80"]
     assert [reaches("198.18.0.1", each) for each in found] == [False, True, True, True, True, False, True]
 
@@ -34,5 +34,5 @@ def test_who_listens_elsewhere_is_not_reached() -> None:
         (["/run/socket"], ""),
     ],
 )
-def test_a_server_at_the_wrong_place_is_described(found: list[str], said: str) -> None:
+def test_a_wrong_listening_address_is_described(found: list[str], said: str) -> None:
     assert describe_wrong_endpoint("198.18.0.1", 8001, found) == said

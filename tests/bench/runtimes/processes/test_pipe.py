@@ -30,7 +30,7 @@ def test_messages_of_any_size_come_whole_and_in_order() -> None:
             reader.next()
 
 
-def test_an_order_that_comes_together_with_its_recall_is_not_sent() -> None:
+def test_an_immediately_cancelled_request_is_not_sent() -> None:
     sent = []
 
     class Store(Database):

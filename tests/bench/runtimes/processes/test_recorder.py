@@ -22,7 +22,7 @@ BEGAN = datetime(2026, 3, 4, 5, 6, 7, tzinfo=UTC).timestamp()
         ("2026-03-04  5:06:08 0 [Note] WSREP: Synced", 1000),
     ],
 )
-def test_time_stamps(line: str, milliseconds: int) -> None:
+def test_log_timestamps_are_parsed(line: str, milliseconds: int) -> None:
     assert [each.time for each in lines_of("n1", [line], BEGAN, 9 * SECOND)] == [milliseconds * MILLISECOND]
 
 

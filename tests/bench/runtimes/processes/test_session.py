@@ -51,7 +51,7 @@ class Store(Database):
         return Connection(next(self.numbers), self.attributes)
 
 
-def opened(database, site=SITE):
+def open_session(database, site=SITE):
     session = Session(database, database, lambda _: None)
     session.site = site
     return session
@@ -61,9 +61,9 @@ def write(session, error=None):
     return Completed(0, *session.execute(Invocation(operation=0, process=0, f="write", input=error, time=0)))
 
 
-def test_a_connection_that_was_silent_for_long_is_made_anew(monkeypatch):
+def test_a_long_idle_connection_is_reopened(monkeypatch):
     """Its server may have ended it: ZooKeeper and ovsdb do so after ten seconds."""
-    session, answers = opened(Store()), []
+    session, answers = open_session(Store()), []
     for now in (100.0, 104.0, 108.0, 113.5, 114.0):
         monkeypatch.setattr(sessions.time, "monotonic_ns", lambda now=now: int(now * 1e9))
         answers.append(write(session).output)
@@ -83,44 +83,44 @@ def test_a_connection_that_was_silent_for_long_is_made_anew(monkeypatch):
     ],
 )
 def test_the_nearest_declared_class_decides_and_a_driver_that_reconnects_is_kept(error, outcome, reconnects):
-    session = opened(Store(reconnects=reconnects))
+    session = open_session(Store(reconnects=reconnects))
     assert write(session, error).outcome == outcome
     assert write(session).output == (1 if reconnects or outcome == "fail" else 2)
 
 
-def test_an_error_that_is_not_declared_is_no_outcome():
+def test_an_error_that_is_not_declared_is_not_an_outcome():
     with pytest.raises(KeyError):
-        write(opened(Store()), KeyError("x"))
+        write(open_session(Store()), KeyError("x"))
 
 
 @pytest.mark.parametrize(
     ("said", "server"),
     [("n2", "n2"), ("127.0.0.2", "n2"), ("127.0.0.2:80", "n2"), (("127.0.0.2", 80), "n2"), (None, ""), ("other", "")],
 )
-def test_a_server_is_named_only_if_the_client_says_who_answered(said, server):
-    session = opened(Store(answered_by=said))
+def test_a_server_is_named_only_if_the_client_reports_it(said, server):
+    session = open_session(Store(answered_by=said))
     write(session)
     assert session.server == server
 
 
-def test_an_adapter_that_misses_a_variable_of_another_process_is_told_what_to_do():
+def test_an_adapter_that_misses_a_variable_of_another_process_gets_advice():
     class Remembering(Store):
         def connect(self, site):
             return self.made_by_set_up
 
     with pytest.raises(ContractError, match=r"made_by_set_up.*set `shares_memory = True`"):
-        write(opened(Remembering()))
+        write(open_session(Remembering()))
 
 
 def test_servers_at_one_address_differ_by_their_ports():
     site = replace(SITE, addresses=dict.fromkeys(("a", "b"), "127.0.0.1"), ports={"a": 1, "b": 2}, name="a")
     for said, server in (("127.0.0.1:2", "b"), ("127.0.0.1", "")):
-        session = opened(Store(answered_by=said), site)
+        session = open_session(Store(answered_by=said), site)
         write(session)
         assert session.server == server
 
 
-def test_the_last_server_of_a_driver_is_not_blamed_for_an_operation_without_answer():
-    session = opened(Store(answered_by="n2", reconnects=True))
+def test_the_last_server_of_a_driver_is_not_blamed_for_an_operation_without_response():
+    session = open_session(Store(answered_by="n2", reconnects=True))
     write(session, DriverError())
     assert session.server == ""

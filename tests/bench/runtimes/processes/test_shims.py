@@ -70,14 +70,14 @@ def needs(program: str) -> pytest.MarkDecorator:
 
 
 @pytest.fixture(scope="module")
-def place(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def shim_directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Where the libraries are, so that they are compiled once."""
     return tmp_path_factory.mktemp("shims")
 
 
 @pytest.fixture
-def clock(place: Path) -> Iterator[ClockShim]:
-    shim = ClockShim(place / "clock")
+def clock(shim_directory: Path) -> Iterator[ClockShim]:
+    shim = ClockShim(shim_directory / "clock")
     yield shim
     shim.close()
 
@@ -90,8 +90,8 @@ def data(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def disk(place: Path, data: Path) -> Iterator[DiskShim]:
-    shim = DiskShim(place / "disk", data)
+def disk(shim_directory: Path, data: Path) -> Iterator[DiskShim]:
+    shim = DiskShim(shim_directory / "disk", data)
     yield shim
     shim.close()
 
@@ -108,7 +108,7 @@ def python(program: str, environment: Mapping[str, str]) -> str:
     return output([sys.executable, "-c", program], environment)
 
 
-def put_ahead(clock: ClockShim, gained: int) -> None:
+def advance_clocks(clock: ClockShim, gained: int) -> None:
     """Have all clocks be ahead, as if they had run fast for long."""
     for word in range(2, 6):
         clock._page.words[clock._state + word] = gained
@@ -190,7 +190,7 @@ while last[0] < int(sys.argv[1]):
 
 @compiled
 @pytest.mark.slow
-def test_one_who_dies_in_the_middle_of_a_change_is_not_waited_for(clock: ClockShim) -> None:
+def test_clock_reads_do_not_block_on_an_unfinished_update(clock: ClockShim) -> None:
     clock.set(HOUR)
     clock._page.words[0] += 1
     look = "import time; print(min(time.time_ns() for _ in range(100000)))"
@@ -200,15 +200,15 @@ def test_one_who_dies_in_the_middle_of_a_change_is_not_waited_for(clock: ClockSh
 @compiled
 def test_deadlines_follow_the_clock_that_a_program_is_shown(clock: ClockShim) -> None:
     """A program that adds a millisecond to a clock which is a day ahead must not wait for a day."""
-    put_ahead(clock, 24 * HOUR)
+    advance_clocks(clock, 24 * HOUR)
     clock.set(24 * HOUR)
     python(WAITS, clock.environment())
 
 
 @pytest.fixture(scope="module")
-def waits(place: Path) -> str:
+def waiting_program(shim_directory: Path) -> str:
     """A program that waits in the way that it is told."""
-    program = place / "waits"
+    program = shim_directory / "waits"
     subprocess.run(["cc", "-o", program, Path(__file__).with_name("waits.c"), "-lpthread", "-lrt"], check=True)
     return str(program)
 
@@ -216,13 +216,11 @@ def waits(place: Path) -> str:
 @compiled
 @pytest.mark.parametrize("ahead", [24 * HOUR, -MINUTE], ids=["ahead", "behind"])
 @pytest.mark.parametrize("way", WAYS)
-def test_whoever_waits_for_a_moment_waits_until_the_clock_shows_it(
-    clock: ClockShim, waits: str, way: str, ahead: int
-) -> None:
+def test_absolute_waits_follow_the_shifted_clock(clock: ClockShim, waiting_program: str, way: str, ahead: int) -> None:
     """Not for a day, nor for no time at all."""
-    put_ahead(clock, ahead)
+    advance_clocks(clock, ahead)
     clock.set(ahead)
-    assert output([waits, way], clock.environment()) == "in time\n"
+    assert output([waiting_program, way], clock.environment()) == "in time\n"
 
 
 @compiled
@@ -234,9 +232,9 @@ def test_a_clock_cannot_stand_still(clock: ClockShim) -> None:
 @pytest.mark.slow
 @compiled
 @needs("java")
-def test_java_is_told_a_wrong_time_and_does_not_hang(clock: ClockShim, tmp_path: Path) -> None:
+def test_java_sees_the_shifted_clock_and_does_not_hang(clock: ClockShim, tmp_path: Path) -> None:
     (tmp_path / "T.java").write_text(JAVA)
-    put_ahead(clock, HOUR)
+    advance_clocks(clock, HOUR)
     clock.set(HOUR)
     options = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto"]
     date, waited = map(int, output(["java", *options, str(tmp_path / "T.java")], clock.environment()).split())
@@ -247,7 +245,7 @@ def test_java_is_told_a_wrong_time_and_does_not_hang(clock: ClockShim, tmp_path:
 @pytest.mark.slow
 @compiled
 @needs("erl")
-def test_erlang_is_told_a_wrong_time(clock: ClockShim) -> None:
+def test_erlang_sees_the_shifted_clock(clock: ClockShim) -> None:
     clock.set(-HOUR)
     date, _ = map(int, output(["erl", "-noshell", "-eval", BEAM], clock.environment()).split())
     assert 0 <= time.time_ns() - HOUR - date < HOUR
@@ -326,7 +324,7 @@ def test_redis_stops_when_a_sync_fails(tmp_path: Path, data: Path, clock: ClockS
 
 
 @needs("redis-server")
-def test_what_was_acknowledged_is_gone_after_a_power_failure(tmp_path: Path, data: Path) -> None:
+def test_restoring_a_snapshot_discards_acknowledged_writes(tmp_path: Path, data: Path) -> None:
     with redis(tmp_path, data, {}) as server:
         server.ask("SET", "key", "1")
         snapshot = Snapshot(data, tmp_path / "copy")
@@ -439,7 +437,7 @@ EIO, ENOSPC = "Input/output error", "No space left on device"
     ],
     ids=str,
 )
-def test_what_is_below_the_directory_fails_and_nothing_else(
+def test_only_calls_inside_the_data_directory_fail(
     tmp_path: Path, data: Path, disk: DiskShim, faults: dict[str, str], seen: list[str], counts: tuple[int, ...]
 ) -> None:
     disk.set(**faults)  # type: ignore[arg-type]
@@ -451,7 +449,7 @@ def test_what_is_below_the_directory_fails_and_nothing_else(
 
 
 @compiled
-def test_which_calls_fail_repeats_with_the_seed(place: Path, data: Path) -> None:
+def test_failing_calls_are_determined_by_the_seed(shim_directory: Path, data: Path) -> None:
     program = """
 import os, sys
 file = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT)
@@ -465,7 +463,7 @@ print("".join(fails() for _ in range(200)))
 """
     seen = []
     for number, seed in enumerate((1, 1, 2)):
-        shim = DiskShim(place / f"disk{number}", data, seed)
+        shim = DiskShim(shim_directory / f"disk{number}", data, seed)
         shim.set(syncs="fail", rate=0.25)
         seen.append(output([sys.executable, "-c", program, str(data / "file")], shim.environment()).strip())
         assert shim.count == seen[-1].count("1")
@@ -488,7 +486,7 @@ def test_go_programs_are_refused(name: str, program: str) -> None:
     assert objection(path).endswith("is a Go program, which bypasses libc for clock and file system calls")
 
 
-def test_python_and_scripts_for_it_can_be_deceived(tmp_path: Path) -> None:
+def test_python_and_its_scripts_support_shims(tmp_path: Path) -> None:
     script = tmp_path / "script"
     script.write_text(f"#!{sys.executable}\n")
     script.chmod(0o755)
@@ -496,7 +494,7 @@ def test_python_and_scripts_for_it_can_be_deceived(tmp_path: Path) -> None:
 
 
 @compiled
-def test_a_static_program_and_one_with_other_rights_are_refused(tmp_path: Path) -> None:
+def test_static_and_privileged_programs_are_rejected(tmp_path: Path) -> None:
     (tmp_path / "a.c").write_text("int main(void) { return 0; }")
     compile_ = ["cc", str(tmp_path / "a.c"), "-o"]
     subprocess.run([*compile_, str(tmp_path / "dynamic")], check=True)
@@ -509,7 +507,7 @@ def test_a_static_program_and_one_with_other_rights_are_refused(tmp_path: Path) 
     )
 
 
-def test_what_is_no_program_is_an_error_or_refused(tmp_path: Path) -> None:
+def test_non_programs_are_rejected(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="no such program"):
         objection("no-such-program")
     (tmp_path / "text").write_text("nothing")

@@ -63,7 +63,7 @@ def state(pid: int) -> str:
     return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
 
 
-def see(pid: int, wanted: str) -> None:
+def wait_for_state(pid: int, wanted: str) -> None:
     while state(pid) not in wanted:
         os.sched_yield()
 
@@ -74,24 +74,24 @@ def test_a_tree_is_a_process_and_its_children() -> None:
     assert process_tree(one.process.pid) == []
 
 
-def test_slow_processes_stand_still_again_and_again_and_go_on() -> None:
+def test_throttled_processes_are_paused_and_resumed_repeatedly() -> None:
     with parent() as one:
         slow = CpuThrottle(partial(process_tree, one.process.pid), 0.8, period=0.01)
         for _ in range(3):
             for pid in (one.process.pid, one.child):
-                see(pid, "T")
-                see(pid, "SR")
+                wait_for_state(pid, "T")
+                wait_for_state(pid, "SR")
         assert one.ask() == "opened"
         assert slow.end() > 3 * 8_000_000
-        see(one.process.pid, "SR")
-        see(one.child, "SR")
+        wait_for_state(one.process.pid, "SR")
+        wait_for_state(one.child, "SR")
 
 
-def test_what_was_slow_may_end_meanwhile() -> None:
+def test_a_throttled_process_may_exit() -> None:
     before = sorted(os.listdir("/proc/self/fd"))
     with parent() as one:
         slow = CpuThrottle(partial(process_tree, one.process.pid), 0.5, period=0.002)
-        see(one.process.pid, "T")
+        wait_for_state(one.process.pid, "T")
         os.kill(one.child, signal.SIGKILL)
         one.process.kill()
         one.process.wait()
@@ -110,7 +110,7 @@ def test_nothing_more_is_opened_until_the_limit_is_lifted() -> None:
         assert one.ask() == "opened"
 
 
-def test_what_has_ended_is_not_limited() -> None:
+def test_an_exited_process_is_not_limited() -> None:
     with parent() as one:
         pass
     limit = FileLimit(partial(process_tree, one.process.pid))

@@ -26,7 +26,7 @@ PYTHONS = (sys.executable, f"/usr/bin/python3.{sys.version_info.minor}")
 ORDINARY = ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "env")
 
 
-def of(adapter, **more):
+def adapter_test(adapter, **more):
     usual = {"seed": 1, "faults": "none", "operations": 20, "network": "loopback", "clients": 2}
     return Test(system=f"adapters:of_{adapter}", **usual | more)
 
@@ -86,19 +86,19 @@ def test_no_operation_of_a_driver_in_c_succeeds_during_a_full_partition(c_driver
 @pytest.mark.slow
 def test_an_exception_of_a_client_before_any_fault_is_an_error_that_names_its_line():
     with pytest.raises(ContractError, match=r"before any fault, client c0: KeyError: 'x' \(adapters.py:"):
-        run(of("Broken", clients=1))
+        run(adapter_test("Broken", clients=1))
 
 
 @pytest.mark.slow
 def test_a_later_exception_of_a_client_is_a_crash_that_names_its_line():
-    result = run(of("BreaksLater", clients=1))
+    result = run(adapter_test("BreaksLater", clients=1))
     assert (result.record.grade, result.exit_code, result.found_by) == ("crashed", 1, ("crash",))
     assert result.record.sentence.startswith("client c0: KeyError: 'x' (adapters.py:")
 
 
 @pytest.mark.slow
 def test_a_driver_that_ends_its_process_costs_only_the_outcome_of_its_operation():
-    result = run(of("Crashing", clients=1))
+    result = run(adapter_test("Crashing", clients=1))
     assert result, result.record.sentence
     assert [each.outcome for each in result.history.operations].count("info") == 1
     assert "the process of client c0 exited (1 time): its driver may have crashed" in result.record.warnings[0]
@@ -109,27 +109,27 @@ def test_a_driver_that_ends_its_process_costs_only_the_outcome_of_its_operation(
 def test_a_worker_spends_none_of_its_first_timeout_on_imports(network):
     if reason := missing(network):
         pytest.skip(reason)
-    assert run(of("ForbidsImports", network=network))
+    assert run(adapter_test("ForbidsImports", network=network))
 
 
 @pytest.mark.slow
 def test_an_adapter_that_cannot_be_pickled_is_loaded_by_its_name():
-    assert run(of("Locked"))
+    assert run(adapter_test("Locked"))
 
 
 @pytest.mark.slow
 def test_clients_of_an_adapter_that_shares_memory_are_threads():
     assert Test(system="adapters:of_Shared", seed=1).network == "proxies"
-    assert run(of("Shared", network="proxies"))
+    assert run(adapter_test("Shared", network="proxies"))
     assert adapters.Shared.seen == {os.getpid()}
     with pytest.raises(UsageError, match=r"shares memory with Splitbrain.*use --network proxies or loopback"):
-        run(of("Shared", network="namespaces"))
+        run(adapter_test("Shared", network="namespaces"))
 
 
 @pytest.mark.slow
 def test_the_run_begins_when_the_cluster_takes_a_write():
     """Declared errors of `set_up` mean "not yet", and the first writes do not count as operations of the test."""
-    result = run(of("Late"))
+    result = run(adapter_test("Late"))
     outcomes = [each.outcome for each in result.history.operations]
     assert result, result.record.sentence
     assert outcomes[-20:] == ["ok"] * 20
@@ -140,12 +140,12 @@ def test_the_run_begins_when_the_cluster_takes_a_write():
 
 @pytest.mark.slow
 def test_the_first_writes_do_not_make_a_run_without_writes_valid():
-    assert run(of("Tiring")).record.grade == "vacuous"
+    assert run(adapter_test("Tiring")).record.grade == "vacuous"
 
 
 @pytest.mark.slow
 def test_groups_start_in_order_and_only_a_server_that_a_client_names_is_recorded(tmp_path):
-    result = run(of("Tiers", servers=2), tmp_path / "run", keep_data=True)
+    result = run(adapter_test("Tiers", servers=2), tmp_path / "run", keep_data=True)
     assert result, result.record.sentence
     before = {path.parent.name: path.read_text() for path in (tmp_path / "run" / "data").glob("*/before")}
     assert before == {"store1": "", "gateway1": "store1", "gateway2": "store1 gateway1"}
@@ -164,7 +164,7 @@ def test_groups_start_in_order_and_only_a_server_that_a_client_names_is_recorded
         ({"groups": {"store": Group(clients=False)}}, "clients have no server to connect to"),
     ],
 )
-def test_declarations_that_make_no_sense_are_refused(declared, error):
+def test_invalid_declarations_are_rejected(declared, error):
     with pytest.raises(UsageError, match=error):
         external("mine", "", type("Mine", (Database,), declared)(), workloads=("register",))
 
@@ -172,7 +172,7 @@ def test_declarations_that_make_no_sense_are_refused(declared, error):
 def test_members_change_only_where_the_adapter_has_the_methods():
     for more in ({}, {"beyond_tolerance": True}):
         with pytest.raises(UsageError, match="faults: members "):
-            run(of("Plain", faults="members", **more))
+            run(adapter_test("Plain", faults="members", **more))
 
 
 @pytest.mark.slow

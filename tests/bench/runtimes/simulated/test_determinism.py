@@ -31,13 +31,13 @@ def test_faults_had_effects_in_these_runs(system: str) -> None:
     assert len(families) >= 5
 
 
-def test_a_node_is_no_more_than_its_pickled_state(system: str) -> None:
+def test_pickling_nodes_does_not_change_the_run(system: str) -> None:
     for seed in range(3):
         plain, pickled = (seeded.simulate(system, seed, pickle_nodes=pickle) for pickle in (False, True))
         assert plain.event_log_hash() == pickled.event_log_hash()
 
 
-def test_a_message_is_no_more_than_its_bytes(system: str) -> None:
+def test_encoding_messages_does_not_change_the_run(system: str) -> None:
     for seed in range(3):
         plain, encoded = (seeded.simulate(system, seed, codec=codec) for codec in (False, True))
         assert plain.event_log_hash() == encoded.event_log_hash()

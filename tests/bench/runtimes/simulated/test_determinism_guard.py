@@ -35,7 +35,7 @@ def simulate(act: Callable[[], object]) -> None:
     Simulation(Deployment({"s1": Doer}, {"s1": "server"}, ClientNode), 0, 1, model=MODEL)
 
 
-def test_other_threads_see_the_originals_and_what_they_keep_stays_good() -> None:
+def test_other_threads_see_the_unpatched_functions() -> None:
     inside, done = threading.Event(), threading.Event()
 
     def act() -> None:
@@ -54,7 +54,7 @@ def test_other_threads_see_the_originals_and_what_they_keep_stays_good() -> None
     assert kept is time.time
 
 
-def test_nothing_remains_however_simulations_overlap() -> None:
+def test_overlapping_simulations_restore_all_patches() -> None:
     began, ended = [threading.Event() for _ in range(4)], [threading.Event() for _ in range(4)]
     still_refused = []
 
@@ -77,7 +77,7 @@ def test_nothing_remains_however_simulations_overlap() -> None:
 
 
 @pytest.mark.parametrize("error", [ValueError, KeyboardInterrupt, SystemExit])
-def test_nothing_remains_after_an_exception(error: type[BaseException]) -> None:
+def test_patches_are_restored_after_an_exception(error: type[BaseException]) -> None:
     def act() -> None:
         raise error
 

@@ -26,7 +26,7 @@ def test_a_long_run_keeps_the_same_events_compressed(tmp_path: Path, monkeypatch
     assert not (tmp_path / "compressed" / "messages.jsonl").exists()
 
 
-def test_a_long_simulation_tells_all_its_events(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_long_simulation_logs_all_its_events(monkeypatch: pytest.MonkeyPatch) -> None:
     whole = seeded.simulate("primary_backup", 1)
     monkeypatch.setattr(MAX_UNCOMPRESSED_EVENTS, 1_000)
     compressed = seeded.simulate("primary_backup", 1)

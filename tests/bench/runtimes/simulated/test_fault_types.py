@@ -21,7 +21,7 @@ def survivors(family: str, seed: int, *steps: str) -> str:
     return world.log("s1")[-1]
 
 
-def test_a_lost_disk_takes_what_was_synced() -> None:
+def test_disk_loss_removes_synced_data() -> None:
     world = World(beyond_tolerance=True)
     world.tell("s1", "put k 1", "sync")
     world.run(30)
@@ -39,14 +39,14 @@ def test_writes_survive_in_any_combination_if_they_are_reordered_and_only_as_a_p
     assert prefixes < everything
 
 
-def test_a_torn_write_is_a_beginning_of_what_was_written() -> None:
+def test_a_torn_write_keeps_a_prefix() -> None:
     found = {survivors("disk.torn", seed, "put k abcdef") for seed in range(60)}
     whole = {"epoch 1:"} | {f"epoch 1: k={'abcdef'[:length]}" for length in range(7)}
     assert found <= whole
     assert len(found) > 4
 
 
-def test_a_crash_is_for_good() -> None:
+def test_a_crash_is_permanent() -> None:
     world = World(beyond_tolerance=True)
     world.inject(0, "crash")
     world.sim.perform(Undo(0))
@@ -74,7 +74,7 @@ def test_a_clock_that_drifts_shows_another_time_and_its_timers_run_on_it() -> No
     assert abs(51 + 201 * rate - shown) <= 1
 
 
-def test_a_clock_that_drifted_runs_right_again_and_stays_off() -> None:
+def test_a_clock_keeps_its_offset_after_drift_ends() -> None:
     world = World(beyond_tolerance=True)
     world.inject(0, "clock.drift", rate=0.5)
     world.run(100)
@@ -105,7 +105,7 @@ def test_a_clock_steps_and_steps_back_and_timers_do_not_notice() -> None:
     assert right == "102"
 
 
-def test_a_clock_is_wrong_by_no_more_than_the_model_says() -> None:
+def test_clock_error_stays_within_the_fault_model() -> None:
     model = FaultModel({"server": Tolerance(drift=0.01)}, None, "")
     world = World(model=model)
     world.inject(0, "clock.drift", on="all", rate=0.5)
@@ -116,7 +116,7 @@ def test_a_clock_is_wrong_by_no_more_than_the_model_says() -> None:
     assert world.sim.effects[1].count == 0
 
 
-def test_what_is_kept_back_arrives_when_the_fault_ends() -> None:
+def test_held_messages_arrive_when_the_fault_ends() -> None:
     world = World()
     world.inject(0, "messages.hold", on="s2", rate=1.0)
     world.tell("s1", "tell s2 one", "tell s2 two", "say three")
@@ -162,7 +162,7 @@ def test_a_fault_begins_some_time_after_another_and_ends_with_it() -> None:
     assert world.run(1) == [Undone(0), Undone(1)]
 
 
-def test_a_trigger_counts_only_at_its_nodes_and_after_its_forerunner() -> None:
+def test_a_trigger_counts_only_at_its_nodes_and_after_its_predecessor() -> None:
     world = World()
     at = trigger("deliver", "Said", node="s2", follows=0, n=2)
     world.sim.perform(Arm(fault(1, "kill", at=at, on="trigger")))
@@ -183,23 +183,23 @@ def test_the_same_nodes_or_all_others_can_be_hit_again() -> None:
     assert [world.sim.effects[unit].detail for unit in range(3)] == ["s1", "s1", "s2"]
 
 
-def administered(answer: str) -> World:
+def world_with_admin(answer: str) -> World:
     def draw(nodes: Mapping[str, Node], random: Random) -> Value:
         return ("s1", answer) if "s1" in nodes else None
 
     return World(model=FaultModel(MODEL.groups, None, "", admin={"promote": draw}))
 
 
-def test_administrative_operations_are_no_part_of_the_history() -> None:
-    world = administered("say done")
+def test_administrative_operations_are_not_part_of_the_history() -> None:
+    world = world_with_admin("say done")
     world.inject(0, "admin", lasts=100 * MS)
     assert [type(report) for report in world.run(50)] == [Injected]
     effect = world.sim.effects[0]
     assert (effect.count, effect.detail) == (1, "promote s1 say done: ok")
 
 
-def test_one_that_is_not_answered_is_given_up_at_the_end_of_its_fault() -> None:
-    world = administered("role busy")
+def test_an_unanswered_admin_operation_is_abandoned_when_its_fault_ends() -> None:
+    world = world_with_admin("role busy")
     world.inject(0, "admin")
     world.run(50)
     world.inject(1, "admin")

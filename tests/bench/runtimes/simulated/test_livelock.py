@@ -20,7 +20,7 @@ def simulate(make: type[Node], until: int) -> None:
     Simulation(deployment, 5, 1, model=MODEL, trace=False).advance(until)
 
 
-def beating(delay: int, heard: bool) -> type[Node]:
+def heartbeat_node(delay: int, heard: bool) -> type[Node]:
     """A class of nodes with a timer that comes again after the delay, nanoseconds, and may tell the others."""
 
     class Beats(Node):
@@ -41,11 +41,11 @@ def beating(delay: int, heard: bool) -> type[Node]:
 @pytest.mark.parametrize(("delay", "heard"), [(0, False), (100, False), (100, True), (5_000, True), (10_000, False)])
 def test_a_timer_in_the_wrong_unit_is_named(delay: int, heard: bool) -> None:
     with pytest.raises(ContractError, match=r"Beats\.on_timer_beat at \d+ ns keeps the run busy.*'beat'.*nanoseconds"):
-        simulate(beating(delay, heard), 20_000 * MS)
+        simulate(heartbeat_node(delay, heard), 20_000 * MS)
 
 
-def test_a_quick_timer_is_not() -> None:
-    simulate(beating(50_000, heard=True), 200 * MS)
+def test_a_fast_timer_is_not_a_livelock() -> None:
+    simulate(heartbeat_node(50_000, heard=True), 200 * MS)
 
 
 class Answers(Node):
@@ -60,7 +60,7 @@ class Answers(Node):
 
 
 @pytest.mark.slow
-def test_nodes_that_answer_each_other_without_end_are_named() -> None:
+def test_an_endless_message_exchange_is_reported() -> None:
     with pytest.raises(ContractError, match=r"Answers\.on_Beat at .*: Beat comes [\d,]+ times .* from s\d: do nodes"):
         simulate(Answers, 20_000 * MS)
 
@@ -80,5 +80,5 @@ class Bursts(Node):
 
 
 @pytest.mark.slow
-def test_bursts_are_no_standstill() -> None:
+def test_message_bursts_are_not_a_livelock() -> None:
     simulate(Bursts, 100 * MS)

@@ -16,7 +16,7 @@ from splitbrain.nemesis.fault import Effect
 @pytest.mark.slow
 @pytest.mark.skipif(not NATIVE, reason="native code was not built, or is turned off")
 @pytest.mark.parametrize("system", catalogue.SYSTEMS)
-def test_both_loops_do_the_same(system: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_native_and_python_loops_agree(system: str, monkeypatch: pytest.MonkeyPatch) -> None:
     def runs() -> list[tuple[object, ...]]:
         records = [run(Test(system=system, seed=seed)) for seed in range(2)]
         return [(one.record.event_log, one.record.grade, one.events, one.record.effects) for one in records]
@@ -30,7 +30,7 @@ def test_both_loops_do_the_same(system: str, monkeypatch: pytest.MonkeyPatch) ->
 @pytest.mark.skipif(not NATIVE, reason="native code was not built, or is turned off")
 @pytest.mark.parametrize("system", ["raft", "snapshot"])  # the links of the second keep their order
 @pytest.mark.parametrize("faults", ["messages.hold,links.hold", "messages.loss,messages.delay,messages.duplicate"])
-def test_faults_do_the_same_to_messages_in_both(system: str, faults: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_message_faults_agree_in_both_loops(system: str, faults: str, monkeypatch: pytest.MonkeyPatch) -> None:
     def runs() -> list[tuple[str, tuple[Effect, ...], object]]:
         tests = [Test(system=system, seed=seed, faults=faults, beyond_tolerance=True) for seed in range(3)]
         return [(one.record.event_log, one.record.effects, one.timing.affected_messages) for one in map(run, tests)]
@@ -93,7 +93,7 @@ class Heard:
 
 @pytest.mark.parametrize("native", [False, True])
 @pytest.mark.parametrize("family", ["pause", "kill"])
-def test_a_node_that_is_stopped_halfway_through_a_timer_says_no_more(
+def test_a_node_stopped_in_a_timer_handler_sends_nothing_more(
     family: str, native: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Loop, "_native", native and NATIVE)

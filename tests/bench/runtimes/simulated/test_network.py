@@ -26,13 +26,13 @@ def chatter(unit: dict[str, Any] | None, seed: int = 3) -> dict[str, list[float]
     return arrivals
 
 
-def test_a_fault_leaves_the_draws_of_all_other_messages_alone() -> None:
+def test_a_fault_does_not_change_the_randomness_of_other_messages() -> None:
     calm, lossy = chatter(None), chatter({"family": "messages.loss", "rate": 0.3})
     assert 5 < len(calm) - len(lossy) < 60
     assert all(lossy[word] == calm[word] for word in lossy)
 
 
-def test_duplicates_come_after_originals_that_are_as_without_them() -> None:
+def test_duplicates_follow_their_unchanged_originals() -> None:
     calm, doubled = chatter(None), chatter({"family": "messages.duplicate", "rate": 0.3})
     twice = [word for word in calm if len(doubled[word]) == 2]
     assert 5 < len(twice) < 60
@@ -47,7 +47,7 @@ def test_delays_are_bounded_and_leave_the_others_alone() -> None:
     assert max(later) > 30_000_000
 
 
-def test_two_faults_of_one_kind_draw_for_themselves() -> None:
+def test_two_faults_of_one_kind_have_independent_randomness() -> None:
     world = World()
     for unit in (0, 1):
         world.inject(unit, "messages.loss", on="s2", rate=0.5)
@@ -57,7 +57,7 @@ def test_two_faults_of_one_kind_draw_for_themselves() -> None:
     assert all(100 < effect.count < 240 for effect in world.sim.effects)
 
 
-def test_the_seed_decides() -> None:
+def test_network_behavior_is_determined_by_the_seed() -> None:
     assert chatter(None) == chatter(None)
     assert chatter(None) != chatter(None, seed=4)
 
@@ -81,7 +81,7 @@ def test_messages_overtake_each_other() -> None:
     assert arrived != sorted(arrived)
 
 
-def test_a_cut_drops_what_is_sent_and_what_is_on_the_wire() -> None:
+def test_a_partition_drops_new_and_in_flight_messages() -> None:
     world = World()
     world.tell("s1", "tell s2 on-the-wire")
     world.run(1.5)
@@ -118,7 +118,7 @@ def test_heal_ends_everything_and_disarms_triggers() -> None:
     assert words(world.said()) == ["safe"]
 
 
-def fired(moment: str, type_: str = "", **fields: Any) -> float | None:
+def trigger_time(moment: str, type_: str = "", **fields: Any) -> float | None:
     """When a pause armed for that moment begins, in milliseconds, while s1 is told three things."""
     world = World()
     world.sim.perform(Arm(fault(0, "pause", on="s1", at=trigger(moment, type_, **fields))))
@@ -131,17 +131,17 @@ def fired(moment: str, type_: str = "", **fields: Any) -> float | None:
 
 
 def test_triggers_fire_at_their_moment_the_nth_time_and_not_before_their_time() -> None:
-    assert fired("invoke", "do") == 0
-    assert fired("invoke", "do", n=3) == 40
-    assert fired("invoke", "other") is None
-    assert fired("deliver", "Do") == 1
-    assert fired("deliver", "Do", after=2_000_000) == 21
-    assert fired("role", "r1") == 21
-    assert fired("sync_start", "Do", n=2) == 21
-    assert fired("sync_done", "") == 11
-    assert fired("before_send", "Said") == 11
-    assert fired("after_send", "Do") == 0
-    assert fired("complete", "do", n=2) == 32
+    assert trigger_time("invoke", "do") == 0
+    assert trigger_time("invoke", "do", n=3) == 40
+    assert trigger_time("invoke", "other") is None
+    assert trigger_time("deliver", "Do") == 1
+    assert trigger_time("deliver", "Do", after=2_000_000) == 21
+    assert trigger_time("role", "r1") == 21
+    assert trigger_time("sync_start", "Do", n=2) == 21
+    assert trigger_time("sync_done", "") == 11
+    assert trigger_time("before_send", "Said") == 11
+    assert trigger_time("after_send", "Do") == 0
+    assert trigger_time("complete", "do", n=2) == 32
 
 
 def test_a_kill_on_delivery_loses_the_message() -> None:

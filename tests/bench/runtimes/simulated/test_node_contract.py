@@ -79,7 +79,7 @@ def test_the_machines_clock_randomness_and_threads_are_refused_in_handlers_only(
     assert "stub" not in repr((time.time, random.random, uuid.uuid4))
 
 
-def test_another_threads_use_of_them_is_its_own_affair() -> None:
+def test_other_threads_may_use_the_real_clock() -> None:
     inside, outside = threading.Event(), threading.Event()
     times: list[float] = []
 
@@ -114,7 +114,7 @@ class ByDate(Node):
         datetime.datetime.now()
 
 
-def test_references_taken_before_are_found_in_the_code() -> None:
+def test_early_references_to_forbidden_functions_are_detected() -> None:
     with pytest.raises(ContractError, match=r"^helper calls time\.monotonic, .*: use ctx\.now"):
         simulate(ByName)
     with pytest.raises(ContractError, match=r"^ByDate\.start calls datetime\.now, .*: use ctx\.now"):
@@ -133,7 +133,7 @@ class Melts(Message, frozen=False):  # type: ignore[misc]
     number: int
 
 
-def takes(message: type[Message], name: str | None = None) -> type[Node]:
+def node_handling(message: type[Message], name: str | None = None) -> type[Node]:
     """A class of nodes whose only handler takes this message, under this name."""
 
     def handler(self: Node, ctx: Context, src: str, msg: Message) -> None: ...
@@ -152,11 +152,11 @@ def _in_parts(self: Node, ctx: Context) -> Iterator[int]:
 @pytest.mark.parametrize(
     ("node", "error"),
     [
-        (takes(Lists), r"Lists\.items is a list\[int\]; allowed types: int, "),
-        (takes(Nested), r"Lists\.items is a list\[int\]"),
-        (takes(Melts), r"Melts is not frozen"),
-        (takes(Hello, "on_hello"), r"Taker\.on_hello takes a Hello: rename it to on_Hello"),
-        (takes(Message), r"Taker\.on_Message: annotate its last parameter"),
+        (node_handling(Lists), r"Lists\.items is a list\[int\]; allowed types: int, "),
+        (node_handling(Nested), r"Lists\.items is a list\[int\]"),
+        (node_handling(Melts), r"Melts is not frozen"),
+        (node_handling(Hello, "on_hello"), r"Taker\.on_hello takes a Hello: rename it to on_Hello"),
+        (node_handling(Message), r"Taker\.on_Message: annotate its last parameter"),
         (type("Taker", (Node,), {"on_Hello": lambda self, ctx: None}), r"Taker\.on_Hello must take \(self, ctx, src"),
         (type("Taker", (Node,), {"on_Hello": 3}), r"Taker\.on_Hello is not a method"),
         (type("Taker", (Node,), {"on_Hello": _later}), r"Taker\.on_Hello is async: use a plain `def`"),
@@ -173,7 +173,7 @@ def test_handlers_and_messages_are_checked_when_the_world_is_made(node: type[Nod
         Simulation(Deployment({"s1": node}, {"s1": "server"}, Idle), 0, 1, model=MODEL)
 
 
-def doing(act: Callable[[Context], object]) -> type[Node]:
+def node_running(act: Callable[[Context], object]) -> type[Node]:
     """A class of nodes that do this when they start."""
 
     class Doer(Node):
@@ -204,7 +204,7 @@ def doing(act: Callable[[Context], object]) -> type[Node]:
 )
 def test_calls_of_the_context_are_checked(act: Callable[[Context], object], error: str) -> None:
     with pytest.raises(ContractError, match=error):
-        simulate(doing(act))
+        simulate(node_running(act))
 
 
 class Keeps(Calls):
@@ -236,7 +236,7 @@ class Mistyped(Huge):
         ctx.send("s2", Hello("one"))  # type: ignore[arg-type]
 
 
-def test_messages_that_do_not_hold_what_they_say_are_found() -> None:
+def test_unencodable_and_mistyped_messages_are_detected() -> None:
     with pytest.raises(ContractError, match=r"s1 sent .*\.Hello to s2 at \d+ ns that has no encoding"):
         simulate(Huge).event_log_hash()
     with pytest.raises(ContractError, match=r"s1 at 0 ns: .*Hello\(number=\d+\) cannot be encoded"):

@@ -47,7 +47,7 @@ def test_a_timer_dies_with_its_epoch() -> None:
     assert world.said() == []
 
 
-def test_a_paused_node_handles_everything_in_order_when_it_goes_on() -> None:
+def test_a_paused_node_handles_everything_in_order_when_it_continues() -> None:
     world = World()
     world.tell("s1", "timer ring 5")
     world.run(2)
@@ -83,7 +83,7 @@ def unit(number: int, family: str) -> Unit:
     return Unit(fault=fault(number, family, on="s1"), nodes=("s1",), chosen=("s1",))
 
 
-def test_what_came_for_a_paused_node_is_lost_with_it() -> None:
+def test_messages_queued_for_a_paused_node_are_lost_when_it_is_killed() -> None:
     world = World()
     world.inject(0, "pause")
     world.tell("s1", "say lost")
@@ -97,7 +97,7 @@ def test_what_came_for_a_paused_node_is_lost_with_it() -> None:
     assert world.said() == []
 
 
-def test_a_discarded_client_is_replaced_and_its_late_answers_are_dropped() -> None:
+def test_a_discarded_client_is_replaced_and_its_late_responses_are_dropped() -> None:
     world = World()
     world.tell("s1", "timer late 5")
     world.run(3)
@@ -108,7 +108,7 @@ def test_a_discarded_client_is_replaced_and_its_late_answers_are_dropped() -> No
     assert world.sim.logs["c0"][0].startswith("0.007")
 
 
-def test_only_the_first_answer_counts() -> None:
+def test_only_the_first_response_counts() -> None:
     world = World()
     operation = world.tell("s1", "say one", "say two", "say three")
     (report,) = world.run(10)
@@ -181,14 +181,14 @@ class OnceInSlots(Once):
         return found if isinstance(found, Broken) else state
 
 
-def test_a_state_in_slots_is_the_own_one_of_its_run() -> None:
+def test_monitor_state_with_slots_is_copied_for_each_run() -> None:
     for server, other in (("s1", "s2"), ("s2", "s1")):
         world = World(monitors=(OnceInSlots(),))
         world.tell(server, f"tell {other} hello")
         assert world.run(5) == []
 
 
-def test_a_state_that_is_told_by_identity_or_cannot_be_copied_stays_itself() -> None:
+def test_opaque_monitor_state_keeps_its_identity() -> None:
     class Opaque:
         """An invariant of an older program, which knows its first state by identity."""
 

@@ -28,7 +28,7 @@ def simulate(*makers: Callable[[], Node]) -> None:
         sim.advance(time * MS)
 
 
-def doing(act: Callable[[Any], object]) -> type[Node]:
+def node_running(act: Callable[[Any], object]) -> type[Node]:
     """A class of nodes that do this every millisecond."""
 
     class Doer(Node):
@@ -120,13 +120,13 @@ CHANGES: dict[str, Callable[[Any], object]] = {
 
 
 @pytest.mark.parametrize("where", CHANGES)
-def test_what_a_node_changes_outside_of_itself_is_named(where: str) -> None:
+def test_mutation_of_shared_state_is_reported(where: str) -> None:
     with pytest.raises(ContractError, match=rf"{where}.* (store it on self|use ctx\.random)"):
-        simulate(doing(CHANGES[where]))
+        simulate(node_running(CHANGES[where]))
 
 
-def test_what_constructors_share_is_outside_too() -> None:
-    class Takes(doing(lambda node: node.data.append(1))):  # type: ignore[misc]
+def test_state_shared_by_constructors_counts_as_shared() -> None:
+    class Takes(node_running(lambda node: node.data.append(1))):  # type: ignore[misc]
         def __init__(self, data: list[int]) -> None:
             self.data = data
 
@@ -157,7 +157,7 @@ def squares(number: int) -> list[int]:
     return [each * each for each in range(number)]
 
 
-def test_what_is_only_read_may_lie_anywhere() -> None:
+def test_read_only_shared_state_is_allowed() -> None:
     def read(node: Any) -> None:
         assert CONFIG.routes["s1"] + LIMITS["a"] == 3
         assert not MISSING[len(node.own) + 2]
@@ -165,10 +165,10 @@ def test_what_is_only_read_may_lie_anywhere() -> None:
         assert Colour.RED | Colour.BLUE
         LOG.debug("tick")
 
-    simulate(doing(read), doing(read))
+    simulate(node_running(read), node_running(read))
 
 
 @pytest.mark.parametrize("name", ["primary_backup", "raft_membership", "mapreduce", "transactions", "broadcast"])
-def test_bundled_systems_which_are_not_looked_into_share_nothing(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_bundled_systems_share_no_state(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runtime, "_SPLITBRAIN_PACKAGE", "nobody")
     assert passing(name, operations=40)

@@ -7,7 +7,7 @@ from splitbrain.bench.runtimes.actions import Arm, Completed, Undo
 from splitbrain.bench.runtimes.simulated import NetworkProfile
 
 
-def test_what_a_syncing_handler_sends_leaves_when_its_sync_is_done() -> None:
+def test_messages_of_a_syncing_handler_wait_for_the_sync() -> None:
     world = World()
     world.tell("s1", "say before", "put k 1", "sync", "say after")
     world.run(20)
@@ -28,7 +28,7 @@ def test_a_handler_that_does_not_sync_is_not_held_for_its_writes() -> None:
     assert world.said() == [("now", 1.0)]
 
 
-def test_outputs_leave_in_the_order_of_the_handlers_and_the_node_goes_on_meanwhile() -> None:
+def test_outputs_leave_in_the_order_of_the_handlers_and_the_node_continues_meanwhile() -> None:
     world = World()
     world.tell("s1", "put k 1", "sync", "tell s2 first")
     world.run(5)
@@ -136,7 +136,7 @@ def test_a_trigger_kills_at_exactly_its_point(moment: str, type_: str, sent: lis
     assert "epoch 1: k=1" in kept
 
 
-def test_a_node_paused_between_two_outputs_sends_the_rest_when_it_goes_on() -> None:
+def test_a_node_paused_between_two_outputs_sends_the_rest_when_it_continues() -> None:
     world = World()
     world.sim.perform(Arm(fault(0, "pause", on="trigger", at=trigger("before_send", "Said", n=2))))
     world.tell("s1", "say first", "say second", "say third")
@@ -157,7 +157,7 @@ def test_a_node_paused_after_an_output_does_not_send_it_again() -> None:
     assert world.said() == [("first", 1.0), ("second", 10.0)]
 
 
-def test_a_sync_of_an_earlier_epoch_means_nothing() -> None:
+def test_a_sync_of_an_earlier_epoch_is_ignored() -> None:
     world = World()
     world.tell("s1", "put k 1", "sync", "say old")
     world.run(5)
@@ -182,7 +182,7 @@ def test_a_sync_that_finishes_during_a_pause_is_durable_but_its_outputs_wait() -
     assert world.said() == []
 
 
-def test_an_answer_is_reported_when_it_leaves() -> None:
+def test_a_response_is_reported_when_it_leaves() -> None:
     world = World()
     operation = world.tell("s1", "say done")
     assert world.run(10) == [Completed(operation, "ok", "done", None)]

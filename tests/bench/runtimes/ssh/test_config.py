@@ -82,14 +82,14 @@ def test_ssh_follows_include_and_match(config: str, configure, tmp_path: Path) -
 
 
 @pytest.mark.parametrize("config", ADVANCED)
-def test_without_ssh_they_are_refused(config: str, configure) -> None:
+def test_include_and_match_are_rejected_without_ssh(config: str, configure) -> None:
     configure(config, ssh=False)
     with pytest.raises(UsageError, match=r"config:\d: only ssh can read this line"):
         route_to(parse_host("db1"))
 
 
 @needs_ssh
-def test_a_file_that_ssh_refuses(configure) -> None:
+def test_invalid_ssh_config_is_reported(configure) -> None:
     configure("Host db1\n Prot 22", ssh=True)
     with pytest.raises(UsageError, match="line 2: Bad configuration option: prot"):
         route_to(parse_host("db1"))

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from dask_cluster import wait_until
 from kv_project import build, create, needs_compiler, splitbrain
-from sshd import SSHD, missing
+from sshd import SSHD, missing_requirement
 
 from splitbrain import UsageError
 from splitbrain.bench.definition.hosts import Remote, parse_host
@@ -75,7 +75,7 @@ def config(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_login(case, keys, config):
+def test_login_agrees_with_openssh(case, keys, config):
     settings, succeeds = CASES[case]
     proxy = f"ProxyCommand {SSHD} -i -e -f {keys}/sshd.conf"
     config.write_text(f"{settings.format(keys)}\n{proxy}\nUserKnownHostsFile {keys}/known\nIdentityFile none\n")
@@ -90,7 +90,7 @@ def test_login(case, keys, config):
 
 @needs_compiler
 def test_a_host_gets_each_build_once(keys, config, tmp_path):
-    if reason := missing():
+    if reason := missing_requirement():
         pytest.skip(reason)
     project, cache, log = create(tmp_path / "project"), tmp_path / "cache", tmp_path / "sshd.log"
     with socket.create_server(("127.0.0.1", 0)) as first, socket.create_server(("127.0.0.1", 0)) as second:

@@ -20,12 +20,12 @@ from splitbrain.systems.external.etcd.server import Etcd
 pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 ALIASES = Remote(hosts=("db1", "db2", "db3"), python=sys.executable)
 
-if reason := sshd.missing():
+if reason := sshd.missing_requirement():
     pytest.skip(f"no hosts to reach over SSH: {reason}", allow_module_level=True)
 
 
 @pytest.fixture
-def made(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[sshd.Hosts]:
+def ssh_hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[sshd.Hosts]:
     """Three hosts with aliases. The third is behind the first two, as jump hosts."""
     try:
         find(Etcd.programs, {})
@@ -44,7 +44,7 @@ def made(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[sshd.Hosts
         until(lambda: all(not host.processes() for host in started.hosts if host.process.poll() is None))
 
 
-def test_etcd_is_cut_paused_and_killed(made: sshd.Hosts, tmp_path: Path) -> None:
+def test_etcd_is_cut_paused_and_killed(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     schedule = [
         Fault(unit=0, family="partition", at=SECOND // 2, lasts=SECOND // 2, on="follower", shape="isolate"),
         Fault(unit=1, family="pause", at=Trigger(moment="stop", follows=0), lasts=SECOND // 2, on="follower"),
@@ -56,16 +56,18 @@ def test_etcd_is_cut_paused_and_killed(made: sshd.Hosts, tmp_path: Path) -> None
     assert [effect.family for effect in record.effects if effect.count] == ["partition", "pause", "kill"]
     (killed,) = record.effects[-1].targets
     assert (tmp_path / "run" / "nodes" / f"{killed}.log").read_text().count("starting an etcd server") == 2
-    assert f"from {made.hosts[1].address}" in made.hosts[2].sessions.read_text(), "it came through the jump host"
-    assert [host.rules() for host in made.hosts] == ["", "", ""]
+    assert f"from {ssh_hosts.hosts[1].address}" in ssh_hosts.hosts[2].sessions.read_text(), (
+        "it came through the jump host"
+    )
+    assert [host.rules() for host in ssh_hosts.hosts] == ["", "", ""]
 
 
-def test_a_declared_store_runs_on_hosts(made: sshd.Hosts) -> None:
+def test_a_declared_store_runs_on_hosts(ssh_hosts: sshd.Hosts) -> None:
     result = run("declared_stores:etcd", seed=1, remote=ALIASES, faults="none", operations=30)
     assert result, result.record.sentence
 
 
-def test_links_between_hosts_are_held(made: sshd.Hosts) -> None:
+def test_links_between_hosts_are_held(ssh_hosts: sshd.Hosts) -> None:
     hold = Fault(unit=0, family="links.hold", at=SECOND, lasts=2 * SECOND, on="all > follower", bandwidth=50_000)
     given = {"workload": "set", "network": "proxies", "time": 8 * SECOND, "rate": 30}
     result = run(Test(system="etcd", seed=1, remote=ALIASES, schedule=hold, **given))
@@ -79,10 +81,10 @@ def test_links_between_hosts_are_held(made: sshd.Hosts) -> None:
     assert min(each.completed or 0 for each in at_held if each.invoked > begun) >= (effect.stopped or 0)
 
 
-def test_the_run_goes_on_without_a_host_that_dies(made: sshd.Hosts) -> None:
+def test_the_run_continues_without_a_host_that_dies(ssh_hosts: sshd.Hosts) -> None:
     def strike(progress: Progress) -> None:
         if progress.operations == 10:
-            made.hosts[2].die()
+            ssh_hosts.hosts[2].die()
 
     test = Test(system="etcd", seed=1, remote=ALIASES, faults="none", time=3 * SECOND, rate=30, clients=2)
     record = run(test, progress=strike).record
@@ -90,9 +92,9 @@ def test_the_run_goes_on_without_a_host_that_dies(made: sshd.Hosts) -> None:
     assert any("n3 was lost" in warning for warning in record.warnings)
 
 
-def test_the_problems_of_all_hosts_are_listed_at_once(made: sshd.Hosts) -> None:
+def test_the_problems_of_all_hosts_are_listed_at_once(ssh_hosts: sshd.Hosts) -> None:
     listen = "import socket, sys; s = socket.create_server(('', 2379)); print(flush=True); sys.stdin.read()"
-    inside = ["nsenter", "--net", f"--target={made.hosts[0].process.pid}", sys.executable, "-c", listen]
+    inside = ["nsenter", "--net", f"--target={ssh_hosts.hosts[0].process.pid}", sys.executable, "-c", listen]
     remote = Remote(hosts=("db1", "db2:2", "stranger@db3"), python=sys.executable)
     with subprocess.Popen(inside, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
         assert other.stdout is not None
@@ -103,13 +105,15 @@ def test_the_problems_of_all_hosts_are_listed_at_once(made: sshd.Hosts) -> None:
         assert words in str(raised.value)
 
 
-def test_a_key_that_only_ssh_agent_has(made: sshd.Hosts, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_login_with_a_key_from_ssh_agent(
+    ssh_hosts: sshd.Hosts, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("SSH_AUTH_SOCK", "agent")
     with subprocess.Popen(["ssh-agent", "-D", "-a", "agent"], stdout=subprocess.DEVNULL) as agent:
         try:
             until(lambda: subprocess.run(["ssh-add", "id"], capture_output=True).returncode == 0)
-            made.identity.unlink()
+            ssh_hosts.identity.unlink()
             with connect(parse_host("db3"), ALIASES) as client:
                 assert client.exec_command("id -un")[1].read() == b"root\n"
         finally:
@@ -133,7 +137,7 @@ system = splitbrain.external("asserting", "etcd", Asserting(), note="", workload
 """
 
 
-def test_assertions_come_from_a_host_also_if_no_answer_has_room_for_them(made: sshd.Hosts, tmp_path: Path) -> None:
+def test_remote_assertions_arrive_even_if_they_exceed_a_response(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     (tmp_path / "asserting_etcd.py").write_text(ASSERTING)
     remote = Remote(hosts=("db1",), python=sys.executable)
     result = run(f"{tmp_path}/asserting_etcd.py:system", seed=1, remote=remote, faults="none", operations=5, clients=1)

@@ -35,26 +35,26 @@ CYCLES = int(os.environ.get("SPLITBRAIN_CYCLES", "1"))
 PLACE = f"{agent_connection.DIRECTORY_PREFIX}{os.getpid()}-"
 """Where agents of these tests are, as other tests may be running."""
 
-if reason := sshd.missing():
+if reason := sshd.missing_requirement():
     pytest.skip(f"no hosts to reach over SSH: {reason}", allow_module_level=True)
 
 
 @pytest.fixture(scope="module")
-def made(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sshd.Hosts]:
+def ssh_hosts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sshd.Hosts]:
     with sshd.hosts(tmp_path_factory.mktemp("hosts"), 5) as started:
         yield started
 
 
 @pytest.fixture(autouse=True)
-def nothing_left(made: sshd.Hosts, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+def assert_no_leftovers(ssh_hosts: sshd.Hosts, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.setattr(agent_connection, "DIRECTORY_PREFIX", PLACE)
-    before = left()
+    before = leftover_directories()
     yield
-    until(lambda: all(not host.processes() for host in made.hosts if host.process.poll() is None))
-    assert left() == before
+    until(lambda: all(not host.processes() for host in ssh_hosts.hosts if host.process.poll() is None))
+    assert leftover_directories() == before
 
 
-def left() -> list[str]:
+def leftover_directories() -> list[str]:
     return sorted(map(str, Path("/tmp").glob(f"{Path(PLACE).name}*")))
 
 
@@ -70,7 +70,7 @@ def raft_on_five_hosts(made: sshd.Hosts, **faults: object) -> Test:
         seed=1,
         world="remote",
         network="nftables",
-        remote=sshd.reached(made),
+        remote=sshd.remote_for(made),
         servers=5,
         rate=50,
         **faults,
@@ -78,17 +78,19 @@ def raft_on_five_hosts(made: sshd.Hosts, **faults: object) -> Test:
 
 
 @pytest.mark.slow
-def test_generated_faults_on_five_hosts_raise_no_false_alarm(made: sshd.Hosts) -> None:
+def test_generated_faults_on_five_hosts_raise_no_false_alarm(ssh_hosts: sshd.Hosts) -> None:
     """They overlap and stop a majority, so whether an operation succeeds during one depends on the machine's speed."""
-    result = run(raft_on_five_hosts(made, faults="partition,kill,pause", operations=100))
+    result = run(raft_on_five_hosts(ssh_hosts, faults="partition,kill,pause", operations=100))
     assert any(effect.count for effect in result.record.effects)
     assert all(result.verdicts), result.record.sentence
     assert result.record.grade in ("valid", "vacuous"), result.record.sentence
 
 
 @pytest.mark.slow
-def test_raft_on_five_hosts_is_linearizable_under_partitions_kills_and_pauses(made: sshd.Hosts, tmp_path: Path) -> None:
-    test = raft_on_five_hosts(made, **paced_faults("partition", "kill", "pause"))
+def test_raft_on_five_hosts_is_linearizable_under_partitions_kills_and_pauses(
+    ssh_hosts: sshd.Hosts, tmp_path: Path
+) -> None:
+    test = raft_on_five_hosts(ssh_hosts, **paced_faults("partition", "kill", "pause"))
     result = run(test, tmp_path / "run")
     assert result.record.grade == "valid", result.record.sentence
     had = {effect.family: effect for effect in result.record.effects if effect.count}
@@ -99,14 +101,14 @@ def test_raft_on_five_hosts_is_linearizable_under_partitions_kills_and_pauses(ma
 
 
 @pytest.mark.slow
-def test_of_servers_on_hosts_a_fault_model_learns_whom_it_can_spare(made: sshd.Hosts) -> None:
+def test_fault_model_finds_remote_servers_that_can_be_killed(ssh_hosts: sshd.Hosts) -> None:
     test = Test(
         system="primary_backup",
         workload="kv",
         seed=3,
         faults="kill",
         world="remote",
-        remote=sshd.reached(made, 2),
+        remote=sshd.remote_for(ssh_hosts, 2),
         operations=200,
         rate=100,
     )
@@ -117,14 +119,14 @@ def test_of_servers_on_hosts_a_fault_model_learns_whom_it_can_spare(made: sshd.H
 
 
 @pytest.mark.slow
-def test_clocks_of_hosts_have_the_origin_of_the_run_in_common(made: sshd.Hosts) -> None:
+def test_host_clocks_share_the_runs_time_origin(ssh_hosts: sshd.Hosts) -> None:
     test = Test(
         system="cristian",
         workload="time",
         seed=1,
         faults="none",
         world="remote",
-        remote=sshd.reached(made, 3),
+        remote=sshd.remote_for(ssh_hosts, 3),
         operations=30,
         rate=100,
     )
@@ -132,9 +134,9 @@ def test_clocks_of_hosts_have_the_origin_of_the_run_in_common(made: sshd.Hosts) 
 
 
 @pytest.mark.slow
-def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(made: sshd.Hosts, tmp_path: Path) -> None:
-    test = example(world="remote", network="nftables", remote=sshd.reached(made, 2))
-    directories, threads = left(), threading.active_count()
+def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
+    test = example(world="remote", network="nftables", remote=sshd.remote_for(ssh_hosts, 2))
+    directories, threads = leftover_directories(), threading.active_count()
     with KIND.open(RuntimeConfig(test, system, deploy(2, None))):
         pass  # so that whatever is opened once has been
     descriptors = sorted(os.listdir("/proc/self/fd"))
@@ -143,20 +145,22 @@ def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(made: s
             driver = Driver(world)
             assert driver.told("look", "s2") == "0:"
             driver.begin("partition", "s1", shape="isolate")
-        assert left() == directories
+        assert leftover_directories() == directories
         assert threading.active_count() == threads
         assert sorted(os.listdir("/proc/self/fd")) == descriptors
-        for host in made.hosts[:2]:
+        for host in ssh_hosts.hosts[:2]:
             assert host.rules() == ""
 
 
 @pytest.mark.slow
-def test_a_server_that_ends_by_itself_ends_the_run(made: sshd.Hosts, tmp_path: Path) -> None:
-    test = example(world="remote", remote=sshd.reached(made, 2))
+def test_a_server_that_ends_by_itself_ends_the_run(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
+    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 2))
     with KIND.open(RuntimeConfig(test, system, deploy(2, None), tmp_path)) as world:
         driver = Driver(world)
         assert driver.told("look", "s2") == "0:"
-        (victim,) = (pid for pid in made.hosts[1].processes() if b"host" in Path(f"/proc/{pid}/cmdline").read_bytes())
+        (victim,) = (
+            pid for pid in ssh_hosts.hosts[1].processes() if b"host" in Path(f"/proc/{pid}/cmdline").read_bytes()
+        )
         os.kill(victim, signal.SIGKILL)
         with pytest.raises(
             ContractError, match=f"s2 exited unexpectedly, with code -9 .Killed.: see {tmp_path}/s2.log"
@@ -166,8 +170,8 @@ def test_a_server_that_ends_by_itself_ends_the_run(made: sshd.Hosts, tmp_path: P
 
 
 @pytest.mark.slow
-def test_more_servers_than_hosts_share_them(made: sshd.Hosts) -> None:
-    test = example(world="remote", remote=sshd.reached(made, 1))
+def test_more_servers_than_hosts_share_them(ssh_hosts: sshd.Hosts) -> None:
+    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1))
     with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
         driver = Driver(world)
         assert (driver.notes("s1"), driver.notes("s2")) == ((0, ""), (0, ""))
@@ -185,45 +189,45 @@ def test_more_servers_than_hosts_share_them(made: sshd.Hosts) -> None:
     ],
     ids=["unknown key", "no file of keys", "no identity", "no Python"],
 )
-def test_a_host_that_cannot_be_used_is_an_error_of_one_line(
-    made: sshd.Hosts, changes: dict[str, object], reason: str
+def test_a_host_that_cannot_be_used_is_a_one_line_error(
+    ssh_hosts: sshd.Hosts, changes: dict[str, object], reason: str
 ) -> None:
-    test = example(world="remote", remote=sshd.reached(made, 1, **changes))
+    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1, **changes))
     with pytest.raises(UsageError, match=reason) as raised:
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
     assert "\n" not in str(raised.value)
 
 
 @pytest.mark.slow
-def test_a_key_that_is_another_ones_is_refused_unless_nobody_looks(made: sshd.Hosts, tmp_path: Path) -> None:
-    one, other = (host.address for host in made.hosts[:2])
-    keys = dict(line.split(" ", 1) for line in made.known_hosts.read_text().splitlines())
+def test_a_wrong_host_key_is_rejected_unless_checking_is_off(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
+    one, other = (host.address for host in ssh_hosts.hosts[:2])
+    keys = dict(line.split(" ", 1) for line in ssh_hosts.known_hosts.read_text().splitlines())
     wrong = tmp_path / "known_hosts"
     wrong.write_text(f"{one} {keys[other]}\n")
-    test = example(world="remote", remote=sshd.reached(made, 1, known_hosts=str(wrong)))
+    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1, known_hosts=str(wrong)))
     with pytest.raises(UsageError, match=f"{one}: its host key does not match {wrong}"):
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
-    test = example(world="remote", remote=sshd.reached(made, 1, known_hosts=str(wrong), check=False))
+    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1, known_hosts=str(wrong), check=False))
     with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
         assert Driver(world).told("look", "s2") == "0:"
 
 
 @pytest.mark.slow
-def test_a_python_without_what_servers_need_says_what_to_install(made: sshd.Hosts, tmp_path: Path) -> None:
+def test_missing_remote_dependencies_get_an_install_hint(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     bare = tmp_path / "python"
     bare.write_text(f'#!/bin/sh\nexec {sys.executable} -S "$@"\n')
     bare.chmod(0o755)
-    test = example(world="remote", remote=sshd.reached(made, 1, python=str(bare)))
+    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1, python=str(bare)))
     with pytest.raises(UsageError, match=r"is missing msgspec: on that host, run .* -m pip install msgspec"):
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
 @pytest.mark.slow
-def test_a_host_that_prints_something_before_the_agent_does_is_told_so(made: sshd.Hosts, tmp_path: Path) -> None:
+def test_output_before_the_agent_starts_is_reported(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     chatty = tmp_path / "python"
     chatty.write_text(f'#!/bin/sh\necho Welcome!\nexec {sys.executable} "$@"\n')
     chatty.chmod(0o755)
-    test = example(world="remote", remote=sshd.reached(made, 1, python=str(chatty)))
+    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1, python=str(chatty)))
     with pytest.raises(
         UsageError, match=r"instead of an agent message: .*: the user's shell startup files must print nothing"
     ):
@@ -241,44 +245,44 @@ def test_a_host_that_stops_responding_during_setup_times_out(tmp_path: Path, mon
 
         monkeypatch.setattr(paramiko.Channel, "invoke_subsystem", unplug_first)
         monkeypatch.setattr(agent_connection, "RESPONSE_TIMEOUT_SECONDS", 0.5)
-        test = example(world="remote", remote=sshd.reached(single))
+        test = example(world="remote", remote=sshd.remote_for(single))
         with pytest.raises(UsageError, match="no response"):
             KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
 @pytest.mark.slow
-def test_a_host_that_is_dead_at_the_start_is_an_error_and_the_others_are_left_alone(made: sshd.Hosts) -> None:
-    remote = sshd.reached(made, 2)
-    dead = f"{made.hosts[0].host}:2"
+def test_a_host_that_is_dead_at_the_start_is_an_error_and_the_others_are_left_alone(ssh_hosts: sshd.Hosts) -> None:
+    remote = sshd.remote_for(ssh_hosts, 2)
+    dead = f"{ssh_hosts.hosts[0].host}:2"
     test = example(world="remote", remote=replace(remote, hosts=(remote.hosts[0], dead)))
     with pytest.raises(UsageError, match=f"{dead}: cannot be reached: Connection refused"):
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
 @pytest.mark.slow
-def test_several_servers_on_a_host_cannot_be_cut_off_by_its_firewall(made: sshd.Hosts) -> None:
-    test = example(world="remote", network="nftables", remote=sshd.reached(made, 1))
+def test_several_servers_on_a_host_cannot_be_cut_off_by_its_firewall(ssh_hosts: sshd.Hosts) -> None:
+    test = example(world="remote", network="nftables", remote=sshd.remote_for(ssh_hosts, 1))
     with pytest.raises(UsageError, match="it has several servers: remove --network nftables"):
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
 @pytest.fixture
-def dying(tmp_path: Path) -> Iterator[sshd.Hosts]:
+def hosts_with_failure(tmp_path: Path) -> Iterator[sshd.Hosts]:
     """Two hosts, of which the second one dies; what it leaves behind is removed as its next agent would."""
-    before = set(left())
+    before = set(leftover_directories())
     with sshd.hosts(tmp_path, 2) as started:
         yield started
-    for directory in set(left()) - before:
+    for directory in set(leftover_directories()) - before:
         shutil.rmtree(directory)
 
 
 @pytest.mark.parametrize("silently", [False, True], ids=["with its connections", "without a word"])
 @pytest.mark.slow
-def test_a_host_that_dies_takes_its_server_with_it_and_the_run_goes_on(
-    dying: sshd.Hosts, monkeypatch: pytest.MonkeyPatch, silently: bool
+def test_a_host_that_dies_takes_its_server_with_it_and_the_run_continues(
+    hosts_with_failure: sshd.Hosts, monkeypatch: pytest.MonkeyPatch, silently: bool
 ) -> None:
     monkeypatch.setattr(agent_connection, "HEARTBEAT_SECONDS", 0.1)
-    test = example(world="remote", remote=sshd.reached(dying))
+    test = example(world="remote", remote=sshd.remote_for(hosts_with_failure))
     with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
         assert isinstance(world, LocalRuntime)
         assert isinstance(world._machines, RemoteMachines)
@@ -287,14 +291,14 @@ def test_a_host_that_dies_takes_its_server_with_it_and_the_run_goes_on(
         unit = driver.begin("kill", "s2")
         if silently:
             world._machines.agents[1].idle_timeout = 0.5
-            dying.hosts[1].unplug()
+            hosts_with_failure.hosts[1].unplug()
         else:
-            dying.hosts[1].die()
+            hosts_with_failure.hosts[1].die()
         driver.world.perform(Undo(unit.fault.unit))
         report = driver.until(lambda report: isinstance(report, HostLost))
         assert isinstance(report, HostLost)
         assert report.server == "s2"
-        assert dying.hosts[1].host in report.reason
+        assert hosts_with_failure.hosts[1].host in report.reason
         assert driver.notes("s1")[0] == 0
         assert driver.begin("pause", "s1,s2").nodes == ("s1",)
         driver.heal()
@@ -302,10 +306,10 @@ def test_a_host_that_dies_takes_its_server_with_it_and_the_run_goes_on(
 
 
 @pytest.mark.slow
-def test_a_host_that_dies_in_a_run_is_in_its_history_and_its_warnings(dying: sshd.Hosts) -> None:
+def test_a_host_that_dies_in_a_run_is_in_its_history_and_its_warnings(hosts_with_failure: sshd.Hosts) -> None:
     def strike(progress: Progress) -> None:
-        if progress.operations == 10 and dying.hosts[1].process.poll() is None:
-            dying.hosts[1].die()
+        if progress.operations == 10 and hosts_with_failure.hosts[1].process.poll() is None:
+            hosts_with_failure.hosts[1].die()
 
     test = Test(
         system="ping_pong",
@@ -313,7 +317,7 @@ def test_a_host_that_dies_in_a_run_is_in_its_history_and_its_warnings(dying: ssh
         seed=1,
         faults="none",
         world="remote",
-        remote=sshd.reached(dying),
+        remote=sshd.remote_for(hosts_with_failure),
         servers=2,
         operations=30,
         rate=100,
@@ -327,8 +331,8 @@ def test_a_host_that_dies_in_a_run_is_in_its_history_and_its_warnings(dying: ssh
 
 
 @pytest.mark.slow
-def test_nothing_outlives_a_bench_that_is_killed(made: sshd.Hosts, tmp_path: Path) -> None:
-    remote = sshd.reached(made, 2)
+def test_nothing_outlives_a_bench_that_is_killed(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
+    remote = sshd.remote_for(ssh_hosts, 2)
     command = [sys.executable, "-m", "splitbrain", "run", "ping_pong", "--world", "remote", "--seed", "1"]
     command += ["--servers", "2", "--operations", "100000", "--time", "1h", "--runs-dir", str(tmp_path / "runs")]
     command += ["--known-hosts", str(remote.known_hosts), "--identity", str(remote.identity)]
@@ -337,8 +341,8 @@ def test_nothing_outlives_a_bench_that_is_killed(made: sshd.Hosts, tmp_path: Pat
         assert bench.stderr is not None
         while "operations" not in (line := bench.stderr.readline()):
             assert line, "the bench ended too early"
-        assert all(host.processes() for host in made.hosts[:2]), "an agent and a server each"
-        places = {Path(f"/proc/{pid}/cwd").readlink() for host in made.hosts[:2] for pid in host.processes()}
+        assert all(host.processes() for host in ssh_hosts.hosts[:2]), "an agent and a server each"
+        places = {Path(f"/proc/{pid}/cwd").readlink() for host in ssh_hosts.hosts[:2] for pid in host.processes()}
         assert len(places) == 2, "all that run on a host do so in its agent's directory"
         bench.kill()
         bench.communicate()

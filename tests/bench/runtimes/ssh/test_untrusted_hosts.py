@@ -84,7 +84,7 @@ class Bomb:
         return os.mkdir, (self.path,)
 
 
-def test_a_host_that_answers_with_a_pickle_ends_the_run_and_nothing_else(tmp_path: Path) -> None:
+def test_a_pickle_from_a_host_only_ends_the_run(tmp_path: Path) -> None:
     made = tmp_path / "made"
     pickled = pickle.dumps(("port", Bomb(made)))
 
@@ -101,7 +101,7 @@ def test_a_host_that_answers_with_a_pickle_ends_the_run_and_nothing_else(tmp_pat
 
 
 @pytest.mark.parametrize("name", ["paxos", "sharded", "sharded_raft", "primary_backup", "raft_membership"])
-def test_of_bundled_systems_only_excerpts_are_asked_for(name: str, tmp_path: Path) -> None:
+def test_only_state_excerpts_are_requested_from_bundled_systems(name: str, tmp_path: Path) -> None:
     tested = system_called(name)
     model = tested.fault_model
     read = reader_of(model, is_remote=True)
@@ -120,7 +120,7 @@ def any_can_be_spared(nodes: Mapping[str, Node], name: str) -> bool:
 
 
 @pytest.mark.slow
-def test_a_whole_node_is_asked_for_on_this_machine_only() -> None:
+def test_full_node_state_is_requested_only_locally() -> None:
     model = replace(system.fault_model, spare=any_can_be_spared)
     with world(model, ThisMachine) as here:
         assert Driver(here).begin("kill", "s1").fault.family == "kill"

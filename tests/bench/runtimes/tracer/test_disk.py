@@ -54,7 +54,7 @@ def content_of(path: Path) -> bytes | str | None:
     return os.readlink(path) if path.is_symlink() else None if path.is_dir() else path.read_bytes()
 
 
-def filled(folder: Path) -> Path:
+def populate(folder: Path) -> Path:
     (folder / "d" / "e").mkdir(parents=True)
     (folder / "a").write_bytes(b"old" * 2000)
     (folder / "d" / "b").write_bytes(b"older")
@@ -62,10 +62,10 @@ def filled(folder: Path) -> Path:
 
 
 class Machine:
-    """A program on a disk that has the files of `filled`."""
+    """A program on a disk that has the files of `populate`."""
 
     def __init__(self, tracer: Tracer, folder: Path, command: Sequence[str], *, has_journal: bool = False) -> None:
-        self.tracer, self.folder = tracer, filled(folder)
+        self.tracer, self.folder = tracer, populate(folder)
         self.slices: list[Slice] = []
         self.naming = SyncScope.JOURNAL if has_journal else SyncScope.DIRECTORY
         tracer.mount(0, folder.name, 1, self.naming)
@@ -125,7 +125,7 @@ def on_linux(folder: Path, seed: int, *, syncs: bool = False) -> OnLinux:
         return found
 
     held: dict[int, int] = {}  # an open file keeps its inode from being used again
-    with chdir(filled(folder)), closing(Program(seed, syncs=syncs)) as program:
+    with chdir(populate(folder)), closing(Program(seed, syncs=syncs)) as program:
         output, states = "", [files_in(folder)]
         names, files = states[0], inodes()
         contents = {inode: states[0][path] for path, inode in files.items()}
@@ -146,7 +146,7 @@ def random_program(start: Start, seed: int, *words: str, has_journal: bool = Fal
     return start(PROGRAMS / "random_files.py", seed, STEPS, *words, has_journal=has_journal)
 
 
-def test_if_nothing_is_lost_the_files_are_those_of_linux(start: Start, tmp_path: Path, share: float) -> None:
+def test_files_match_linux_if_nothing_is_lost(start: Start, tmp_path: Path, share: float) -> None:
     for seed in range(int(30 * share)):
         linux = on_linux(tmp_path / f"linux{seed}", seed, syncs=seed % 2 == 1)
         machine = random_program(start, seed, *["syncs"] * (seed % 2))
@@ -310,7 +310,7 @@ def test_an_overwrite_that_syncs_all_metadata_keeps_the_rename_of_its_file(write
         (("sync_done", ""), b"newer", b"newer"),
     ],
 )
-def test_a_slice_ends_where_a_kill_matters(moment: object, written: bytes, durable: bytes, start: Start) -> None:
+def test_execution_can_stop_at_each_disk_event(moment: object, written: bytes, durable: bytes, start: Start) -> None:
     program = "os.write(1, b'early'); os.write(f := opened(), b'newer'); os.fsync(f); os.write(1, b' late')"
     machine = start("-c", PRELUDE + program)
     assert machine.run(until=lambda done: done.disk_event == moment) == "early"
@@ -403,7 +403,7 @@ for call in ("opened(os.O_CREAT, 'd/x')", "opened(os.O_CREAT)", "os.write(opened
 os.mkdir('y'); os.symlink('y', 'z'); os.utime('z', (3, 4), follow_symlinks=False)
 print(abs(os.stat('y').st_mtime - time.time()) < 1e6, os.lstat('z').st_mtime)"""
     program = PRELUDE + program
-    linux = subprocess.run((*PYTHON, "-c", program), cwd=filled(tmp_path / "linux"), capture_output=True, check=True)
+    linux = subprocess.run((*PYTHON, "-c", program), cwd=populate(tmp_path / "linux"), capture_output=True, check=True)
     assert start("-c", program).run() == linux.stdout.decode()
 
 

@@ -62,7 +62,7 @@ def test_a_maelstrom_program_that_syncs_survives_kills(way: str) -> None:
 
 
 @pytest.mark.parametrize("way", ["correct", "sqlite-journal", "sqlite-wal"])
-def test_it_also_survives_writes_that_are_reordered_and_torn(way: str) -> None:
+def test_a_syncing_maelstrom_program_survives_reordered_and_torn_writes(way: str) -> None:
     result = store(way, "disk.torn", beyond_tolerance=True)
     assert result.grade == "valid", result.record.sentence
 
@@ -96,7 +96,7 @@ def test_a_database_loses_unsynced_writes_only_with_the_power(family: str, grade
 
 
 @pytest.mark.parametrize(("family", "arrives"), [("kill", True), ("power", False)])
-def test_answers_that_wait_behind_a_cut_are_lost_with_the_power(family: Any, arrives: bool) -> None:
+def test_responses_that_wait_behind_a_partition_are_lost_with_the_power(family: Any, arrives: bool) -> None:
     mute = Fault(family="partition", shape="mute", on="n1", at="1s", lasts="1s")
     stop = Fault(family=family, on="n1", at="1500ms", lasts="100ms", delay=MILLISECOND if family == "power" else 0)
     operations = database("plain", [mute, stop], timeout="5s").history.operations
@@ -110,7 +110,7 @@ def test_the_trace_of_a_database_names_the_files_that_lost_changes(tmp_path: Pat
     assert any(label.startswith("lost in n1/") for each in trace.key_events for label in each.details)
 
 
-def test_the_calls_on_files_have_their_bytes_and_the_ends_of_syncs(tmp_path: Path) -> None:
+def test_file_calls_record_their_bytes_and_sync_completions(tmp_path: Path) -> None:
     program = "import os; f = os.open('log', 66); os.pwritev(f, [b'ab', b'c'], 5); os.fsync(f)"
     program += "; os.ftruncate(f, 2); os.fsync(f)"
     (tmp_path / "n1").mkdir()
@@ -129,7 +129,7 @@ def test_the_calls_on_files_have_their_bytes_and_the_ends_of_syncs(tmp_path: Pat
     assert (sync.is_cut_short, last_sync.is_cut_short) == (False, True)
 
 
-def test_the_events_say_when_the_power_fails_and_leave_out_faults_that_hit_nobody(tmp_path: Path) -> None:
+def test_events_record_power_failures_and_omit_faults_without_targets(tmp_path: Path) -> None:
     power = Fault(family="power", on="n1", at="1s", delay="300ms", lasts="1s")
     while_down = Fault(family="pause", on="n1", at="1500ms", lasts="100ms")
     trace = read_trace(database("forgiving", [power, while_down], keys=5, directory=tmp_path / "run").directory)
@@ -150,14 +150,14 @@ def test_a_warning_names_the_files_that_a_power_failure_cannot_test(variant: str
 
 
 @pytest.mark.parametrize(("world", "says"), [("simulated", "unsynced changes of n1/"), ("local", "only killed")])
-def test_torn_writes_of_a_database_happen_or_are_said_not_to(world: str, says: str) -> None:
+def test_torn_writes_happen_or_their_absence_is_reported(world: str, says: str) -> None:
     torn = Fault(family="disk.torn", on="n1", at="500ms", lasts="100ms")
     swarm = Test("variants:plain", world=world, seed=1, time="1s", rate=50, beyond_tolerance=True)
     [effect] = run(swarm, recording=Recording((replace(torn, unit=0),), "")).record.effects
     assert says in effect.detail + effect.downgraded
 
 
-def test_a_repeat_keeps_the_files_of_servers_that_the_first_run_did_not_keep(tmp_path: Path) -> None:
+def test_a_rerun_keeps_the_files_of_servers_that_the_first_run_did_not_keep(tmp_path: Path) -> None:
     test = Test("variants:plain", world="simulated", seed=1, time="1s", faults="none")
     for keep_data in (False, True, True):
         directory = run(test, tmp_path / "run", keep_data=keep_data).directory
@@ -165,12 +165,12 @@ def test_a_repeat_keeps_the_files_of_servers_that_the_first_run_did_not_keep(tmp
         assert (directory / "data" / "n1" / "registers.json").is_file() == keep_data
 
 
-def test_the_trace_of_a_maelstrom_program_names_them_too(tmp_path: Path) -> None:
+def test_the_trace_of_a_maelstrom_program_names_the_files_that_lost_changes(tmp_path: Path) -> None:
     trace = read_trace(store("no-sync-of-name", directory=tmp_path / "run").directory)
     assert any("unsynced changes of n0/" in each.text for each in trace.key_events)
 
 
-def test_a_kill_falls_between_the_answer_of_a_database_and_its_write() -> None:
+def test_a_kill_falls_between_the_response_of_a_database_and_its_write() -> None:
     result = database("hasty", faults("kill", [("writes", "after_send")] * 3, SECOND * 2 // 3))
     assert result.grade == "invalid", result.record.sentence
 
@@ -179,14 +179,14 @@ def test_a_kill_falls_between_the_answer_of_a_database_and_its_write() -> None:
     ("variant", "wait", "grade"),
     [("impatient", "20ms", "invalid"), ("impatient", 0, "valid"), ("plain", "20ms", "valid")],
 )
-def test_other_threads_go_on_while_a_write_is_blocked_before_a_kill(variant: str, wait: Any, grade: str) -> None:
+def test_other_threads_continue_while_a_write_is_blocked_before_a_kill(variant: str, wait: Any, grade: str) -> None:
     triggers = [Trigger(moment="writes", type="other", after=second * SECOND, wait=wait) for second in range(1, 7)]
     result = database(variant, [Fault(family="kill", on="all", at=at, lasts="10ms") for at in triggers], time="8s")
     assert result.grade == grade, result.record.sentence
     assert sum(effect.count for effect in result.record.effects) >= 5
 
 
-def test_writes_go_on_after_they_were_blocked() -> None:
+def test_writes_continue_after_they_were_blocked() -> None:
     at = Trigger(moment="writes", type="other", wait="300ms")
     operations = database("plain", [Fault(family="pause", on="n1", at=at, lasts="1ms")]).history.operations
     assert {each.outcome for each in operations} == {"ok"}

@@ -60,7 +60,7 @@ def server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Server]:
         ("for n in range(50): open(f'/run/{n}', 'w').write('x' * 10**6)", "40 MB of memory and temporary files"),
     ],
 )
-def test_an_accident_ends_the_run(accident: str, sentence: str, server: Server, tmp_path: Path) -> None:
+def test_exceeding_a_quota_ends_the_run(accident: str, sentence: str, server: Server, tmp_path: Path) -> None:
     """The program keeps computing. The simulator would skip an idle loop, and finish before the next quota check."""
     with pytest.raises(BenchError, match=sentence):
         server.run(*PYTHON, f"{accident}\nn = 0\nwhile True: n += 1")
@@ -183,7 +183,7 @@ PROFILING = "import signal; signal.setitimer(signal.ITIMER_PROF, 30); print(roun
 @pytest.mark.parametrize(
     "program", [SEMAPHORES, CALIBRATION, f"print(){CALIBRATION}", PROFILING, LIMITED], ids=range(5)
 )
-def test_a_habit_works_as_on_linux(program: str, server: Server) -> None:
+def test_common_program_behavior_matches_linux(program: str, server: Server) -> None:
     assert server.run(*PYTHON, program) == subprocess.check_output([*PYTHON, program], text=True)
     assert server.simulation.remarks == []
 

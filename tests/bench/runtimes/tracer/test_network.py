@@ -129,7 +129,7 @@ def test_each_server_has_its_own_temporary_folders_and_a_restart_empties_two(hos
 
 
 @pytest.mark.parametrize("place", ["/tmp", "/dev/shm"])
-def test_the_user_s_folders_there_stay_visible_and_survive_a_restart(place: str, host: Host) -> None:
+def test_user_folders_in_temporary_directories_survive_a_restart(place: str, host: Host) -> None:
     with TemporaryDirectory(dir=place) as folder:
         Path(folder, "data").write_text("kept")
         assert host.run("cat", f"{folder}/data") == "kept"
@@ -156,7 +156,7 @@ def test_the_user_s_files_in_tmp_stay_visible(size: int, is_copy: bool, host: Ho
         ),
     ],
 )
-def test_a_limit_is_named(program: str, limit: str, host: Host, tmp_path: Path) -> None:
+def test_simulator_limitations_are_reported(program: str, limit: str, host: Host, tmp_path: Path) -> None:
     host.run(*PYTHON, "-c", f"import socket; {program}")
     [sentence] = host.simulation.remarks + limits_in(tmp_path / "log", "2030-01-01")
     assert limit in sentence

@@ -112,7 +112,7 @@ LOSSES = {
 """A real example of each rule that loses data: the file system, the calls, and a file with what is left of it."""
 
 
-def drawn_calls(seed: int) -> str:
+def random_calls(seed: int) -> str:
     random, paths, calls = Random(seed), sorted(FIRST), []
     for letter in "abcdefgh"[: random.randint(3, 8)]:
         path, other = random.choice(paths), random.choice(("data", "wal", "new", "d/log", "d/new"))
@@ -143,7 +143,7 @@ def drawn_calls(seed: int) -> str:
     return "; ".join(calls)
 
 
-def filled(folder: Path) -> Path:
+def populate(folder: Path) -> Path:
     (folder / "d").mkdir(parents=True)
     for path, content in FIRST.items():
         (folder / path).write_bytes(content)
@@ -158,42 +158,44 @@ def program(calls: str) -> Sequence[str]:
     return sys.executable, "-IS", "-c", PRELUDE + calls
 
 
-def do(*command: object) -> None:
+def run_command(*command: object) -> None:
     subprocess.run([*map(str, command)], check=True, stdout=subprocess.DEVNULL)
 
 
 @contextmanager
 def mounted(image: Path) -> Iterator[Path]:
     (folder := image.with_suffix(".mounted")).mkdir()
-    do("mount", "-o", "loop", image, folder)
+    run_command("mount", "-o", "loop", image, folder)
     try:
         yield folder
     finally:
-        do("umount", folder)
+        run_command("umount", folder)
         image.unlink()
 
 
-def really_left(kind: str, calls: str, folder: Path) -> Files:
+def files_after_real_power_failure(kind: str, calls: str, folder: Path) -> Files:
     require(f"mkfs.{kind}")
     empty, image, copy = folder.parent / f"empty.{kind}", folder / "disk", folder / "copy"
     if not empty.exists():
-        do("truncate", "-s", "320M", empty)
-        do(f"mkfs.{kind}", "-q", *(("-b", 4096) if kind == "ext4" else ()), empty)  # A small ext4 has blocks of 1 kB.
-        do("fallocate", "--dig-holes", empty)
-    do("cp", "--sparse=always", empty, image)
+        run_command("truncate", "-s", "320M", empty)
+        run_command(
+            f"mkfs.{kind}", "-q", *(("-b", 4096) if kind == "ext4" else ()), empty
+        )  # A small ext4 has blocks of 1 kB.
+        run_command("fallocate", "--dig-holes", empty)
+    run_command("cp", "--sparse=always", empty, image)
     with mounted(image) as root:
-        do("sync", "-f", filled(root / "n1"))
+        run_command("sync", "-f", populate(root / "n1"))
         subprocess.run(program(calls), cwd=root / "n1", check=True)
         copied = None
         while copied != (copied := image.stat().st_mtime_ns):  # A copy of an image that changes is no real state.
-            do("cp", "--sparse=always", image, copy)
+            run_command("cp", "--sparse=always", image, copy)
     with mounted(copy) as root:
         return files_in(root / "n1")
 
 
 def simulated(kind: str, calls: str, folder: Path, draws: int = DRAWS) -> Iterator[Files]:
     """The files after a kill, and then after one power failure for each draw."""
-    directory, found = filled(folder / "n1"), []
+    directory, found = populate(folder / "n1"), []
 
     def nothing(unsynced: Unsynced) -> Survivors:
         inodes = {path.stat().st_ino: path for path in folder.rglob("*") if path.is_file()}
@@ -220,7 +222,7 @@ def simulated(kind: str, calls: str, folder: Path, draws: int = DRAWS) -> Iterat
 
 
 @pytest.mark.parametrize("loss", LOSSES)
-def test_the_simulator_has_each_loss(loss: str, tmp_path: Path) -> None:
+def test_the_simulator_produces_each_kind_of_data_loss(loss: str, tmp_path: Path) -> None:
     kind, calls, path, left = LOSSES[loss]
     assert left in (files.get(path) for files in simulated(kind, calls, tmp_path, 200))
 
@@ -247,9 +249,9 @@ def test_a_write_with_dsync_keeps_its_pages_among_any_other_writes(seed: int, tm
 
 @real
 @pytest.mark.parametrize("loss", LOSSES)
-def test_each_loss_is_real(loss: str, tmp_path: Path) -> None:
+def test_each_simulated_loss_occurs_on_a_real_file_system(loss: str, tmp_path: Path) -> None:
     kind, calls, path, left = LOSSES[loss]
-    assert really_left(kind, calls, tmp_path).get(path) == left
+    assert files_after_real_power_failure(kind, calls, tmp_path).get(path) == left
 
 
 @real
@@ -260,8 +262,8 @@ def test_each_loss_is_real(loss: str, tmp_path: Path) -> None:
         ("ext4", f"{REPLACE}; time.sleep({EXT4_COMMIT_NS / SECOND})"),
     ],
 )
-def test_what_is_said_to_be_kept_is_kept(kind: str, calls: str, tmp_path: Path) -> None:
-    assert really_left(kind, calls, tmp_path)["data"] == b"new"
+def test_data_modeled_as_durable_survives_on_real_file_systems(kind: str, calls: str, tmp_path: Path) -> None:
+    assert files_after_real_power_failure(kind, calls, tmp_path)["data"] == b"new"
 
 
 @real
@@ -269,14 +271,19 @@ def test_what_is_said_to_be_kept_is_kept(kind: str, calls: str, tmp_path: Path) 
 def test_linux_writes_back_in_time(kind: str, tmp_path: Path) -> None:
     if int(Path("/proc/sys/vm/dirty_expire_centisecs").read_text()) > 3000:
         pytest.skip("this machine writes back later than Linux does by default")
-    assert really_left(kind, f"put('new', b'new'); time.sleep({WRITE_BACK_NS / SECOND})", tmp_path)["new"] == b"new"
+    assert (
+        files_after_real_power_failure(kind, f"put('new', b'new'); time.sleep({WRITE_BACK_NS / SECOND})", tmp_path)[
+            "new"
+        ]
+        == b"new"
+    )
 
 
 @real
 @pytest.mark.parametrize("kind", NAMINGS)
 @pytest.mark.parametrize("seed", range(SEQUENCES))
 def test_each_real_state_can_be_simulated(seed: int, kind: str, tmp_path: Path) -> None:
-    calls = drawn_calls(seed)
-    left = really_left(kind, calls, tmp_path)
+    calls = random_calls(seed)
+    left = files_after_real_power_failure(kind, calls, tmp_path)
     runs = {path: [(chr(byte), len([*run])) for byte, run in groupby(content)] for path, content in left.items()}
     assert left in simulated(kind, calls, tmp_path), f"{calls} has left {runs}"

@@ -98,7 +98,7 @@ def pair(tmp_path: Path) -> Iterator[Pair]:
             yield made
 
 
-def test_a_cut_keeps_back_data_and_handshakes_until_it_is_mended(pair: Pair) -> None:
+def test_partition_delays_data_and_handshakes_until_healed(pair: Pair) -> None:
     pair.start(
         "client", "at(0.5); end = dial(); at(1.5); attempt('echoed', lambda: echo(end)); at(3.5); dial(); say('in')"
     )
@@ -112,7 +112,9 @@ def test_a_cut_keeps_back_data_and_handshakes_until_it_is_mended(pair: Pair) -> 
 
 
 @pytest.mark.parametrize(("mended", "echoed"), [(4, 4), (10, 14.1), (31, 52.5)])
-def test_after_a_long_cut_only_the_old_connection_waits_for_its_backoff(mended: int, echoed: float, pair: Pair) -> None:
+def test_after_a_long_partition_only_the_old_connection_waits_for_its_backoff(
+    mended: int, echoed: float, pair: Pair
+) -> None:
     other = f"_thread.start_new_thread(lambda: (at({mended + 1}), echo(dial()), say('new')), ())"
     pair.start("client", f"{other}; at(0.5); end = dial(); at(1.5); echo(end); say('old'); at(99)")
     pair.relay.backs_off = True
@@ -162,7 +164,7 @@ def test_other_unix_paths_remain_files(pair: Pair) -> None:
     assert [word for word, _ in pair.run(1)] == ["ConnectionRefusedError", *["FileNotFoundError"] * 4]
 
 
-def test_data_behind_a_cut_is_lost_with_the_power_of_its_sender(pair: Pair) -> None:
+def test_data_behind_a_partition_is_lost_with_the_power_of_its_sender(pair: Pair) -> None:
     pair.start("client", "at(0.5); end = dial(); at(1.5); attempt('echoed', lambda: echo(end))")
     pair.run(1)
     pair.relay.cut("server", "client", 0)
@@ -209,7 +211,7 @@ def test_a_machine_without_power_is_silent(pair: Pair, action: str, said: list[A
     ],
 )
 @pytest.mark.parametrize("direction", [("client", "server"), ("server", "client")])
-def test_a_connection_under_a_cut_times_out(
+def test_a_connection_under_a_partition_times_out(
     pair: Pair, options: str, action: str, second: float, direction: tuple[str, str]
 ) -> None:
     pair.start("client", f"at(0.5); end = dial(); {options}; at(1.5); attempt('done', lambda: {action})")
@@ -218,7 +220,7 @@ def test_a_connection_under_a_cut_times_out(
     assert pair.run(1000) == [["TimeoutError", second]]
 
 
-def test_keep_alive_outlasts_a_short_cut_and_a_paused_peer(pair: Pair) -> None:
+def test_keep_alive_outlasts_a_short_partition_and_a_paused_peer(pair: Pair) -> None:
     options = "keep_alive(end, 1, 1, 3); user_timeout(end, 4000)"
     pair.start("client", f"at(0.5); end = dial(); {options}; at(20); attempt('echoed', lambda: echo(end))")
     pair.run(1)
@@ -243,7 +245,7 @@ def test_a_killed_server_s_port_is_in_use_for_a_minute(pair: Pair, has_power: bo
     assert json.loads((pair.folder / "server").read_text())[0] == word
 
 
-def test_the_relay_notes_the_bytes_that_a_hold_has_kept_back(pair: Pair) -> None:
+def test_the_relay_records_held_bytes(pair: Pair) -> None:
     pair.start("client", "at(0.5); end = dial(); echo(end); at(1.5); end.sendall(b'abc'); end.recv(3); at(9)")
     pair.run(1)
     pair.disturb("links.hold")
@@ -303,13 +305,13 @@ def test_tshark_reads_large_writes_datagrams_and_refusals(tmp_path: Path) -> Non
     assert field("tcp.srcport", "tcp.flags.reset == 1") == ["1"]
 
 
-def test_a_handshake_under_a_cut_times_out_as_on_linux(pair: Pair) -> None:
+def test_a_handshake_under_a_partition_times_out_as_on_linux(pair: Pair) -> None:
     pair.relay.cut("server", "client", 0)
     pair.start("client", "at(1); attempt('in', dial)")
     assert pair.run(200) == [["TimeoutError", 128]]
 
 
-def test_connections_that_were_given_up_under_a_cut_keep_no_files_open(pair: Pair) -> None:
+def test_connections_abandoned_in_a_partition_leak_no_descriptors(pair: Pair) -> None:
     pair.relay.cut("client", "server", 0)
     program = """
 for _ in range(50):
@@ -321,7 +323,7 @@ for _ in range(50):
     assert len([*Path("/proc/self/fd").iterdir()]) <= before
 
 
-def test_ends_are_freed_when_both_have_closed(pair: Pair) -> None:
+def test_sockets_are_freed_when_both_ends_close(pair: Pair) -> None:
     pair.start("client", "at(0.5); kept = dial()\nfor _ in range(20): echo(dial())\nsay('done'); at(9)")
     assert [word for word, _ in pair.run(2)] == ["done"]
     assert pair.simulation.loop.count_ends() == 2
@@ -353,7 +355,7 @@ def test_an_error_of_a_timer_reaches_the_caller(pair: Pair) -> None:
     assert pair.simulation.now == SECOND
 
 
-def test_a_paused_server_accepts_connections_and_answers_later(pair: Pair) -> None:
+def test_a_paused_server_accepts_connections_and_responds_later(pair: Pair) -> None:
     pair.start("client", "at(1.5); end = dial(); say('in'); echo(end); say('echoed')")
     pair.run(1)
     pair.machines["server"].pause()
@@ -390,7 +392,7 @@ def test_a_packet_may_reset_its_connection(pair: Pair) -> None:
 
 @pytest.mark.parametrize("fault", ["partition", "packets.loss"])
 @needs_namespaces
-def test_a_datagram_is_lost_for_good(pair: Pair, fault: Family) -> None:
+def test_a_datagram_is_lost_permanently(pair: Pair, fault: Family) -> None:
     program = """
 end = socket.socket(type=socket.SOCK_DGRAM)
 end.settimeout(1)

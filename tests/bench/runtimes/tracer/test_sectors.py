@@ -32,7 +32,7 @@ def after_power_failure(durable: bytes, calls: list[Call], seed: int, *, holes: 
 
 
 @pytest.mark.parametrize("holes", [False, True])
-def test_each_sector_is_as_the_file_once_had_it(holes: bool, share: float) -> None:
+def test_each_sector_holds_one_of_its_earlier_versions(holes: bool, share: float) -> None:
     for seed in range(int(3000 * share)):
         random = Random(seed)
         durable = b"\xff" * random.randrange(3000)

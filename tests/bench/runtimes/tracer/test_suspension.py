@@ -29,7 +29,9 @@ class Stalled(NamedTuple):
     was_forced: bool
 
 
-def stalled(folder: Path, *command: str, chance: float | None = 0.5, longest: int = 3 * MILLISECOND) -> Stalled:
+def run_with_suspensions(
+    folder: Path, *command: str, chance: float | None = 0.5, longest: int = 3 * MILLISECOND
+) -> Stalled:
     """Run a program to its end. With the chance None, it gets no breakpoints."""
     random, stalls, tries = Random(1), list[str](), Counter[SuspensionPoint]()
 
@@ -50,7 +52,7 @@ def stalled(folder: Path, *command: str, chance: float | None = 0.5, longest: in
     return Stalled(output, host.machine.exit_code, stalls, host.simulation.call_log(), host.simulation.forced)
 
 
-def built(folder: Path, command: str, source: str | Path) -> str:
+def build_program(folder: Path, command: str, source: str | Path) -> str:
     require(command.split()[0])
     subprocess.run([*command.split(), "-o", folder / "program", source], check=True, cwd=folder)
     return str(folder / "program")
@@ -66,13 +68,13 @@ def built(folder: Path, command: str, source: str | Path) -> str:
         pytest.param("rustc", "threads.rs", marks=pytest.mark.long),
     ],
 )
-def test_threads_compute_what_they_do_on_linux_and_repeat(command: str, source: str, tmp_path: Path) -> None:
-    program = built(tmp_path, command, PROGRAMS / source)
-    first = stalled(tmp_path, program)
+def test_threads_match_linux_and_are_deterministic(command: str, source: str, tmp_path: Path) -> None:
+    program = build_program(tmp_path, command, PROGRAMS / source)
+    first = run_with_suspensions(tmp_path, program)
     assert (first.output, first.code, first.was_forced) == (subprocess.check_output(program, text=True), 0, False)
     assert len({site for site in first.stalls if site.startswith("stall: in ")}) > 15
-    assert stalled(tmp_path, program) == first
-    assert stalled(tmp_path, program, chance=0) == stalled(tmp_path, program, chance=None)
+    assert run_with_suspensions(tmp_path, program) == first
+    assert run_with_suspensions(tmp_path, program, chance=0) == run_with_suspensions(tmp_path, program, chance=None)
 
 
 @pytest.mark.parametrize(
@@ -82,12 +84,12 @@ def test_threads_compute_what_they_do_on_linux_and_repeat(command: str, source: 
 def test_go_s_own_tests_pass(package: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Goroutines stand in `context` and `net/http` too, which have no stall points in a server."""
     monkeypatch.setattr(names, "GO_LIBRARY", re.compile(rf"(?!context|net/http)({names.GO_LIBRARY.pattern})|testing"))
-    program = built(tmp_path, "go test -vet=off -c", package)
+    program = build_program(tmp_path, "go test -vet=off -c", package)
     sources = Path(subprocess.check_output(["go", "env", "GOROOT"], text=True).strip(), "src", package)
     tests = subprocess.check_output([program, "-test.list=^Test"], text=True).split()
     chosen = "|".join(each for each in tests if not UNSUITED.search(each))
     command = ("env", "-C", str(sources), program, "-test.short", "-test.v", f"-test.run=^({chosen})$")
-    ended = stalled(tmp_path, *command, longest=MILLISECOND // 10)
+    ended = run_with_suspensions(tmp_path, *command, longest=MILLISECOND // 10)
     assert (re.findall(r"--- FAIL: (\S+)", ended.output), ended.code) == ([], 0), ended.output[-2000:]
     assert ended.output.count("--- PASS") > 15
     assert len(ended.stalls) > 200
@@ -102,7 +104,7 @@ def test_cpython_s_tests_of_threads_pass(tmp_path: Path) -> None:
     if not find_spec("test") or not find_spec("test.test_threading"):
         pytest.skip("this Python has no tests")
     runner = (sys.executable, "-ISB", str(PROGRAMS / "cpython_tests.py"))
-    ended = stalled(tmp_path, *runner, "test_threading", "test_queue", longest=MILLISECOND)
+    ended = run_with_suspensions(tmp_path, *runner, "test_threading", "test_queue", longest=MILLISECOND)
     result = json.loads(ended.output.splitlines()[-1])
     assert result["failed"] == {}
     assert result["run"] > 200
@@ -110,25 +112,25 @@ def test_cpython_s_tests_of_threads_pass(tmp_path: Path) -> None:
 
 
 def test_goroutines_are_suspended_in_a_program_without_time_sleep(tmp_path: Path) -> None:
-    program = built(tmp_path, "go build", PROGRAMS / "goroutines.go")
+    program = build_program(tmp_path, "go build", PROGRAMS / "goroutines.go")
     assert b"\0time.Sleep\0" not in Path(program).read_bytes()
-    first = stalled(tmp_path, program)
+    first = run_with_suspensions(tmp_path, program)
     assert (first.output, first.code, first.was_forced) == ("60 60 30\n", 0, False)
     assert any("main.main" in site and "atomic" in site for site in first.stalls)
-    assert stalled(tmp_path, program) == first
+    assert run_with_suspensions(tmp_path, program) == first
 
 
-def test_a_busy_select_gives_way_at_a_counted_turn(tmp_path: Path) -> None:
-    program = built(tmp_path, "go build", PROGRAMS / "select.go")
-    first = stalled(tmp_path, program, chance=None)
+def test_a_busy_select_yields_deterministically(tmp_path: Path) -> None:
+    program = build_program(tmp_path, "go build", PROGRAMS / "select.go")
+    first = run_with_suspensions(tmp_path, program, chance=None)
     assert first.output.startswith("done after")
     assert not first.was_forced
-    assert stalled(tmp_path, program, chance=None) == first
+    assert run_with_suspensions(tmp_path, program, chance=None) == first
 
 
 @pytest.mark.long
 def test_a_goroutine_is_not_suspended_while_it_holds_a_runtime_lock(tmp_path: Path) -> None:
-    result = stalled(tmp_path, built(tmp_path, "go build", PROGRAMS / "runtime_lock.go"))
+    result = run_with_suspensions(tmp_path, build_program(tmp_path, "go build", PROGRAMS / "runtime_lock.go"))
     assert (result.output, result.code) == ("".join(f"round {number}\n" for number in range(20)), 0)
     assert any("main.main" in site for site in result.stalls)
 
@@ -138,7 +140,7 @@ def test_a_go_program_without_a_known_lock_count_gets_no_breakpoints(
 ) -> None:
     monkeypatch.setattr(names, "GO_UNPIN", ())
     monkeypatch.setattr(names, "GO_PRINT_LOCK", ())
-    program = built(tmp_path, "go build", PROGRAMS / "runtime_lock.go")
+    program = build_program(tmp_path, "go build", PROGRAMS / "runtime_lock.go")
     points = []
 
     def decide(server: str, point: SuspensionPoint, time: int) -> SuspensionDecision:
@@ -156,7 +158,7 @@ def test_each_point_is_an_instruction_for_objdump(tmp_path: Path) -> None:
     from splitbrain.bench.runtimes.tracer.suspension.code import Code  # Its libraries are installed only on Linux.
 
     require("objdump")
-    program = built(tmp_path, "c++ -std=c++17 -pthread -O2 -static -s", PROGRAMS / "threads.cpp")
+    program = build_program(tmp_path, "c++ -std=c++17 -pthread -O2 -static -s", PROGRAMS / "threads.cpp")
     listing = subprocess.check_output(["objdump", "-d", "--no-show-raw-insn", program], text=True)
     instructions = {int(each, 16) for each in re.findall(r"^ +(\w+):\t", listing, re.MULTILINE)}
     points = {each.address for each in Code(Path(program)).points}

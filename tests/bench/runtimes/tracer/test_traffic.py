@@ -19,7 +19,7 @@ pytestmark = [needs_tracer, pytest.mark.slow, pytest.mark.skipif(bool(MISSING), 
 
 
 @pytest.fixture(scope="module")
-def recorded(tmp_path_factory: pytest.TempPathFactory) -> RunResult:
+def recorded_run(tmp_path_factory: pytest.TempPathFactory) -> RunResult:
     folder = tmp_path_factory.mktemp("recorded") / "run"
     return run("redis", folder, world="simulated", seed=1, servers=1, clients=2, time="1s", faults="none", keys=1)
 
@@ -34,9 +34,9 @@ def output(*words: object) -> str:
 
 
 def test_tshark_decodes_each_write_within_its_times(
-    recorded: RunResult, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    recorded_run: RunResult, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    replayed = replay(recorded, tmp_path, capsys, "--pcap")
+    replayed = replay(recorded_run, tmp_path, capsys, "--pcap")
     assert replayed["same"] is True
     checks = ("-o", "tcp.check_checksum:TRUE", "-o", "ip.check_checksum:TRUE", "-d", "tcp.port==1-32767,resp")
     tshark = ("tshark", "-n", "-r", Path(replayed["run"]) / "network.pcap", *checks)
@@ -48,15 +48,15 @@ def test_tshark_decodes_each_write_within_its_times(
         words = [bytes.fromhex(each.replace(":", "")) for each in strings.split(",")]
         if words[0].upper() == b"SET":
             arrivals[int(words[2])] = int(time.replace(".", "")) - CAPTURE_EPOCH_NS
-    writes = [each for each in recorded.history.operations if each.f == "write"]
+    writes = [each for each in recorded_run.history.operations if each.f == "write"]
     assert len(writes) > 5
     assert all(each.invoked < arrivals[each.input] < each.completed for each in writes)  # type: ignore[index, operator]
 
 
 def test_gdb_opens_the_core_of_a_stopped_replay(
-    recorded: RunResult, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    recorded_run: RunResult, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    stopped = replay(recorded, tmp_path, capsys, "--stop-at", "500ms")
+    stopped = replay(recorded_run, tmp_path, capsys, "--stop-at", "500ms")
     assert (stopped["same"], stopped["t"], stopped["warnings"]) == (True, 0.5, [])
     core, sentinel = stopped["cores"]
     assert core["node"] == sentinel["node"] == "n1"
@@ -66,15 +66,15 @@ def test_gdb_opens_the_core_of_a_stopped_replay(
     assert " aeMain " in said
     assert " bioProcessBackgroundJobs " in said
     files = b"".join(path.read_bytes() for path in (Path(stopped["folder"]) / "data").rglob("*.aof"))
-    for write in (each for each in recorded.history.operations if each.f == "write"):
+    for write in (each for each in recorded_run.history.operations if each.f == "write"):
         is_there = b"$%d\r\n%d\r\n" % (len(str(write.input)), write.input) in files.replace(b"SELECT\r\n$1\r\n0", b"")
         assert write.completed is not None
         assert is_there if write.completed < SECOND // 2 else not is_there or write.invoked < SECOND // 2
 
 
 def test_a_time_after_the_end_is_refused(
-    recorded: RunResult, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    recorded_run: RunResult, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert command(["replay", str(recorded.directory), "--runs-dir", str(tmp_path), "--stop-at", "1h"]) > 1
+    assert command(["replay", str(recorded_run.directory), "--runs-dir", str(tmp_path), "--stop-at", "1h"]) > 1
     assert "pass an earlier time" in capsys.readouterr().err
     assert not list(tmp_path.glob("*/*"))

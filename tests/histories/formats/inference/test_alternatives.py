@@ -202,7 +202,7 @@ def test_a_success_without_an_end_gets_a_warning(word, warning_count, min_sample
     assert sum("unknown outcomes (the first is on line 1203)" in each for each in history.warnings) == warning_count
 
 
-def test_a_jepsen_process_is_no_transaction_id(tmp_path):
+def test_a_jepsen_process_is_not_a_transaction_id(tmp_path):
     steps = [(0, "write", "ok"), (1, "read", "ok"), (0, "write", "info"), (2, "read", "ok"), (2, "read", "ok")]
     events = (
         f'{{:process {process} :client "c{process % 2}" :type :{type_} :f :{f} :value {value}}}\n'
@@ -225,7 +225,7 @@ def load_paired(folder, *steps, **options):
 
 
 @pytest.mark.parametrize(("note", "grade"), [("checked", "valid"), ("a", "unknown")])
-def test_a_remark_is_no_response_unless_it_was_written(note, grade, tmp_path):
+def test_a_remark_is_not_a_response_unless_it_was_written(note, grade, tmp_path):
     steps = {"op": "read", "remarks": note}, {"op": "write", "in": "a"}, {"op": "read", "out": "a"}
     assert splitbrain.check(load_paired(tmp_path, *steps)).grade == grade
 

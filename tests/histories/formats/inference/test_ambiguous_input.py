@@ -24,7 +24,7 @@ def table(folder: Path, text: str) -> str:
 TERM = "client,op,term,value 0,write,1,5 0,write,2,6 1,read,1,5"
 
 
-def test_the_question_comes_with_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_ambiguity_comes_with_suggested_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     path = table(tmp_path, TERM)
     assert run(["check", path, "--model", "register"]) == 2
     assert capsys.readouterr().out.replace(path, "h.csv").splitlines() == [
@@ -35,7 +35,7 @@ def test_the_question_comes_with_commands(tmp_path: Path, capsys: pytest.Capture
     ]
 
 
-def test_readings_that_agree_give_the_verdict(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_agreeing_interpretations_give_a_verdict(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["check", table(tmp_path, TERM.replace("read,1,5", "read,2,6"))]) == 0
     assert (
         "note: the file does not specify what `term` is; every interpretation gives this verdict"
@@ -43,7 +43,7 @@ def test_readings_that_agree_give_the_verdict(tmp_path: Path, capsys: pytest.Cap
     )
 
 
-def test_python_has_the_reading_and_the_question(tmp_path: Path) -> None:
+def test_python_api_exposes_the_field_mapping_and_the_ambiguity(tmp_path: Path) -> None:
     history = pickle.loads(pickle.dumps(splitbrain.load(table(tmp_path, TERM))))
     assert history.reading.fields["none"] == ("term",)
     assert "the key → valid: --fields key=term" in splitbrain.check(history).reason
@@ -88,7 +88,9 @@ def test_python_has_the_reading_and_the_question(tmp_path: Path) -> None:
         ('op,value,status,zork write,1,ok, cas,"[1,2]",ok,false read,2,ok,', "none=zork", "output=zork"),
     ],
 )
-def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_suggested_commands_give_their_announced_verdicts(
+    text: str, valid: str, invalid: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     def answers(words: list[str]) -> list[tuple[str, str]]:
         """The offered verdicts and commands. A further question gets its first answer."""
         assert run(words) == 2
@@ -148,7 +150,9 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
         ("op,key,value read,x,5 delete,x, read,z, read,x,{}", """--model 'register:{"x":5}'""", "", 5),
     ],
 )
-def test_verdicts(text: str, options: str, right: object, wrong: object, tmp_path: Path) -> None:
+def test_valid_and_invalid_tables_get_their_exit_codes(
+    text: str, options: str, right: object, wrong: object, tmp_path: Path
+) -> None:
     for code, last in enumerate((right, wrong)):
         assert run(["check", table(tmp_path, text.format(last)), *shlex.split(options)]) == code
 
@@ -175,7 +179,7 @@ def test_completions_may_name_the_operation_in_another_place(tmp_path: Path) -> 
         ),
     ],
 )
-def test_values_and_times_come_out_whole(text: str, tmp_path: Path) -> None:
+def test_values_and_times_are_parsed_without_loss(text: str, tmp_path: Path) -> None:
     (tmp_path / "history").write_text(text)
     put, get = splitbrain.load(tmp_path / "history")
     assert (put.input, get.output, put.invoked, get.completed) == ("x;y;", "x;y;", 1, 4)
@@ -189,7 +193,7 @@ def test_balances_may_be_rows_of_a_query(tmp_path: Path) -> None:
         assert splitbrain.check(splitbrain.History.from_records(records)).validity == ("valid", "invalid")[code]
 
 
-def test_a_vague_name_beside_a_read_is_no_read(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_vague_name_beside_a_read_is_not_a_read(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["check", table(tmp_path, "op,value write,1 snapshot, read,1")]) == 2
     assert "--f snapshot=NAME" in capsys.readouterr().out
 
@@ -203,7 +207,7 @@ def test_a_vague_name_beside_a_read_is_no_read(tmp_path: Path, capsys: pytest.Ca
         ("submitted resolved", {"response": (None, None, 7000)}, ("submitted", "resolved")),
     ],
 )
-def test_numbers_that_are_no_times(
+def test_numbers_that_are_not_times(
     names: str, extra: dict[str, tuple[int, ...]], times: tuple[str, str], tmp_path: Path
 ) -> None:
     first, second = names.split()
@@ -263,7 +267,7 @@ def test_no_record_is_lost(text: str, tmp_path: Path) -> None:
         ("write\tmore", "read", ["--f", "write\tmore=write"]),
     ],
 )
-def test_a_name_of_several_words_is_no_call(write: str, read: str, options: list[str], tmp_path: Path) -> None:
+def test_a_name_of_several_words_is_not_a_call(write: str, read: str, options: list[str], tmp_path: Path) -> None:
     for code, last in enumerate((2, 1)):
         rows = [f"0,{write},1,,0,5", f"0,{write},2,{'1' * ('set' in write)},10,15", f"1,{read},,{last},20,25"]
         (tmp_path / "h.csv").write_text("\n".join(["client,op,input,output,start,end", *rows]))
@@ -277,25 +281,27 @@ def test_a_rare_word_late_in_a_long_file_is_noticed(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_too_many_readings_are_no_pass(tmp_path: Path) -> None:
+def test_too_many_interpretations_do_not_pass(tmp_path: Path) -> None:
     rows = " ".join(f"write,{value},{word}" for value, word in enumerate(("aa", "bb", "cc", "dd", "ee", "ok")))
     assert "too many interpretations" in splitbrain.check(table(tmp_path, f"op,value,status {rows}")).reason
 
 
-def test_conditions_and_batches_are_not_judged_as_plain_operations(tmp_path: Path) -> None:
+def test_conditions_and_batches_are_not_checked_as_plain_operations(tmp_path: Path) -> None:
     path = table(tmp_path, "op,expected,value put,,a put,z,b get,,b")
     assert (run(["check", path]), run(["check", path, "--fields", "none=expected"])) == (BAD_INPUT, 0)
     assert run(["check", table(tmp_path, "op,value enqueue,1 dequeue,[1]")]) == 2
 
 
 @pytest.mark.parametrize(("field", "word"), [("mode", "shared"), ("access", "READ"), ("shared", "true")])
-def test_shared_locks_are_not_judged_as_a_mutex(field: str, word: str, tmp_path: Path) -> None:
+def test_shared_locks_are_not_checked_as_a_mutex(field: str, word: str, tmp_path: Path) -> None:
     path = table(tmp_path, f"client,op,key,{field} 1,lock,a,{word} 2,lock,a,{word}")
     assert run(["check", path]) == BAD_INPUT
     assert run(["check", path, "--fields", f"none={field}"]) == 1
 
 
-def test_the_reading_of_steps_as_objects_can_be_given_back(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_field_mapping_for_object_steps_can_be_passed_back(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     write = {"session": 1, "start": 1, "end": 2, "ops": [{"t": "w", "k": "a", "v": 1}]}
     read = {"session": 2, "start": 3, "end": 4, "ops": [{"t": "r", "k": "a", "v": None}]}
     (path := tmp_path / "h.json").write_text(json.dumps([write, read]))
@@ -306,7 +312,7 @@ def test_the_reading_of_steps_as_objects_can_be_given_back(tmp_path: Path, capsy
     assert capsys.readouterr().out == printed
 
 
-def test_a_suggested_command_answers_only_the_question_shown(
+def test_a_suggested_command_resolves_only_the_ambiguity_shown(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """The recorder omits `cas_applied: false`, and the value of the rejected cas is read."""

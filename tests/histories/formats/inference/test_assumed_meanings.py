@@ -12,7 +12,7 @@ import splitbrain
 from splitbrain.bench.exit_codes import BAD_INPUT
 
 
-def in_turn(*operations: tuple[Any, ...]) -> str:
+def sequential_log(*operations: tuple[Any, ...]) -> str:
     """Each operation has its name, its input, its answer, and perhaps further fields."""
     return "\n".join(
         json.dumps(
@@ -40,18 +40,18 @@ def page(*descriptions: str) -> str:
         (["put('k', 'b', 'soon') -> ('OK')"], BAD_INPUT),
     ],
 )
-def test_the_page_of_the_lab_with_versions(last: list[str], code: int, check_text: Command) -> None:
+def test_porcupine_page_of_the_versioned_lab_is_checked(last: list[str], code: int, check_text: Command) -> None:
     assert check_text(page("put('k', 'a', '0') -> ('OK')", *last)).exit_code == code
 
 
 @pytest.mark.parametrize(("last", "code"), [("abcdef", 0), ("abcde", 1)])
-def test_appends_that_answer_the_old_text(last: str, code: int, check_text: Command) -> None:
+def test_appends_may_return_the_previous_text(last: str, code: int, check_text: Command) -> None:
     appends = [("append", letter, "abcdef"[:place]) for place, letter in enumerate("abcdef")]
-    assert check_text(in_turn(*appends, ("append", "g", last))).exit_code == code
+    assert check_text(sequential_log(*appends, ("append", "g", last))).exit_code == code
 
 
-def test_null_may_refuse_the_only_set_nx(check_text: Command) -> None:
-    text = in_turn(("set", "a", True), ("set", "b", None, ("nx", True)), ("get", None, "a"))
+def test_null_response_to_set_nx_is_ambiguous(check_text: Command) -> None:
+    text = sequential_log(("set", "a", True), ("set", "b", None, ("nx", True)), ("get", None, "a"))
     assert check_text(text).exit_code == 2
     assert check_text(text, "--answers", "create:null=false").exit_code == 0
 
@@ -60,23 +60,23 @@ def test_null_may_refuse_the_only_set_nx(check_text: Command) -> None:
 @pytest.mark.parametrize(
     ("first", "found", "code"), [("a", None, 0), ("a", "a", 1), ("", None, 0)], ids=["gone", "back", "empty"]
 )
-def test_a_delete_does_not_restore_the_first_value(
+def test_a_delete_does_not_restore_the_initial_value(
     write: str, first: str, found: Any, code: int, check_text: Command
 ) -> None:
     read = "read" if write == "write" else "get"
-    text = in_turn((read, None, first), ("delete", None, None), (read, None, found), (write, "b", None))
+    text = sequential_log((read, None, first), ("delete", None, None), (read, None, found), (write, "b", None))
     assert check_text(text, "--initial", json.dumps(first)).exit_code == code
 
 
 def test_a_deleted_key_may_read_as_zero(check_text: Command) -> None:
-    text = in_turn(("put", 5, None), ("delete", None, None), ("get", None, 0))
+    text = sequential_log(("put", 5, None), ("delete", None, None), ("get", None, 0))
     assert "the value of a deleted key" in check_text(text, "--initial", "0").stdout
     assert check_text(text, "--initial", "0", "--model", "kv").exit_code == 1
     assert check_text(text, "--initial", "0", "--model", "kv:0").exit_code == 0
 
 
-def test_no_first_value_excuses_a_lost_delete(check_text: Command) -> None:
-    result = check_text(in_turn(("put", "a", None), ("delete", None, None), ("get", None, "a")))
+def test_no_initial_value_explains_a_lost_delete(check_text: Command) -> None:
+    result = check_text(sequential_log(("put", "a", None), ("delete", None, None), ("get", None, "a")))
     assert (result.exit_code, "it is valid with" in result.stdout) == (1, False)
 
 
@@ -114,13 +114,13 @@ def test_one_record_for_each_transaction(text: str, check_text: Command) -> None
     assert check_text(text, "--level", "snapshot-isolation").exit_code == 0
 
 
-def test_rows_that_nobody_wrote_may_be_first_values(check_text: Command) -> None:
+def test_rows_that_nobody_wrote_may_be_initial_values(check_text: Command) -> None:
     said = check_text(transactions({"reads": {"x": 10, "y": 20}}, {"writes": {"x": 11}})).stdout
     assert """with --initial '{"x":10,"y":20}' it is valid""" in said
 
 
 @pytest.mark.parametrize("options", [[], ["--level", "serializable"]])
-def test_without_times_nothing_is_strict(options: list[str], check_text: Command, tmp_path: Path) -> None:
+def test_strict_levels_need_timestamps(options: list[str], check_text: Command, tmp_path: Path) -> None:
     text = "w(1,1,0,0)\nr(1,1,1,1)\n"
     result = check_text(text, "-q", *options)
     assert (

@@ -21,7 +21,7 @@ FAMILIES = {
 WORDS = {"k": ["k1", "k2"], "f": ["f1", "f2"], "v": ["aa", "bb", "ccc"], "NX": ["NX"]}
 
 
-def answers_to(commands):
+def redis_responses(commands):
     """The answers of Redis."""
     data = {}
     for name, key, *rest in commands:
@@ -83,13 +83,13 @@ def test_a_correct_file_passes_and_an_impossible_one_does_not(family, share):
         forms = [each.split() for each in draw.sample(FAMILIES[family] * 3, 3 * len(FAMILIES[family]))]
         forms.insert(0, FAMILIES[family][0].split())  # so the file shows how a success is answered
         commands = [[name, *(draw.choice(WORDS[each]) for each in rest)] for name, *rest in forms]
-        answers, key_apart = [*answers_to(commands)], draw.random() < 0.5
+        answers, key_apart = [*redis_responses(commands)], draw.random() < 0.5
         assert splitbrain.check(records := records_of(commands, answers, key_apart=key_apart)), records
         changes = [(at, *each) for at, command in enumerate(commands) for each in changes_of(command, answers[at])]
         for at, command, answer in draw.sample(changes, 10):
             asked, answered = [*commands], [*answers]
             asked[at], answered[at] = command, answer
-            if [*answers_to(asked)] != answered:
+            if [*redis_responses(asked)] != answered:
                 impossible += 1
                 assert not splitbrain.check(records_of(asked, answered, key_apart=key_apart)), (at, asked, answered)
     assert impossible
@@ -101,7 +101,7 @@ def has_order(calls):
     def is_legal(order):
         if any((later[3] or 999) < earlier[2] for earlier, later in combinations(order, 2)):
             return False
-        answers = answers_to(each[0] for each in order)
+        answers = redis_responses(each[0] for each in order)
         return all(end is None or said == right for (_, said, _, end), right in zip(order, answers, strict=True))
 
     return any(map(is_legal, permutations(calls)))
@@ -123,7 +123,7 @@ def test_counts_of_concurrent_calls_agree_with_brute_force(family, share):
                 start := 10 * (i + draw.randrange(1, 4)),
                 draw.choice((None, *[start + 5] * 8, start + 25)),
             )
-            for i, (command, answer) in enumerate(zip(commands, answers_to(commands), strict=True))
+            for i, (command, answer) in enumerate(zip(commands, redis_responses(commands), strict=True))
         ]
         records = [
             {"client": i, "cmd": name, "args": args, "result": end and answer, "start": start, "end": end}
@@ -135,21 +135,21 @@ def test_counts_of_concurrent_calls_agree_with_brute_force(family, share):
     assert grades >= {"valid", "invalid"}
 
 
-def test_the_user_says_whether_answers_are_counts():
+def test_the_user_says_whether_responses_are_counts():
     records = records_of([["SADD", "k", "a"], ["SADD", "k", "a"], ["SMEMBERS", "k"]], [1, 1, ["a"]])
     options = ("", "SADD:<all>=ok", "SADD:<all>=count")
     grades = [splitbrain.check(History.from_records(records, answers=each)).grade for each in options]
     assert grades == ["unknown", "valid", "invalid"]
 
 
-def test_the_chosen_engine_judges_counts(tmp_path, capsys):
+def test_the_chosen_engine_checks_counts(tmp_path, capsys):
     records = records_of([["SADD", "k", "a"], ["SADD", "k", "a"], ["SMEMBERS", "k"]], [1, 0, ["a"]])
     (file := tmp_path / "history.json").write_text(json.dumps(records))
     assert run(["check", str(file), "--answers", "SADD:<all>=count", "--engine", "porcupine", "-v"]) == 0
     assert "engine porcupine" in capsys.readouterr().out
 
 
-def test_an_expiry_may_excuse_a_lock_that_is_granted_twice():
+def test_an_expiry_may_explain_a_lock_that_is_granted_twice():
     records = records_of([["SET", "lock", owner, "NX", "PX", 30000] for owner in "ab"], ["OK", "OK"])
     assert "It depends on what `PX` in `args` is" in splitbrain.check(records).reason
     assert splitbrain.check(History.from_records(records, "none=args.3+args.4")).grade == "invalid"
@@ -176,11 +176,11 @@ LOST = {"op": "get", "key": "k", "error": "timed out"}
         ([PUT, LOST | {"error": "not leader"}, GET], "valid"),
     ],
 )
-def test_grades(records, grade):
+def test_responses_determine_the_verdict(records, grade):
     assert splitbrain.check(timed(*records)).grade == grade
 
 
-def test_the_reading_shows_ignored_answers(tmp_path, capsys):
+def test_the_field_mapping_shows_ignored_responses(tmp_path, capsys):
     (path := tmp_path / "h.json").write_text(json.dumps(timed(PUT | {"result": 4711}, GET)))
     assert run(["check", str(path)]) == 0
     assert "put:<all>=ok" in capsys.readouterr().out
@@ -237,7 +237,7 @@ def calls_in(text):
         ('SET ["b","GET"] "OK"; GET null ["b","GET"]', "valid", ""),
     ],
 )
-def test_an_answer_is_judged_or_the_verdict_says_that_it_is_not(calls, grade, said):
+def test_a_response_is_checked_or_reported_as_unchecked(calls, grade, said):
     verdict = splitbrain.check(calls_in(calls))
     assert verdict.grade == grade, verdict.reason
     assert said in verdict.reason if said else "not checked" not in verdict.reason

@@ -15,7 +15,7 @@ def records(*rows):
     ]
 
 
-def said(history):
+def summary_of(history):
     return [(each.f, each.input, each.output if each.outcome == "ok" else each.outcome) for each in history]
 
 
@@ -33,7 +33,7 @@ def test_requests_of_s3():
         ("GetObject", None, 404, {}),
     )
     history = History.from_records(rows)
-    assert said(history) == [
+    assert summary_of(history) == [
         ("create", "a", "t1"),
         ("create", "b", False),
         ("HeadObject", None, (None, "t1")),
@@ -55,7 +55,7 @@ def test_flags_for_a_missing_key(flag, second, validity):
     assert check(records(("set", 1, 200, flag), ("set", 2, second, flag))).validity == validity
 
 
-def test_a_flag_under_an_unknown_name_is_a_question():
+def test_a_flag_under_an_unknown_name_is_ambiguous():
     rows = records(("set", 1, 200, {"mode": "NX"}), ("set", 2, 200, {"mode": "NX"}), ("get", 2, 200, {}))
     assert alternatives(History.from_records(rows))["--fields ifabsent=mode"] == "invalid"
 
@@ -75,11 +75,11 @@ def test_fields_can_be_named():
 def test_an_expected_value_makes_a_cas():
     rows = records(("put", "a", 200, {}), ("put", "b", 412, {"guard": "a"}), ("get", "a", 200, {}))
     history = History.from_records(rows, "expected=guard")
-    assert said(history)[1] == ("cas", ("a", "b"), False)
+    assert summary_of(history)[1] == ("cas", ("a", "b"), False)
     assert check(history).validity == "invalid"
 
 
-def test_the_version_zero_is_a_question_unless_the_file_tells():
+def test_the_version_zero_is_ambiguous_unless_the_file_tells():
     puts = [("put", v, 200, {"expected_version": n, "version": n + 1}) for n, v in enumerate("ab")]
     assert "whether 0 in `expected_version` is a missing key" in check(records(*puts)).reason
     assert check(records(("get", None, 404, {"version": 0}), *puts))
@@ -93,7 +93,7 @@ def test_two_kinds_of_flags_are_refused():
 
 
 @pytest.mark.parametrize(("answers", "validity"), [((1, 0), "valid"), ((1, 1), "invalid"), ((True, False), "valid")])
-def test_setnx_answers_whether_it_was_done(answers, validity):
+def test_setnx_returns_whether_it_wrote(answers, validity):
     rows = [("SETNX", 7, 200, {"result": answers[0]}), ("SETNX", 8, 200, {"result": answers[1]})]
     assert check(records(*rows, ("GET", None, 200, {"result": 7}))).validity == validity
 
@@ -126,7 +126,7 @@ def test_tags_are_enough_without_contents():
     assert check(records(*rows)).validity == "invalid"
 
 
-def test_redis_answers_nil_if_the_key_exists():
+def test_redis_returns_nil_if_the_key_exists():
     rows = [("SET", value, None, {"nx": True, "reply": reply}) for value, reply in (("a", "OK"), ("b", None))]
     assert check(records(*rows, ("GET", None, None, {"reply": "a"})))
 
@@ -160,7 +160,7 @@ def test_a_conditional_get_that_finds_nothing_shows_no_tag():
 
 
 @pytest.mark.parametrize("status", [304, 412])
-def test_an_answer_about_tags_that_is_not_judged_is_no_pass(status):
+def test_a_response_about_tags_that_is_not_checked_does_not_pass(status):
     rows = records(("put", "a", 200, {}), ("get", "a", 200, {}), ("get", None, status, {}))
     assert check(rows).validity == "unknown"
     assert check(History.from_records(rows, answers=f"{status}=info"))
@@ -178,7 +178,7 @@ def test_tags_count_beside_any_condition(content, tag, validity):
 
 @pytest.mark.parametrize("field", ["etag", "version"])
 @pytest.mark.parametrize(("put", "get"), [("put", "get"), ("write", "read"), ("PutObject", "GetObject")])
-def test_tags_without_conditions_are_a_question(field, put, get):
+def test_tags_without_conditions_are_ambiguous(field, put, get):
     writes = [(put, "a", 200, {field: 1}), (put, "b", 200, {field: 2})]
     assert check(records(*writes, (get, "b", 200, {field: 2})))
     stale = records(*writes, (get, "b", 200, {field: 1}))
@@ -219,7 +219,7 @@ def test_a_condition_in_the_name_and_in_a_field(f, tag, validity):
         ([("put", "a", 0), ("put", "b", 1), ("put-if", [0, "c"], 2)], "unknown"),
     ],
 )
-def test_small_versions_are_no_truths(rows, validity):
+def test_small_versions_are_not_booleans(rows, validity):
     pairs = [
         {"client": 0, "op": f, "in": given, "out": answer, "call": 2 * n, "return": 2 * n + 1}
         for n, (f, given, answer) in enumerate(rows)
@@ -248,7 +248,7 @@ def test_a_tag_that_no_write_was_given():
     assert alternatives(History.from_records(rows))["--fields tag=etag"] == "invalid"
 
 
-def test_tags_as_the_answers_of_writes():
+def test_tags_as_the_responses_of_writes():
     def puts(expected):
         return records(("put", "a", 200, {"result": 4}), ("put", "b", 200, {"if_version": expected, "result": 8}))
 

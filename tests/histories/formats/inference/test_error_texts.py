@@ -47,7 +47,7 @@ DOUBTFUL = (
 )
 
 
-def checked(folder: Path, *ends: dict[str, Any], answers: str = "", good: Any = ()) -> Any:
+def verdict_of(folder: Path, *ends: dict[str, Any], answers: str = "", good: Any = ()) -> Any:
     """The verdict on a put of `a`, and then on these operations, which are gets unless they say otherwise."""
     rows = [{"op": "put", "value": "a", **dict(good)}, {"value": "a", **dict(good)}, *ends]
     records = ({"client": n, "op": "get", "start": 10 * n + 1, "end": 10 * n + 5, **row} for n, row in enumerate(rows))
@@ -60,8 +60,8 @@ def checked(folder: Path, *ends: dict[str, Any], answers: str = "", good: Any = 
     [(each, grade) for grade, kind in (("invalid", MISSING), ("valid", LOST), ("unknown", DOUBTFUL)) for each in kind],
     ids=str,
 )
-def test_the_error_of_a_read_after_a_write(error: Any, grade: str, tmp_path: Path) -> None:
-    assert checked(tmp_path, {"error": error}).grade == grade
+def test_read_error_text_determines_the_verdict(error: Any, grade: str, tmp_path: Path) -> None:
+    assert verdict_of(tmp_path, {"error": error}).grade == grade
 
 
 @pytest.mark.parametrize(
@@ -81,23 +81,23 @@ def test_the_error_of_a_read_after_a_write(error: Any, grade: str, tmp_path: Pat
     ],
     ids=str,
 )
-def test_errors_in_other_fields(end: dict[str, Any], grade: str, tmp_path: Path) -> None:
+def test_errors_in_other_fields_determine_the_verdict(end: dict[str, Any], grade: str, tmp_path: Path) -> None:
     good = {name: {"status": "ok", "ok": True}[name] for name in end.keys() & {"status", "ok"}}
     timeouts = [{"op": "put", "value": "b", "ok": False, "error": "timeout"}] * ("ok" in end)
-    assert checked(tmp_path, end, {"value": "a"} | good, *timeouts, good=good).grade == grade
+    assert verdict_of(tmp_path, end, {"value": "a"} | good, *timeouts, good=good).grade == grade
 
 
 @pytest.mark.parametrize(("error", "grade"), [("rejected", "invalid"), ("ZorbError", "unknown"), ("timeout", "valid")])
-def test_the_error_of_a_write_that_was_read(error: str, grade: str, tmp_path: Path) -> None:
-    assert checked(tmp_path, {"op": "put", "value": "b", "error": error}, {"value": "b"}).grade == grade
+def test_error_text_of_an_observed_write_determines_the_verdict(error: str, grade: str, tmp_path: Path) -> None:
+    assert verdict_of(tmp_path, {"op": "put", "value": "b", "error": error}, {"value": "b"}).grade == grade
 
 
 def test_many_errors_are_one_question(tmp_path: Path) -> None:
     gets = [{"error": f"StoreError in request {number}"} for number in range(200)]
-    assert "--answers 'get:<other>=absent'" in checked(tmp_path, *gets).reason
-    assert checked(tmp_path, *gets, answers="get:<other>=absent").grade == "invalid"
-    assert checked(tmp_path, *gets, answers="get:<other>=info").grade == "valid"
-    assert checked(tmp_path, {"op": "delete"}, *gets).grade == "valid"
+    assert "--answers 'get:<other>=absent'" in verdict_of(tmp_path, *gets).reason
+    assert verdict_of(tmp_path, *gets, answers="get:<other>=absent").grade == "invalid"
+    assert verdict_of(tmp_path, *gets, answers="get:<other>=info").grade == "valid"
+    assert verdict_of(tmp_path, {"op": "delete"}, *gets).grade == "valid"
 
 
 @pytest.mark.parametrize("type_", ["fail", "info"])

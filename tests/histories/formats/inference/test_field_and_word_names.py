@@ -24,7 +24,7 @@ def events(done: list[Done], begins: str = "invoke", ends: str = "ok", **names: 
     return "\n".join(map(json.dumps, lines))
 
 
-def whole(rows: list[dict[str, Any]]) -> str:
+def sequential_log(rows: list[dict[str, Any]]) -> str:
     """Operations that follow each other, each with these fields beside its times."""
     return "\n".join(json.dumps({"client": 0, "start": 9 * n, "end": 9 * n + 5, **row}) for n, row in enumerate(rows))
 
@@ -39,13 +39,13 @@ def test_lists_of_arguments_in_events(names: dict[str, str], check_lines: Comman
 @pytest.mark.parametrize(
     "words", [("pending", "ok"), ("PENDING", "SUCCESS"), ("running", "done"), ("submitted", "acked"), ("B", "E")]
 )
-def test_words_for_the_beginning(words: tuple[str, str], name: str, check_lines: Command) -> None:
+def test_invocation_keywords_are_recognized(words: tuple[str, str], name: str, check_lines: Command) -> None:
     names = {"time": "t"} if name == "t" else {"type": name}
     assert check_lines(events(FRESH, *words, **names)).exit_code == 0
     assert check_lines(events(STALE, *words, **names)).exit_code == 1
 
 
-def test_pending_is_no_beginning_where_another_word_is(check_lines: Command) -> None:
+def test_pending_is_not_an_invocation_if_another_keyword_is(check_lines: Command) -> None:
     lines = events([(0, "write", 1, None), (0, "write", 2, None), (1, "read", None, 1)]).split("\n")
     lines[3] = lines[3].replace('"ok"', '"pending"')
     assert check_lines("\n".join(lines)).exit_code == 0
@@ -60,10 +60,10 @@ def test_transfers_with_fields(names: tuple[str, str, str], after: int, check_li
         {"op": "transfer", **transfer},
         {"op": "read", "out": {"a": 5, "b": after}},
     ]
-    assert check_lines(whole(rows)).exit_code == (after != 15)
+    assert check_lines(sequential_log(rows)).exit_code == (after != 15)
 
 
-def test_accounts_whose_numbers_json_has_made_texts(check_lines: Command) -> None:
+def test_account_numbers_may_be_json_strings(check_lines: Command) -> None:
     done: list[Done] = [(0, "read", None, {"0": 10, "1": 10}), (0, "transfer", {"from": 0, "to": 1, "amount": 5}, None)]
     assert check_lines(events([*done, (1, "read", None, {"0": 5, "1": 15})])).exit_code == 0
     assert check_lines(events([*done, (1, "read", None, {"0": 10, "1": 10})])).exit_code == 1
@@ -89,14 +89,14 @@ def test_comments_above_json(comment: str, check_lines: Command) -> None:
     assert check_lines(f"{comment}\n{events(STALE)}").exit_code == 1
 
 
-def test_what_the_system_chose_to_write_is_not_judged(check_lines: Command) -> None:
+def test_writes_without_an_input_are_inconclusive(check_lines: Command) -> None:
     done: list[Done] = [(0, "add", None, [1, 10]), (1, "add", None, [2, 20]), (1, "read", None, [[1, 10], [2, 20]])]
     result = check_lines(events(done))
     assert result.exit_code == 2
     assert "add has no input" in result.stdout
 
 
-def test_numbered_operations_are_asked_for(check_lines: Command) -> None:
+def test_numeric_operation_names_need_a_mapping(check_lines: Command) -> None:
     result = check_lines(events([(0, "1", 5, None), (0, "0", None, 5)]))
     assert result.exit_code == 2
     assert "map them to known ones, as in --f 0=get --f 1=put" in result.stdout
@@ -116,47 +116,52 @@ def test_a_text_that_says_that_a_write_was_refused(field: str, check_lines: Comm
 
 
 @pytest.mark.parametrize("total", [2, 1])
-def test_an_empty_tuple_is_no_sum(total: int, check_lines: Command) -> None:
+def test_an_empty_tuple_is_not_a_sum(total: int, check_lines: Command) -> None:
     rows: list[dict[str, Any]] = [{"op": "increment", "ret": []}] * 2 + [{"op": "read", "ret": total}]
-    assert check_lines(whole(rows)).exit_code == (total != 2)
+    assert check_lines(sequential_log(rows)).exit_code == (total != 2)
 
 
 @pytest.mark.parametrize("granted", [False, True])
-def test_truths_beside_words_are_the_answers_of_a_lock(granted: bool, check_lines: Command) -> None:
+def test_booleans_among_strings_are_lock_responses(granted: bool, check_lines: Command) -> None:
     done = [(0, "lock", True), (1, "lock", granted), (0, "unlock", "void"), (1, "lock", True), (1, "unlock", "void")]
-    assert check_lines(whole([{"client": who, "op": f, "v": said} for who, f, said in done])).exit_code == granted
+    assert (
+        check_lines(sequential_log([{"client": who, "op": f, "v": said} for who, f, said in done])).exit_code == granted
+    )
 
 
 @pytest.mark.parametrize("found", ["a;b;", "a;"])
-def test_an_optional_in_a_printed_record_is_no_list(found: str, check_lines: Command) -> None:
+def test_an_optional_in_a_printed_record_is_not_a_list(found: str, check_lines: Command) -> None:
     done = [("append", "a;", "null"), ("append", "b;", "null"), ("get", "null", f"Optional[{found}]")]
     form = "Done[client=0, op={}, key=x, argument={}, output={}, start={}, end={}]"
     text = "\n".join(form.format(*each, 9 * n, 9 * n + 5) for n, each in enumerate(done))
     assert check_lines(text).exit_code == (found != "a;b;")
 
 
-def test_a_message_with_written_values_may_be_the_answer(check_lines: Command) -> None:
+def test_a_message_with_written_values_may_be_the_response(check_lines: Command) -> None:
     rows: list[dict[str, Any]] = [{"op": "enqueue", "in": n} for n in (1, 2)]
     rows += [{"op": "dequeue", "out": "Res"}] + [{"op": "dequeue", "msg": n} for n in (1, 2)]
-    assert check_lines(whole(rows)).exit_code == 2
+    assert check_lines(sequential_log(rows)).exit_code == 2
 
 
-def test_the_address_of_a_server_is_not_taken_for_the_key(check_lines: Command) -> None:
+def test_the_address_of_a_server_is_not_mistaken_for_the_key(check_lines: Command) -> None:
     done = [(0, "lock", 1), (0, "unlock", 2), (1, "lock", 2), (1, "unlock", 1)]
-    assert check_lines(whole([{"client": who, "op": f, "addr": f"n{n}:2379"} for who, f, n in done])).exit_code == 2
+    assert (
+        check_lines(sequential_log([{"client": who, "op": f, "addr": f"n{n}:2379"} for who, f, n in done])).exit_code
+        == 2
+    )
 
 
 @pytest.mark.parametrize("granted", [False, True])
-def test_words_beside_the_answers_of_a_lock_are_outcomes(granted: bool, check_lines: Command) -> None:
+def test_words_beside_the_responses_of_a_lock_are_outcomes(granted: bool, check_lines: Command) -> None:
     done = [(0, "lock", True), (1, "lock", granted), (0, "unlock", None)]
     rows = [{"client": who, "op": f, "data": said, "result": "DONE"} for who, f, said in done]
-    assert check_lines(whole(rows)).exit_code == granted
+    assert check_lines(sequential_log(rows)).exit_code == granted
 
 
 def test_an_outcome_field_of_another_operation_makes_nothing_unknown(check_lines: Command) -> None:
     rows: list[dict[str, Any]] = [{"client": who, "op": "lock", "granted": True, "success": True} for who in (0, 1)]
     rows += [{"op": "unlock", "success": True, "returned": "ack"}, {"client": 2, "op": "lock", "success": None}]
-    assert check_lines(whole(rows)).exit_code == 1
+    assert check_lines(sequential_log(rows)).exit_code == 1
 
 
 @pytest.mark.parametrize("last", [2, 1])
@@ -176,7 +181,9 @@ def test_a_return_and_a_duration_beside_a_counter(last: int, check_lines: Comman
 @pytest.mark.parametrize("last", [2, 1])
 def test_an_insert_beside_reads_of_single_values_is_a_write(last: int, check_lines: Command) -> None:
     rows = [{"op": f, "value": value} for f, value in (("insert", 1), ("insert", 2), ("read", last))]
-    assert check_lines(whole(rows)).exit_code == (2 if last == 2 else 1)  # the second insert may have had to fail
+    assert check_lines(sequential_log(rows)).exit_code == (
+        2 if last == 2 else 1
+    )  # the second insert may have had to fail
 
 
 def test_pairs_that_all_have_one_prefix(check_lines: Command) -> None:
@@ -209,42 +216,44 @@ def test_numbers_in_a_map_of_a_cell_are_numbers(last: int, check_lines: Command)
 
 @pytest.mark.parametrize("released", ["OK", None])
 @pytest.mark.parametrize("granted", [0, 1])
-def test_zero_and_one_are_the_answers_of_a_lock(granted: int, released: str | None, check_lines: Command) -> None:
+def test_zero_and_one_are_the_responses_of_a_lock(granted: int, released: str | None, check_lines: Command) -> None:
     done = [(0, "lock", 1), (1, "lock", granted), (0, "unlock", released), (1, "lock", 1), (1, "unlock", released)]
-    assert check_lines(whole([{"client": who, "op": f, "v": said} for who, f, said in done])).exit_code == granted
+    assert (
+        check_lines(sequential_log([{"client": who, "op": f, "v": said} for who, f, said in done])).exit_code == granted
+    )
 
 
-def test_an_error_code_is_no_success_because_its_write_was_read(check_lines: Command) -> None:
+def test_an_observed_write_does_not_turn_an_error_code_into_a_success(check_lines: Command) -> None:
     rows = [{"op": "write", "value": 5, "sqlstate": "40P01"}, {"op": "read", "value": 5, "sqlstate": "00000"}]
-    assert check_lines(whole(rows)).exit_code == 2
+    assert check_lines(sequential_log(rows)).exit_code == 2
 
 
-def test_rows_with_written_values_may_be_the_answers(check_lines: Command) -> None:
+def test_rows_with_written_values_may_be_the_responses(check_lines: Command) -> None:
     done = [("write", 5, "done"), ("read", None, [[5]]), ("write", 6, "done"), ("read", None, [[6]])]
-    result = check_lines(whole([{"op": f, "val": v, "received": said, "ok": True} for f, v, said in done]))
+    result = check_lines(sequential_log([{"op": f, "val": v, "received": said, "ok": True} for f, v, said in done]))
     assert result.exit_code == 2
     assert "--fields output=received" in result.stdout
 
 
 @pytest.mark.parametrize("after", [15, 10])
-def test_empty_arguments_are_no_balances(after: int, check_lines: Command) -> None:
+def test_empty_arguments_are_not_balances(after: int, check_lines: Command) -> None:
     first, last = ({"op": "read", "args": [], "seen": {"a": a, "b": b}} for a, b in ((10, 10), (5, after)))
     transfer = {"op": "transfer", "args": [{"payer": "a", "payee": "b", "amount": 5}]}
-    assert check_lines(whole([first, transfer, last])).exit_code == (after != 15)
+    assert check_lines(sequential_log([first, transfer, last])).exit_code == (after != 15)
 
 
 def test_null_is_the_empty_set_also_beside_inserts(check_lines: Command) -> None:
     rows: list[dict[str, Any]] = [{"op": "read"}, {"op": "insert", "value": 1}, {"op": "read", "value": [1]}]
-    assert check_lines(whole(rows)).exit_code == 0
+    assert check_lines(sequential_log(rows)).exit_code == 0
 
 
 @pytest.mark.parametrize("second", [False, True])
-def test_the_field_of_the_inputs_may_hold_the_answer_of_a_cas(second: bool, check_lines: Command) -> None:
+def test_the_field_of_the_inputs_may_hold_the_response_of_a_cas(second: bool, check_lines: Command) -> None:
     done: list[Done] = [(0, "write", 1, 1), (0, "cas", [1, 2], True), (1, "cas", [1, 3], second)]
     assert check_lines(events(done, value="payload")).exit_code == second
 
 
-def test_a_cas_that_answers_the_new_value_is_no_exchange(check_lines: Command) -> None:
+def test_a_cas_that_returns_the_new_value_is_not_an_exchange(check_lines: Command) -> None:
     """No model has such a cas, so the verdict is unknown."""
     done = [("write", 4, None), ("cas", [4, 3], 3), ("cas", [3, 3], 3), ("read", None, 3)]
-    assert check_lines(whole([{"op": f, "in": given, "out": said} for f, given, said in done])).exit_code == 2
+    assert check_lines(sequential_log([{"op": f, "in": given, "out": said} for f, given, said in done])).exit_code == 2

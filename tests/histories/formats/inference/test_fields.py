@@ -27,7 +27,7 @@ def read(*records: dict[str, Any], said: str = "") -> History:
         {"thread": 1, "type": "write", "key": "x", "payload": 3, "start_ns": 10, "end_ns": 20, "level": "info"},
     ],
 )
-def test_recorders_have_many_names_for_the_same(record: dict[str, Any]) -> None:
+def test_field_name_synonyms_are_recognized(record: dict[str, Any]) -> None:
     history = History.from_records([record])
     assert [(o.process, o.f, o.key, o.input, o.invoked, o.completed) for o in history] == [(1, "write", "x", 3, 10, 20)]
     assert history.warnings == ()
@@ -40,18 +40,18 @@ def test_a_name_has_the_meaning_that_its_values_fit() -> None:
     assert read({"op": "write", "value": {"key": 1, "value": 2}})[0].input == 2
 
 
-def test_a_map_is_a_value_where_nothing_in_it_is_a_field() -> None:
+def test_a_map_without_known_fields_is_a_value() -> None:
     assert read({"f": "write", "value": {"a": 1, "b": 2}})[0].input == (("a", 1), ("b", 2))
 
 
-def test_two_fields_that_contradict_each_other_are_a_question() -> None:
+def test_two_fields_that_contradict_each_other_are_ambiguous() -> None:
     records: list[dict[str, Any]] = [{"op": "write", "payload": 3, "argument": 4}, {"op": "read", "result": 3}]
     assert check(read(*records)).reason.startswith("It depends on which field is the input")
     assert check(read(*records, said="input=payload"))
     assert check(read(records[0] | {"argument": 3}, records[1]))
 
 
-def test_the_user_has_the_last_word() -> None:
+def test_explicit_options_override_inference() -> None:
     record = {"worker": 1, "args": {"value": 3, "other": 4}, "status": "ok", "op": "write"}
     [found] = read(record, said="process=args.other, input=args.value,outcome=status")
     assert (found.process, found.input, found.outcome) == (4, 3, "ok")
@@ -92,7 +92,7 @@ def test_durations_in_words(text: str, expected: int) -> None:
     assert duration_ns(5, 10**6) == 5_000_000
 
 
-def test_what_is_no_time_is_refused() -> None:
+def test_invalid_times_are_rejected() -> None:
     for wrong in ("5/6/2024 12:00", float("nan"), float("inf"), True, "soon", "2024-13-01T00:00:00", 2**70):
         with pytest.raises(HistoryError, match=r"time|month"):
             nanoseconds(wrong, 1)
@@ -101,7 +101,7 @@ def test_what_is_no_time_is_refused() -> None:
 @pytest.mark.parametrize(
     ("f", "status", "outcome"), [("read", 404, "ok"), ("write", 404, "fail"), ("read", 500, "info")]
 )
-def test_nothing_under_a_key_is_an_answer_of_http(f: str, status: int, outcome: str) -> None:
+def test_http_not_found_is_a_response(f: str, status: int, outcome: str) -> None:
     [found] = read({"op": f, "status": status, "value": 0})
     assert (found.outcome, found.output) == (outcome, None)
 
@@ -125,7 +125,7 @@ def test_equal_keys_in_two_tables_are_two_objects(name: str) -> None:
     assert read(*records, said="key=key")[0].key == "a"
 
 
-def test_where_all_reads_read_null_the_answers_may_be_in_a_field_that_nobody_knows() -> None:
+def test_all_null_reads_suggest_an_unrecognized_response_field() -> None:
     records: list[dict[str, Any]] = [{"op": "write", "value": 1}, {"op": "read", "value": None, "seen": 1}]
     assert [read(*records, said=said)[1].output for said in ("", "output=seen", "output=")] == [1, 1, None]
 
@@ -143,7 +143,7 @@ def test_statuses_of_http() -> None:
         {"$numberLong": "5000000007"},
     ],
 )
-def test_values_that_say_their_type(time: dict[str, Any]) -> None:
+def test_type_tagged_values(time: dict[str, Any]) -> None:
     assert without_variants({"start": time}) == {"start": 5_000_000_007}
 
 

@@ -29,7 +29,7 @@ def grade(folder: Path, *records: dict[str, Any], level: str | None = None, **op
 
 @pytest.mark.parametrize(("field", "found", "absent"), WAYS)
 @pytest.mark.parametrize(("write", "read"), [("put", "get"), ("write", "read")])
-def test_deletes_of_a_dictionary_pass_until_one_answer_is_changed(
+def test_deletes_of_a_dictionary_pass_until_one_response_is_changed(
     field: str, found: Any, absent: Any, write: str, read: str, tmp_path: Path
 ) -> None:
     random, held, records = Random(1), None, list[dict[str, Any]]()
@@ -47,7 +47,7 @@ def test_deletes_of_a_dictionary_pass_until_one_answer_is_changed(
         assert grade(tmp_path, *(each | {field: other} if each is wrong else each for each in records)) == "asks"
 
 
-def test_the_user_says_what_the_answers_of_deletes_tell(tmp_path: Path) -> None:
+def test_an_option_sets_the_meaning_of_delete_responses(tmp_path: Path) -> None:
     put, found, absent = {"op": "put", "value": 5}, {"op": "delete", "result": True}, {"op": "delete", "result": False}
     assert grade(tmp_path, put, found, found) == "asks"
     assert grade(tmp_path, put, found, found, answers="delete:<all>=count") == "invalid"
@@ -58,7 +58,7 @@ def test_the_user_says_what_the_answers_of_deletes_tell(tmp_path: Path) -> None:
     assert grade(tmp_path, put, found, found, absent, answers="delete:false=false,delete:<all>=true") == "invalid"
 
 
-def test_a_delete_that_found_nothing_is_judged_beside_cas(tmp_path: Path) -> None:
+def test_a_delete_that_found_nothing_is_checked_beside_cas(tmp_path: Path) -> None:
     before = {"op": "write", "value": 5}, {"op": "cas", "value": [5, 6], "result": True}
     found, absent = {"op": "delete", "result": True}, {"op": "delete", "result": False}
     assert grade(tmp_path, *before, found, absent) == "valid"

@@ -63,10 +63,10 @@ def javascript(client: int, f: str, value: int | None, call: int, end: int, outc
 
 @pytest.mark.parametrize("name", HISTORIES)
 @pytest.mark.parametrize("recorder", [java, rust, python, go, javascript])
-def test_the_same_whoever_recorded_it(recorder: Recorder, name: str, tmp_path: Path) -> None:
+def test_all_recorders_give_the_same_verdict(recorder: Recorder, name: str, tmp_path: Path) -> None:
     code, done = HISTORIES[name]
     rows = [recorder(who, f, value, 10 * at, 10 * at + 5, end) for at, (who, f, value, end) in enumerate(done, 1)]
-    assert judged(tmp_path, rows) == code
+    assert exit_code_of(tmp_path, rows) == code
 
 
 def test_digits_that_a_spreadsheet_has_lost(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -76,7 +76,7 @@ def test_digits_that_a_spreadsheet_has_lost(tmp_path: Path, capsys: pytest.Captu
     assert "was rounded by a spreadsheet" in capsys.readouterr().err
 
 
-def test_a_packed_file_that_is_cut_off(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_truncated_compressed_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "history.jsonl.gz"
     file.write_bytes(gzip.compress(json.dumps(op("write", 1, value=1)).encode())[:30])
     assert run(["check", str(file)]) == BAD_INPUT
@@ -134,36 +134,34 @@ WRITTEN: Final = [op("write", 1, value=1), op("write", 3, value=2)]
         pytest.param([op("write", 1, value=1, ret=["ok", 1]), op("read", 3, ret=["ok", 1])], 0, id="Erlang's tuples"),
     ],
 )
-def test_what_answers_and_outcomes_say(rows: list[Row], code: int, tmp_path: Path) -> None:
-    assert judged(tmp_path, rows) == code
+def test_responses_and_outcomes_determine_the_verdict(rows: list[Row], code: int, tmp_path: Path) -> None:
+    assert exit_code_of(tmp_path, rows) == code
 
 
-def test_a_field_that_may_say_what_failed_is_never_passed_over(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_a_possible_failure_field_is_never_ignored(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     rows = [row | {"verdict": said} for row, said in zip(WRITTEN, ("ok", "fail"), strict=True)]
     rows.append(op("read", 5, value=1, verdict="ok"))
-    assert judged(tmp_path, rows) == 0
+    assert exit_code_of(tmp_path, rows) == 0
     assert "outcome=verdict" in capsys.readouterr().out
-    assert judged(tmp_path, rows, "--fields", "outcome=verdict") == 0
-    assert judged(tmp_path, rows, "--fields", "outcome=") == 1
+    assert exit_code_of(tmp_path, rows, "--fields", "outcome=verdict") == 0
+    assert exit_code_of(tmp_path, rows, "--fields", "outcome=") == 1
 
 
-def test_names_that_the_user_explains(tmp_path: Path) -> None:
+def test_f_option_maps_unknown_operation_names(tmp_path: Path) -> None:
     rows = [*WRITTEN, op("read", 5, value=1)]
     rows = [row | {"op": {"write": "lodge", "read": "recall"}[row["op"]]} for row in rows]
-    assert judged(tmp_path, rows) == 2
-    assert judged(tmp_path, rows, "--f", "lodge=write,recall=read") == 1
+    assert exit_code_of(tmp_path, rows) == 2
+    assert exit_code_of(tmp_path, rows, "--f", "lodge=write,recall=read") == 1
 
 
-def judged(folder: Path, rows: list[Row], *options: str) -> int:
+def exit_code_of(folder: Path, rows: list[Row], *options: str) -> int:
     """The exit code of `splitbrain check` for these records."""
     file = folder / "history.jsonl"
     file.write_text("\n".join(map(json.dumps, rows)))
     return run(["check", str(file), *options])
 
 
-def test_a_flag_of_failure_is_not_taken_for_one_of_success(tmp_path: Path) -> None:
+def test_a_flag_of_failure_is_not_mistaken_for_one_of_success(tmp_path: Path) -> None:
     rows = [("write", 1, None, False), ("write", 2, None, False), ("write", 3, None, True), ("read", None, 1, False)]
     lines = [
         {"client": at, "op": f, "value": given, "result": found, "start": at * 20, "end": at * 20 + 9, "failed": failed}
@@ -184,15 +182,15 @@ def test_ids_in_a_table_that_look_like_numbers(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["OpType.{}", "<Op.{}: 1>", "Op::{}", "{}_OP", "k{}", "{}Request"])
-def test_names_of_constants(name: str, tmp_path: Path) -> None:
+def test_enum_constant_names_are_recognized(name: str, tmp_path: Path) -> None:
     for found in (1, 2):
         rows = [*WRITTEN, op("read", 5, value=found)]
         rows = [row | {"op": name.format(row["op"].title()), "status": "Status.OK"} for row in rows]
-        assert judged(tmp_path, rows) == 2 - found
+        assert exit_code_of(tmp_path, rows) == 2 - found
 
 
 @pytest.mark.parametrize("form", ["a list of clients", "a line for each client", "by id", "truths as numbers", "flags"])
-def test_how_records_are_held(form: str, tmp_path: Path) -> None:
+def test_record_layouts_give_the_same_verdict(form: str, tmp_path: Path) -> None:
     for found in (1, 2):
         rows = [*WRITTEN, op("read", 5, 1, value=found)]
         clients = [
@@ -205,17 +203,17 @@ def test_how_records_are_held(form: str, tmp_path: Path) -> None:
             "truths as numbers": [*rows, op("write", 3, value=3, ok=0)],
             "flags": [without(row, "op") | {"is_read": row["op"] == "read"} for row in rows],
         }
-        assert judged(tmp_path, given[form]) == 2 - found
+        assert exit_code_of(tmp_path, given[form]) == 2 - found
 
 
 def without(row: Row, name: str) -> Row:
     return {other: value for other, value in row.items() if other != name}
 
 
-def test_a_compare_and_set_that_may_have_no_answer(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_compare_and_set_that_may_have_no_response(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for done, code in ((True, 0), (False, 1)):
         swap = {"op": "cas", "from": 1, "to": 2, "ok": done, "start": 3, "end": 4}
         rows = [op("write", 1, value=1), swap, op("read", 5, value=2)]
-        assert judged(tmp_path, rows, "--fields", "swapped=ok") == code
-    assert judged(tmp_path, rows) == 2
+        assert exit_code_of(tmp_path, rows, "--fields", "swapped=ok") == code
+    assert exit_code_of(tmp_path, rows) == 2
     assert "It depends on what false in `ok` means" in capsys.readouterr().out

@@ -72,13 +72,13 @@ FORMATS: Final = {"paired": paired, "events": events("t"), "elle": events("time"
         ([(0, "write", 1, None), (0, "read", None, "request timeout error"), (1, "read", None, 1)], "unknown"),
     ],
 )
-def test_what_words_say(format: str, done: list[Done], validity: str, tmp_path: Path) -> None:
+def test_status_words_determine_outcomes(format: str, done: list[Done], validity: str, tmp_path: Path) -> None:
     file = tmp_path / "history"
     file.write_text(FORMATS[format](done) + "\n")
     assert check(load(file)).validity == validity
 
 
-def test_operations_that_only_the_user_can_name(tmp_path: Path) -> None:
+def test_status_words_apply_to_mapped_operations(tmp_path: Path) -> None:
     file = tmp_path / "history"
     file.write_text(paired([(0, "store", 1, "OK"), (0, "store", 2, "timeout"), (1, "read", None, 1)]))
     from splitbrain.bench.cli.main import run
@@ -86,7 +86,7 @@ def test_operations_that_only_the_user_can_name(tmp_path: Path) -> None:
     assert run(["check", str(file), "--f", "store=write"]) == 0
 
 
-def test_what_was_understood_is_said(tmp_path: Path) -> None:
+def test_inferred_meanings_are_reported(tmp_path: Path) -> None:
     file = tmp_path / "history"
     file.write_text(paired([(0, "write", 1, "OK"), (0, "write", 2, "stale epoch"), (1, "read", None, "(nil)")]))
     history = load(file)
@@ -110,7 +110,7 @@ def test_what_was_understood_is_said(tmp_path: Path) -> None:
     ],
     ids=["str", "repr", "json", "bytes", "numbers", "base64", "line", "body"],
 )
-def test_answers_may_be_spelled_in_another_way(
+def test_responses_may_be_spelled_in_another_way(
     written: tuple[Value, Value], spelled: Callable[[Value], str], tmp_path: Path
 ) -> None:
     old, new = written
@@ -121,7 +121,7 @@ def test_answers_may_be_spelled_in_another_way(
         assert run(["check", str(file)]) == code
 
 
-def test_one_answer_of_another_type_may_be_a_fault(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_one_response_of_another_type_may_be_a_fault(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "history.jsonl"
     file.write_text(paired([(0, "write", 2, None), (0, "read", None, "2")]))
     assert run(["check", str(file)]) == 2
@@ -129,14 +129,14 @@ def test_one_answer_of_another_type_may_be_a_fault(tmp_path: Path, capsys: pytes
     assert 'but 2 was written: "2" has a different type' in capsys.readouterr().out
 
 
-def test_counters_answer_texts_as_redis_does(tmp_path: Path) -> None:
+def test_counters_may_return_strings_as_redis_does(tmp_path: Path) -> None:
     file = tmp_path / "history.jsonl"
     for found, code in (("2", 0), ("1", 1)):
         file.write_text(paired([(0, "INCR", None, 1), (1, "INCR", None, 2), (0, "GET", None, found)]))
         assert run(["check", str(file)]) == code
 
 
-def test_a_key_that_is_a_number_here_and_a_text_there(tmp_path: Path) -> None:
+def test_a_key_with_mixed_number_and_string_types(tmp_path: Path) -> None:
     file = tmp_path / "history.jsonl"
     for found, code in (("b", 0), ("a", 1)):
         rows = [("write", 1, "a", None), ("write", 1, "b", None), ("read", "1", None, found)]

@@ -33,7 +33,7 @@ def test_one_object_under_several_urls(field: str, put: str, get: str) -> None:
 @pytest.mark.parametrize(
     ("put", "get"), [("/kv/{}?cas=0", "/kv/{}"), ("/kv/{}", "/kv/{}?version=1"), ("/kv?x={}", "/kv?x={}")]
 )
-def test_a_parameter_that_may_matter_is_a_question(put: str, get: str) -> None:
+def test_a_parameter_that_may_matter_is_ambiguous(put: str, get: str) -> None:
     rows = requests(put, get, "1")
     assert "in `url` is" in check(rows).reason
     assert check(History.from_records(rows, "key=url")).validity != "unknown"

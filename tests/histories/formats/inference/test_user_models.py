@@ -54,7 +54,7 @@ def is_possible(calls):
     return any(map(is_legal, permutations(calls)))
 
 
-def recorded(layout, rows):
+def records_in_layout(layout, rows):
     if layout == "events":
         calls = [{"process": c, "type": "invoke", "f": f, "value": given, "time": t} for c, f, given, _, t, _ in rows]
         ends = [{"process": c, "type": "ok", "f": f, "value": answer, "time": t} for c, f, _, answer, _, t in rows]
@@ -72,7 +72,9 @@ def test_no_name_changes_the_verdict_of_brute_force(layout, share):
             (client, put if is_put else take, 7 + client if is_put else None, yes if is_done else no, start, end)
             for client, (is_put, is_done, start, end) in enumerate(calls)
         ]
-        verdict = splitbrain.check(recorded(layout, rows), buffer(put, take, yes, no, by_output=draw.random() < 0.5))
+        verdict = splitbrain.check(
+            records_in_layout(layout, rows), buffer(put, take, yes, no, by_output=draw.random() < 0.5)
+        )
         assert verdict.grade == ("valid" if is_possible(calls) else "invalid"), rows
         grades.add(verdict.grade)
     assert grades == {"valid", "invalid"}
@@ -114,7 +116,7 @@ def test_objects_are_read_like_dictionaries_and_sets_have_no_order():
 
 
 @pytest.mark.parametrize(("found", "grade"), [(2, "valid"), (1, "invalid")])
-def test_a_value_that_repeats_the_input_is_no_answer(found, grade, tmp_path):
+def test_a_value_that_repeats_the_input_is_not_a_response(found, grade, tmp_path):
     records = timed(
         {"op": "write", "value": 1}, {"op": "cas", "old": 1, "new": 2, "result": True}, {"op": "read", "value": found}
     )
@@ -127,7 +129,7 @@ def test_a_value_that_repeats_the_input_is_no_answer(found, grade, tmp_path):
         assert splitbrain.check(path, REGISTER).grade == grade
 
 
-def test_a_value_that_nobody_wrote_stays_an_answer():
+def test_a_value_that_nobody_wrote_stays_a_response():
     assert splitbrain.check(timed({"op": "read", "value": 5}), REGISTER).grade == "invalid"
 
 
@@ -139,7 +141,7 @@ def test_a_value_that_nobody_wrote_stays_an_answer():
         (timed({"op": "push", "in": 7, "ttl": 30, "out": True}, {"op": "pop", "out": True}), "`ttl`"),
     ],
 )
-def test_doubts_are_questions(records, subject):
+def test_uncertain_input_is_reported_as_ambiguous(records, subject):
     verdict = splitbrain.check(records, BUFFER)
     assert verdict.grade == "unknown"
     assert subject in verdict.reason
@@ -171,7 +173,7 @@ def test_a_verdict_without_time_for_a_proof_names_the_invalid_response(engine, m
     assert "> operation 2" in verdict.explain(history)
 
 
-def test_a_model_that_allows_every_answer_says_so():
+def test_a_model_that_allows_every_response_says_so():
     lenient = Model("mine", {"push"}, 0, lambda size, _: ((ANY, size + 1),))
     assert "no response could have shown a violation" in splitbrain.check(pushes(True), lenient).reason
     assert "could have shown" not in splitbrain.check(pushes(True), BUFFER).reason

@@ -82,7 +82,7 @@ READ_AS = {
 
 
 @pytest.mark.parametrize("name", READ_AS)
-def test_valid_without_a_question(name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_unambiguous_valid_histories(name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     text, part = READ_AS[name]
     (tmp_path / "h").write_text(text)
     assert run(["check", str(tmp_path / "h"), "--json"]) == 0
@@ -128,7 +128,7 @@ INVALID = {
 
 
 @pytest.mark.parametrize("name", INVALID)
-def test_invalid_without_a_question(name: str, tmp_path: Path) -> None:
+def test_unambiguous_invalid_histories(name: str, tmp_path: Path) -> None:
     (tmp_path / "h").write_text(INVALID[name])
     assert run(["check", str(tmp_path / "h")]) == 1
 
@@ -140,7 +140,7 @@ def test_a_clock_may_count_microseconds_from_1970(tmp_path: Path, capsys: pytest
     assert "call=start:us" in capsys.readouterr().out
 
 
-def test_a_reading_that_is_given_back_settles_what_pop_does(tmp_path: Path) -> None:
+def test_an_explicit_mapping_settles_the_meaning_of_pop(tmp_path: Path) -> None:
     (tmp_path / "h").write_text(lines("op value", ("push", 1), ("push", 2), ("pop", 2)))
     assert run(["check", str(tmp_path / "h")]) == 2
     assert run(["check", str(tmp_path / "h"), *str(load(tmp_path / "h").reading).split()]) == 0

@@ -13,7 +13,7 @@ VALUES: tuple[object, ...] = (None, "", "a", "ab", "abcd", "timeout", "nil", "1"
 NAMES = (("read", "write"), ("get", "put"), ("get", "append"), ("get", "put", "append"))
 
 
-def drawn(seed: int) -> bytes:
+def random_file(seed: int) -> bytes:
     random = Random(seed)
     names, values = random.choice(NAMES), random.sample(VALUES, 2)
     return msgspec.json.Encoder().encode_lines(
@@ -31,8 +31,8 @@ def loaded(data: bytes) -> object:
     return history, history.reading
 
 
-def test_the_shortcut_changes_no_reading(monkeypatch: pytest.MonkeyPatch, share: float) -> None:
-    files = [*map(drawn, range(round(5_000 * share)))]
+def test_the_fast_path_does_not_change_inference(monkeypatch: pytest.MonkeyPatch, share: float) -> None:
+    files = [*map(random_file, range(round(5_000 * share)))]
     quick = [*map(loaded, files)]
     shortcut, taken = ResponseViews.are_all_written, []
 

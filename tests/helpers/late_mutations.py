@@ -27,7 +27,7 @@ def use_small_samples(monkeypatch: pytest.MonkeyPatch) -> None:
             monkeypatch.setattr(f"splitbrain.histories.formats.{name}", size)
 
 
-def surprise(random: Random, rows: list[dict]) -> None:
+def mutate_late_record(random: Random, rows: list[dict]) -> None:
     """Change one field of a late record."""
     row = random.randrange(len(rows) * 3 // 4, len(rows))
     record = random.choice([rows[row], *(each for each in rows[row].values() if isinstance(each, dict) and each)])

@@ -1,6 +1,6 @@
 """Runs commands as on a system that is not Linux: with only the modules and attributes that Windows has.
 
-    python tests/helpers/elsewhere.py 'list systems' 'demo'
+    python tests/helpers/fake_windows.py 'list systems' 'demo'
 
 Prints the exit code of each after what it printed. The standard library itself keeps what it needs here.
 """

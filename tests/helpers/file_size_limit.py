@@ -5,7 +5,7 @@ import resource
 from collections.abc import Callable
 
 
-def little_room(size: int) -> Callable[[], None]:
+def file_size_limit(size: int) -> Callable[[], None]:
     """What the program's process does before it begins: no file of it grows beyond so many bytes from then on.
 
     It writes no bytecode either: Python would leave half a file there, which ends every later program.

@@ -1,4 +1,4 @@
-"""The collector of garbage is on again after whatever turned it off, in whatever order."""
+"""Garbage collector settings are restored, in whatever order the contexts that changed them exit."""
 
 import gc
 import itertools
@@ -10,7 +10,7 @@ from splitbrain.support.garbage_collection import loading_modules, rare_collecti
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3))))
-def test_it_is_on_again_however_users_overlap(order: tuple[int, ...]) -> None:
+def test_gc_is_enabled_again_after_overlapping_contexts(order: tuple[int, ...]) -> None:
     users = [ExitStack() for _ in order]
     for user in users:
         user.enter_context(without_collector())
@@ -20,7 +20,7 @@ def test_it_is_on_again_however_users_overlap(order: tuple[int, ...]) -> None:
     assert gc.isenabled()
 
 
-def test_it_stays_off_where_its_user_turned_it_off() -> None:
+def test_gc_stays_disabled_if_the_caller_disabled_it() -> None:
     gc.disable()
     try:
         with without_collector():
@@ -30,7 +30,7 @@ def test_it_stays_off_where_its_user_turned_it_off() -> None:
         gc.enable()
 
 
-def test_what_modules_hold_is_never_looked_at_again() -> None:
+def test_loading_modules_freezes_their_objects() -> None:
     before = gc.get_freeze_count()
     try:
         with loading_modules():
@@ -41,7 +41,7 @@ def test_what_modules_hold_is_never_looked_at_again() -> None:
         gc.unfreeze()
 
 
-def test_collections_are_rare_within_a_simulation_only() -> None:
+def test_gc_threshold_is_raised_only_during_a_simulation() -> None:
     before = gc.get_threshold()
     first, second = rare_collections(), rare_collections()
     with first:
@@ -52,7 +52,7 @@ def test_collections_are_rare_within_a_simulation_only() -> None:
     assert gc.get_threshold() == before
 
 
-def test_a_simulation_leaves_a_collector_off_that_a_threshold_of_zero_turned_off() -> None:
+def test_a_zero_gc_threshold_is_preserved() -> None:
     before = gc.get_threshold()
     gc.set_threshold(0)
     try:

@@ -26,7 +26,7 @@ NAMES: Final = ("cas-register", "strings", "kv", "set", "counter", "bank", "bank
 KEYS: Final = ("x", 1, ("a", 2))
 
 
-def compared(name: str, count: int) -> Iterator[tuple[bool, str]]:
+def compare_engines(name: str, count: int) -> Iterator[tuple[bool, str]]:
     """For each object, whether it is linearizable, and the mistake of the first look ("" for none)."""
     model, parts = by_name("kv" if name == "strings" else name), _objects(name, count)
     for three in zip(parts, parts, parts, strict=False):
@@ -44,7 +44,7 @@ def compared(name: str, count: int) -> Iterator[tuple[bool, str]]:
             elif key in known.invalid or key in known.refuted:
                 right = not valid
             else:
-                right = model.name == "kv" and not (valid and _suits_the_twin(model, present))
+                right = model.name == "kv" and not (valid and _python_engine_applies(model, present))
             yield valid, "" if right else f"key {key}: {history.operations}"
 
 
@@ -80,7 +80,7 @@ def _interleaved(parts: tuple[list[Operation], ...]) -> History:
     return History().with_operations(replace(each, index=n, process=n) for n, each in enumerate(in_order))
 
 
-def _suits_the_twin(model: Model, operations: list[Operation]) -> bool:
+def _python_engine_applies(model: Model, operations: list[Operation]) -> bool:
     try:
         strings.decide(Problem(model, operations), NO_LIMITS)
     except InapplicableError:
