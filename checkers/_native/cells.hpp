@@ -1,4 +1,9 @@
 // Interprets the bundled models. A state is a row of cells, and an operation is a program that tests and updates them.
+// Identical operations share a code, the index of their program. A cell holds an integer, or the list with id n as
+// `empty_list - n`. The opcodes up to `at_most` only test a cell; a false `only_if` ends the program successfully.
+//
+// An amount is a nonnegative number with an unknown initial value, such as a balance. Until it is first read, its cell
+// holds the net change, and the `other` cell the minimum of that change. Afterwards they hold the amount and 1.
 #pragma once
 
 #include <algorithm>
@@ -19,51 +24,54 @@ constexpr int64_t unknown = std::numeric_limits<int64_t>::max();
 // The programs of all operations and the initial row, with their list constants interned.
 class Programs {
 public:
-    Programs(const GivenPrograms& given, Meter& meter)
-        : lists(meter), row(given.row, given.row + given.width),
-          elements_(given.elements, given.elements + (given.lists ? given.list_ends[given.lists - 1] : 0)),
-          list_ends_(given.list_ends, given.list_ends + given.lists) {
-        std::vector<int32_t> numbers;
-        for (int32_t i = 0; i < given.lists; ++i) {
-            numbers.push_back(longer(0, i));
-            meter.hold(lists.bytes());
+    Programs(const Bytecode& bytecode, Meter& meter)
+        : lists(meter), row(bytecode.row, bytecode.row + bytecode.width),
+          elements_(bytecode.elements,
+                    bytecode.elements + (bytecode.lists ? bytecode.list_ends[bytecode.lists - 1] : 0)),
+          list_ends_(bytecode.list_ends, bytecode.list_ends + bytecode.lists) {
+        std::vector<int32_t> list_ids;
+        for (int32_t i = 0; i < bytecode.lists; ++i) {
+            list_ids.push_back(extended(0, i));
+            meter.check_memory(lists.bytes());
         }
-        const auto own = [&](int64_t value) {
-            return value <= empty_list ? empty_list - numbers[empty_list - value] : value;
+        const auto interned_value = [&](int64_t value) {
+            return value <= empty_list ? empty_list - list_ids[empty_list - value] : value;
         };
-        for (int64_t& value : row) value = own(value);
-        for (int32_t i = 0, at = 0; i < given.codes; ++i) {
-            bool is_pure = true;
-            for (; at < given.ends[i]; ++at) {
-                Instruction each = given.instructions[at];
-                if (each.what != append) each.value = own(each.value);
-                // `count` changes no amount. It only narrows the set of amounts that the row represents.
-                is_pure = is_pure && (each.only_looks() || each.what == count);
-                counts = counts || each.what == count;
-                instructions_.push_back(each);
+        for (int64_t& value : row) value = interned_value(value);
+        for (int32_t i = 0, offset = 0; i < bytecode.codes; ++i) {
+            bool is_read_only = true;
+            for (; offset < bytecode.ends[i]; ++offset) {
+                Instruction instruction = bytecode.instructions[offset];
+                if (instruction.opcode != append) instruction.value = interned_value(instruction.value);
+                // `read_amount` changes no amount. It only narrows the set of amounts that the row represents.
+                is_read_only = is_read_only && (instruction.is_test() || instruction.opcode == read_amount);
+                reads_amounts = reads_amounts || instruction.opcode == read_amount;
+                instructions_.push_back(instruction);
             }
-            ends_.push_back(at);
-            pure.push_back(is_pure);
+            ends_.push_back(offset);
+            read_only.push_back(is_read_only);
         }
         // If lists only grow, merge all new ones, so that the search ignores the order of appends that are never read.
-        const auto shortens = [](const Instruction& each) { return each.what == take || each.what == drop; };
-        if (std::none_of(instructions_.begin(), instructions_.end(), shortens)) lists.close();
+        const auto shortens = [](const Instruction& instruction) {
+            return instruction.opcode == pop_expected || instruction.opcode == pop_any;
+        };
+        if (std::none_of(instructions_.begin(), instructions_.end(), shortens)) lists.merge_new_lists();
     }
 
     const Instruction* begin(int32_t code) const { return instructions_.data() + (code ? ends_[code - 1] : 0); }
     const Instruction* end(int32_t code) const { return instructions_.data() + ends_[code]; }
 
-    // Returns `list` extended by the elements of the list constant `given`.
-    int32_t longer(int32_t list, int32_t given) {
-        for (int32_t i = given ? list_ends_[given - 1] : 0; i < list_ends_[given]; ++i)
-            list = lists.with(list, elements_[i]);
+    // Returns `list` extended by the elements of the list constant `constant`.
+    int32_t extended(int32_t list, int32_t constant) {
+        for (int32_t i = constant ? list_ends_[constant - 1] : 0; i < list_ends_[constant]; ++i)
+            list = lists.appended(list, elements_[i]);
         return list;
     }
 
     Lists lists;
-    std::vector<int64_t> row;   // the initial state
-    std::vector<uint8_t> pure;  // per code: whether its program is read-only
-    bool counts = false;        // whether any program has a count
+    std::vector<int64_t> row;        // the initial state
+    std::vector<uint8_t> read_only;  // per code: whether its program is read-only
+    bool reads_amounts = false;      // whether any program has `read_amount`
 
 private:
     std::vector<Instruction> instructions_;
@@ -77,49 +85,52 @@ private:
 template <bool partial>
 class Cells {
 public:
-    static constexpr bool is_register = false, has_parts = true;
-    const bool reads_stay;
+    static constexpr bool is_register = false, supports_segments = true;
+    const bool reads_keep_state;
 
-    Cells(Programs& programs, const int32_t* code, const std::vector<int64_t>& first, Meter& meter)
-        : reads_stay(!partial && !programs.counts), programs_(programs), code_(code), width_(first.size()),
-          meter_(meter), row_(first), slots_(1024, 0) {
-        number_of_row();
+    Cells(Programs& programs, const int32_t* code, const std::vector<int64_t>& initial_row, Meter& meter)
+        : reads_keep_state(!partial && !programs.reads_amounts), programs_(programs), code_(code),
+          width_(initial_row.size()), meter_(meter), row_(initial_row), slots_(1024, 0) {
+        intern_row();
     }
 
     int32_t initial() const { return 0; }
 
+    // Returns the next state, or -1 if the operation is illegal.
     int32_t step(int32_t state, int32_t operation) {
-        const Instruction* each = programs_.begin(code_[operation]);
+        const Instruction* instruction = programs_.begin(code_[operation]);
         const Instruction* end = programs_.end(code_[operation]);
         const int64_t* row = rows_.data() + static_cast<size_t>(state) * width_;
         // Most programs that fail do so before they change anything.
-        for (; !partial && each != end && each->what <= most; ++each) {
-            if (each->what == where && row[each->cell] != each->value) return state;
-            if (!holds(*each, row[each->cell])) return -1;
+        for (; !partial && instruction != end && instruction->opcode <= at_most; ++instruction) {
+            if (instruction->opcode == only_if && row[instruction->cell] != instruction->value) return state;
+            if (!passes_test(*instruction, row[instruction->cell])) return -1;
         }
-        for (; !partial && each != end && each->what == count && row[each->other] > 0; ++each)
-            if (row[each->cell] != each->value) return -1;
-        if (each == end) return state;
+        for (; !partial && instruction != end && instruction->opcode == read_amount && row[instruction->other] > 0;
+             ++instruction)
+            if (row[instruction->cell] != instruction->value) return -1;
+        if (instruction == end) return state;
         row_.assign(row, row + width_);
-        for (; each != end; ++each) {
-            const int64_t value = row_[each->cell];
-            if (partial && (value == unknown || (each->what == swap && row_[each->other] == unknown))) {
-                if (each->what == where) {
-                    forget_changes(each + 1, end);
+        for (; instruction != end; ++instruction) {
+            const int64_t value = row_[instruction->cell];
+            if (partial && (value == unknown || (instruction->opcode == swap && row_[instruction->other] == unknown))) {
+                if (instruction->opcode == only_if) {
+                    mark_updates_unknown(instruction + 1, end);
                     break;
                 }
-                if (!change_unknown(*each)) return -1;
+                if (!apply_to_unknown(*instruction)) return -1;
                 continue;
             }
-            if (each->what == where && value != each->value) break;
-            if (each->what <= most ? !holds(*each, value) : !changes(*each)) return -1;
+            if (instruction->opcode == only_if && value != instruction->value) break;
+            if (instruction->opcode <= at_most ? !passes_test(*instruction, value) : !apply_update(*instruction))
+                return -1;
         }
         return partial && std::equal(row_.begin(), row_.end(), rows_.data() + static_cast<size_t>(state) * width_)
                    ? state
-                   : number_of_row();
+                   : intern_row();
     }
 
-    bool is_pure(int32_t operation) const { return programs_.pure[code_[operation]]; }
+    bool is_read_only(int32_t operation) const { return programs_.read_only[code_[operation]]; }
     int32_t identity(int32_t operation) const { return code_[operation]; }
 
     uint64_t bytes() const {
@@ -128,99 +139,103 @@ public:
 
 private:
     template <class Model>
-    friend class PartOf;
+    friend class SegmentModel;
 
-    static bool holds(const Instruction& each, int64_t value) {
-        switch (each.what) {
-            case is: return value == each.value;
-            case isnt: return value != each.value;
-            case least: return value >= each.value;
-            case most: return value <= each.value;
+    static bool passes_test(const Instruction& instruction, int64_t value) {
+        switch (instruction.opcode) {
+            case is_equal: return value == instruction.value;
+            case is_unequal: return value != instruction.value;
+            case at_least: return value >= instruction.value;
+            case at_most: return value <= instruction.value;
             default: return true;
         }
     }
 
     // Applies an update to `row_`, and returns whether it is legal.
-    bool changes(const Instruction& each) {
-        int64_t &value = row_[each.cell], &other = row_[each.other];
+    bool apply_update(const Instruction& instruction) {
+        int64_t &value = row_[instruction.cell], &other = row_[instruction.other];
         Lists& lists = programs_.lists;
-        switch (each.what) {
-            case put: value = each.value; return true;
-            case add: value += each.value; return true;
+        switch (instruction.opcode) {
+            case put: value = instruction.value; return true;
+            case add: value += instruction.value; return true;
             case swap: std::swap(value, other); return true;
             case append:
                 if (value > empty_list) return false;
-                value = empty_list - programs_.longer(list_of(value), list_of(each.value));
+                value = empty_list - programs_.extended(list_id(value), list_id(instruction.value));
                 return true;
-            case take:
-                if (value >= empty_list || lists.first(list_of(value)) != each.value) return false;
-                value = empty_list - lists.rest(list_of(value));
+            case pop_expected:
+                if (value >= empty_list || lists.first(list_id(value)) != instruction.value) return false;
+                value = empty_list - lists.tail(list_id(value));
                 return true;
-            case drop:
-                if (value < empty_list) value = empty_list - lists.rest(list_of(value));
+            case pop_any:
+                if (value < empty_list) value = empty_list - lists.tail(list_id(value));
                 return true;
-            case change:
-                value += each.value;
-                if (each.value >= 0) return true;
+            case change_amount:
+                value += instruction.value;
+                if (instruction.value >= 0) return true;
                 if (other > 0) return value >= 0;
                 other = std::min(other, value);
                 return true;
-            case count:
-                if (other > 0) return value == each.value;
-                if (each.value - value + other < 0) return false;
-                value = each.value, other = 1;
+            case read_amount:
+                if (other > 0) return value == instruction.value;
+                if (instruction.value - value + other < 0) return false;
+                value = instruction.value, other = 1;
                 return true;
             default: return false;
         }
     }
 
     // The same if the cell, or the one that it is swapped with, is unknown.
-    bool change_unknown(const Instruction& each) {
-        int64_t &value = row_[each.cell], &other = row_[each.other];
-        if (each.what == is || each.what == put) value = each.value;
-        if (each.what == swap) std::swap(value, other);
-        if (each.what == count) value = each.value, other = 1;
-        return each.what != fail;
+    bool apply_to_unknown(const Instruction& instruction) {
+        int64_t &value = row_[instruction.cell], &other = row_[instruction.other];
+        if (instruction.opcode == is_equal || instruction.opcode == put) value = instruction.value;
+        if (instruction.opcode == swap) std::swap(value, other);
+        if (instruction.opcode == read_amount) value = instruction.value, other = 1;
+        return instruction.opcode != fail;
     }
 
     // These instructions may or may not run, so every cell that they update becomes unknown.
-    void forget_changes(const Instruction* each, const Instruction* end) {
-        for (; each != end; ++each) {
-            if (each->only_looks()) continue;
-            row_[each->cell] = unknown;
-            if (each->what == swap || each->what == change || each->what == count) row_[each->other] = unknown;
+    void mark_updates_unknown(const Instruction* instruction, const Instruction* end) {
+        for (; instruction != end; ++instruction) {
+            if (instruction->is_test()) continue;
+            row_[instruction->cell] = unknown;
+            if (instruction->opcode == swap || instruction->opcode == change_amount ||
+                instruction->opcode == read_amount)
+                row_[instruction->other] = unknown;
         }
     }
 
-    static int32_t list_of(int64_t value) { return static_cast<int32_t>(empty_list - value); }
+    static int32_t list_id(int64_t value) { return static_cast<int32_t>(empty_list - value); }
 
     // Interns `row_` and returns its state number.
-    int32_t number_of_row() {
-        size_t at = place_of_row();
-        if (slots_[at]) return slots_[at] - 1;
+    int32_t intern_row() {
+        size_t slot = find_slot();
+        if (slots_[slot]) return slots_[slot] - 1;
         if (count_ * 2 > slots_.size()) {
             grow();
-            at = place_of_row();
+            slot = find_slot();
         }
-        if (count_ >= never) throw Spent{Reason::memory};
+        if (count_ >= never) throw LimitReached{StopReason::memory};
         rows_.insert(rows_.end(), row_.begin(), row_.end());
-        slots_[at] = static_cast<int32_t>(++count_);
-        return slots_[at] - 1;
+        slots_[slot] = static_cast<int32_t>(++count_);
+        return slots_[slot] - 1;
     }
 
-    size_t place_of_row() const {
-        size_t at = hash_of(row_.data()) & (slots_.size() - 1);
-        for (; slots_[at]; at = (at + 1) & (slots_.size() - 1)) {
-            const int64_t* there = rows_.data() + static_cast<size_t>(slots_[at] - 1) * width_;
-            if (std::equal(row_.begin(), row_.end(), there)) break;
+    size_t find_slot() const {
+        size_t slot = hash_of(row_.data()) & (slots_.size() - 1);
+        for (; slots_[slot]; slot = (slot + 1) & (slots_.size() - 1)) {
+            const int64_t* stored = rows_.data() + static_cast<size_t>(slots_[slot] - 1) * width_;
+            if (std::equal(row_.begin(), row_.end(), stored)) break;
         }
-        return at;
+        return slot;
     }
 
+    // A multiply-and-fold hash.
     uint64_t hash_of(const int64_t* row) const {
         uint64_t hash = 0x9e3779b97f4a7c15;
         for (size_t i = 0; i < width_; ++i) {
-            const auto product = static_cast<unsigned __int128>(hash ^ static_cast<uint64_t>(row[i])) * 0xd6e8feb86659fd93u;
+            const auto product =
+                static_cast<unsigned __int128>(hash ^ static_cast<uint64_t>(row[i])) * 0xd6e8feb86659fd93u;
             hash = static_cast<uint64_t>(product) ^ static_cast<uint64_t>(product >> 64) ^ hash >> 29;
         }
         return hash;
@@ -229,12 +244,12 @@ private:
     void grow() {
         const size_t size = slots_.size() * 2;
         slots_ = {};
-        slots_ = filled<int32_t>(size, 0, meter_);
+        slots_ = filled_vector<int32_t>(size, 0, meter_);
         for (size_t i = 0; i < count_; ++i) {
             meter_.tick();
-            size_t at = hash_of(rows_.data() + i * width_) & (size - 1);
-            while (slots_[at]) at = (at + 1) & (size - 1);
-            slots_[at] = static_cast<int32_t>(i + 1);
+            size_t slot = hash_of(rows_.data() + i * width_) & (size - 1);
+            while (slots_[slot]) slot = (slot + 1) & (size - 1);
+            slots_[slot] = static_cast<int32_t>(i + 1);
         }
     }
 
@@ -247,16 +262,17 @@ private:
     size_t count_ = 0;
 };
 
+// The model for a segment of a history. Unless the segment starts the history, all cells are initially unknown.
 template <>
-class PartOf<Cells<false>> {
+class SegmentModel<Cells<false>> {
 public:
-    PartOf(const Cells<false>& whole, const std::vector<int32_t>& numbers, const Times&, bool from_first, const Events&,
-           Meter& meter)
-        : code_(picked(whole.code_, numbers)),
-          model(whole.programs_, code_.data(), from_first ? whole.programs_.row : nothing_known(whole), meter) {}
+    SegmentModel(const Cells<false>& whole, const std::vector<int32_t>& operations, const Times&, bool from_initial,
+                 const Events&, Meter& meter)
+        : code_(gather(whole.code_, operations)),
+          model(whole.programs_, code_.data(), from_initial ? whole.programs_.row : unknown_row(whole), meter) {}
 
 private:
-    static std::vector<int64_t> nothing_known(const Cells<false>& whole) { return std::vector(whole.width_, unknown); }
+    static std::vector<int64_t> unknown_row(const Cells<false>& whole) { return std::vector(whole.width_, unknown); }
 
     const std::vector<int32_t> code_;
 

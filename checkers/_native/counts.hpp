@@ -16,20 +16,20 @@ namespace splitbrain {
 // Rows are therefore split into blocks, and each distinct block is stored once.
 class SharedCounts {
 public:
-    static constexpr int width = 256;
+    static constexpr int block_size = 256;
 
-    // Interns one block of the row and returns its number. A row's blocks must be requested in order.
-    uint32_t number_of(const std::vector<uint16_t>& row, size_t block) {
-        const uint16_t* begin = row.data() + block * width;
-        const size_t size = std::min<size_t>(width, row.size() - block * width);
-        if (block == latest_.size()) {
-            latest_.push_back(0);
-        } else if (std::equal(begin, begin + size, blocks_[latest_[block]].begin())) {
-            return latest_[block];  // Most blocks are unchanged since the previous row.
+    // Interns one block of the row and returns its id. A row's blocks must be requested in order.
+    uint32_t intern(const std::vector<uint16_t>& row, size_t block) {
+        const uint16_t* begin = row.data() + block * block_size;
+        const size_t size = std::min<size_t>(block_size, row.size() - block * block_size);
+        if (block == previous_row_.size()) {
+            previous_row_.push_back(0);
+        } else if (std::equal(begin, begin + size, blocks_[previous_row_[block]].begin())) {
+            return previous_row_[block];  // Most blocks are unchanged since the previous row.
         }
         Block counts{};
         std::copy_n(begin, size, counts.begin());
-        return latest_[block] = number_of(counts);
+        return previous_row_[block] = intern(counts);
     }
 
     // Whether each count in block `one` is at most the corresponding count in `other`.
@@ -42,32 +42,33 @@ public:
     uint64_t bytes() const { return blocks_.size() * (sizeof(Block) + 6 * sizeof(uint64_t)); }
 
 private:
-    using Block = std::array<uint16_t, width>;
+    using Block = std::array<uint16_t, block_size>;
 
-    uint32_t number_of(const Block& counts) {
+    uint32_t intern(const Block& counts) {
         const uint64_t hash = hash_of(counts);
-        const auto [first, last] = numbers_.equal_range(hash);
+        const auto [first, last] = ids_by_hash_.equal_range(hash);
         for (auto each = first; each != last; ++each)
             if (blocks_[each->second] == counts) return each->second;
-        const auto number = static_cast<uint32_t>(blocks_.size());
+        const auto id = static_cast<uint32_t>(blocks_.size());
         blocks_.push_back(counts);
-        numbers_.emplace(hash, number);
-        return number;
+        ids_by_hash_.emplace(hash, id);
+        return id;
     }
 
+    // A multiply-xorshift hash, over four counts at a time.
     static uint64_t hash_of(const Block& counts) {
-        uint64_t hash = 0, four;
-        for (size_t i = 0; i < width; i += 4) {
-            std::memcpy(&four, counts.data() + i, sizeof four);
-            hash = (hash ^ four) * 0xd6e8feb86659fd93u;
+        uint64_t hash = 0, word;
+        for (size_t i = 0; i < block_size; i += 4) {
+            std::memcpy(&word, counts.data() + i, sizeof word);
+            hash = (hash ^ word) * 0xd6e8feb86659fd93u;
             hash ^= hash >> 32;
         }
         return hash;
     }
 
     std::deque<Block> blocks_;
-    std::unordered_multimap<uint64_t, uint32_t> numbers_;
-    std::vector<uint32_t> latest_;
+    std::unordered_multimap<uint64_t, uint32_t> ids_by_hash_;
+    std::vector<uint32_t> previous_row_;  // the block ids of the latest row
 };
 
 }  // namespace splitbrain

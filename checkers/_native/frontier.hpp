@@ -1,5 +1,12 @@
 // A breadth-first search of bounded width, for registers with few values and many timeouts.
-// linearizability/engines/python/frontier.py is the same search in Python, and explains it.
+// A restricted search keeps the `width` cheapest configurations, so it can find a linearization. A relaxed search
+// merges configurations instead. That only adds possibilities, so an empty frontier refutes the history.
+//
+// Timed-out updates with equal arguments form a class, and are only counted. Applying a write satisfies all open
+// writes, because they can be linearized just before it. They remain available until they are applied themselves.
+//
+// An event is `n` for the call of operation n, or `~n` for its return. The Python equivalent is
+// linearizability/engines/python/frontier.py.
 #pragma once
 
 #include <algorithm>
@@ -12,7 +19,7 @@
 
 namespace splitbrain {
 
-struct Sweep {
+struct FrontierResult {
     uint64_t configurations = 0;
     int32_t stuck_at = -1;         // the operation at whose return no configuration was left
     bool is_exact = true;          // No configuration was dropped or merged.
@@ -21,20 +28,23 @@ struct Sweep {
 
 class Frontier {
 public:
-    // `counters` has a bit mask for each operation.
-    Frontier(const Register& columns, const uint64_t* counters, const Events& events, const Layout& layout, bool is_relaxed,
-             size_t width, Meter& meter, Sweep& result)
-        : columns_(columns), counters_(counters), events_(events), layout_(layout), is_relaxed_(is_relaxed), width_(width),
-          meter_(meter), result_(result), allowed_(columns.values), visited_(columns.values), kept_(columns.values) {
+    // `counters` has, for each operation, the mask of the counters that it increments. The lowest is that of its class.
+    // The others are shared, such as "updates to 3", and retain information in a merge.
+    Frontier(const Register& columns, const uint64_t* counters, const Events& events, const Layout& layout,
+             bool is_relaxed, size_t width, Meter& meter, FrontierResult& result)
+        : columns_(columns), counters_(counters), events_(events), layout_(layout), is_relaxed_(is_relaxed),
+          width_(width), meter_(meter), result_(result), reads_by_value_(columns.values), visited_(columns.values),
+          kept_(columns.values) {
+        // Sets of open operations and of values are 64-bit masks.
         if (layout.slots > 64 || columns.values > 64) throw std::invalid_argument("too many values or open operations");
-        for (const auto& members : layout.members)
+        for (const auto& members : layout.class_members)
             if (!counters[members[0]]) throw std::invalid_argument("a timed-out update has no counter");
         Configuration first;
         first.value = columns.initial;
         frontier_.push_back(first);
     }
 
-    // Throws Spent.
+    // Throws LimitReached.
     void run(uint64_t max_configurations) {
         max_configurations_ = max_configurations;
         for (position_ = 0; position_ < static_cast<int32_t>(events_.size()); ++position_) {
@@ -46,16 +56,16 @@ public:
                 return;
             }
         }
-        for (int32_t at = frontier_[0].trail; at >= 0; at = trail_[at].previous)
-            result_.updates.insert(result_.updates.end(), {trail_[at].position, trail_[at].operation});
+        for (int32_t step = frontier_[0].trail; step >= 0; step = trail_[step].previous)
+            result_.updates.insert(result_.updates.end(), {trail_[step].position, trail_[step].operation});
     }
 
 private:
     using Counts = std::array<int16_t, 64>;
 
     struct Configuration {
-        uint64_t satisfied = 0, applied = 0;
-        int32_t value = 0, trail = -1, cost = 0;
+        uint64_t satisfied = 0, applied = 0;      // masks of open operations
+        int32_t value = 0, trail = -1, cost = 0;  // `trail` is the index of its last step in `trail_`.
         Counts used{};
     };
 
@@ -67,7 +77,8 @@ private:
     struct Candidate {
         int32_t cost, rank, parent, operation;
         bool operator<(const Candidate& other) const {
-            return std::tie(cost, rank, parent, operation) > std::tie(other.cost, other.rank, other.parent, other.operation);
+            return std::tie(cost, rank, parent, operation) >
+                   std::tie(other.cost, other.rank, other.parent, other.operation);
         }
     };
 
@@ -78,39 +89,47 @@ private:
     };
 
     uint64_t bit_of(int32_t operation) const { return uint64_t{1} << layout_.slot[operation]; }
-    bool is_update(int32_t operation) const { return columns_.kind[operation] == write || columns_.kind[operation] == cas; }
+    bool is_update(int32_t operation) const {
+        return columns_.kind[operation] == write || columns_.kind[operation] == cas;
+    }
 
-    void count(int32_t operation, Counts& counts) const {
-        for (uint64_t left = counters_[operation]; left; left &= left - 1) ++counts[__builtin_ctzll(left)];
+    void increment_counters(int32_t operation, Counts& counts) const {
+        for (uint64_t bits = counters_[operation]; bits; bits &= bits - 1) ++counts[__builtin_ctzll(bits)];
     }
 
     void invoke(int32_t operation) {
         const int32_t slot = layout_.slot[operation];
         if (slot == Layout::ignored) return;
-        if (slot < 0) {
-            count(operation, supply_);
-            if (layout_.members[~slot][0] == operation) updates_.push_back(operation);
+        if (slot < 0) {  // a timed-out update of the class `~slot`
+            increment_counters(operation, available_);
+            if (layout_.class_members[~slot][0] == operation) updates_.push_back(operation);
         } else if (is_update(operation)) {
-            const auto returns_later = [&](int32_t other) { return layout_.returns[other] > layout_.returns[operation]; };
+            const auto returns_later = [&](int32_t other) {
+                return layout_.return_position[other] > layout_.return_position[operation];
+            };
             updates_.insert(std::find_if(updates_.begin(), updates_.end(), returns_later), operation);
-            if (columns_.kind[operation] == write) writes_ |= bit_of(operation);
+            if (columns_.kind[operation] == write) open_writes_ |= bit_of(operation);
         } else {
             for (int32_t value = 0; value < columns_.values; ++value)
-                if (columns_.step(value, operation) >= 0) allowed_[value] |= bit_of(operation);
-            for (Configuration& each : frontier_) each.satisfied |= allowed_[each.value];
+                if (columns_.step(value, operation) >= 0) reads_by_value_[value] |= bit_of(operation);
+            for (Configuration& configuration : frontier_)
+                configuration.satisfied |= reads_by_value_[configuration.value];
         }
     }
 
     void complete(int32_t operation) {
         const uint64_t bit = bit_of(operation);
-        const auto is_done = [&](const Configuration& each) { return (is_update(operation) ? each.applied : each.satisfied) & bit; };
+        const auto is_done = [&](const Configuration& configuration) {
+            return (is_update(operation) ? configuration.applied : configuration.satisfied) & bit;
+        };
         if (std::all_of(frontier_.begin(), frontier_.end(), is_done)) {
-            for (Configuration& each : frontier_) each.satisfied &= ~bit, each.applied &= ~bit;
+            for (Configuration& configuration : frontier_)
+                configuration.satisfied &= ~bit, configuration.applied &= ~bit;
         } else {
             advance(bit, is_done);
         }
-        writes_ &= ~bit;
-        for (uint64_t& reads : allowed_) reads &= ~bit;
+        open_writes_ &= ~bit;
+        for (uint64_t& reads : reads_by_value_) reads &= ~bit;
         updates_.erase(std::remove(updates_.begin(), updates_.end(), operation), updates_.end());
     }
 
@@ -123,9 +142,10 @@ private:
         for (auto& entries : kept_) entries.clear();
         queue_ = {};
         for (size_t index = 0; index < parents_.size(); ++index) {
-            Configuration& each = parents_[index];
-            each.cost = cost_of(each);
-            queue_.push({each.cost, rank_of(each.satisfied, each.applied), static_cast<int32_t>(index), -1});
+            Configuration& configuration = parents_[index];
+            configuration.cost = cost_of(configuration);
+            queue_.push({configuration.cost, rank_of(configuration.satisfied, configuration.applied),
+                         static_cast<int32_t>(index), -1});
         }
         while (!queue_.empty()) {
             if (!is_relaxed_ && frontier_.size() >= width_) {
@@ -137,10 +157,11 @@ private:
             queue_.pop();
             Configuration next = configuration_of(candidate);
             const bool is_finished = is_done(next);
+            // Keep a finished configuration. If the write is only satisfied, also go on to try applying it.
             if (is_finished || (candidate.operation < 0 && next.satisfied & bit)) {
-                Configuration later = next;
-                later.satisfied &= ~bit, later.applied &= ~bit;
-                add(later, candidate.operation, kept_[next.value], frontier_);
+                Configuration survivor = next;
+                survivor.satisfied &= ~bit, survivor.applied &= ~bit;
+                add(survivor, candidate.operation, kept_[next.value], frontier_);
             }
             if (is_finished) continue;
             const int32_t index = add(next, candidate.operation, visited_[next.value], parents_);
@@ -150,55 +171,61 @@ private:
 
     void expand(int32_t index) {
         const Configuration& from = parents_[index];
+        // Of the updates of one kind that lead to the same value, try only the first available one.
         uint64_t tried[2] = {};  // the values that a compare-and-set and a write lead to
         for (const int32_t operation : updates_) {
             const int32_t value = columns_.step(from.value, operation);
-            uint64_t& alike = tried[columns_.kind[operation] == write];
-            if (value < 0 || alike >> value & 1) continue;
+            uint64_t& tried_values = tried[columns_.kind[operation] == write];
+            if (value < 0 || tried_values >> value & 1) continue;
             const bool is_pending = columns_.times.pending(operation);
             if (is_pending ? !is_available(from, operation) : from.applied & bit_of(operation)) continue;
-            alike |= uint64_t{1} << value;
+            tried_values |= uint64_t{1} << value;
             const auto [satisfied, applied] = masks_after(from, operation);
-            const int32_t cost = from.cost + (is_pending ? class_cost(from, operation, 1) - class_cost(from, operation) : 0);
+            const int32_t cost =
+                from.cost + (is_pending ? class_cost(from, operation, 1) - class_cost(from, operation) : 0);
             queue_.push({cost, rank_of(satisfied, applied), index, operation});
         }
     }
 
     bool is_available(const Configuration& from, int32_t operation) const {
-        for (uint64_t left = counters_[operation]; left; left &= left - 1)
-            if (from.used[__builtin_ctzll(left)] >= supply_[__builtin_ctzll(left)]) return false;
+        for (uint64_t bits = counters_[operation]; bits; bits &= bits - 1)
+            if (from.used[__builtin_ctzll(bits)] >= available_[__builtin_ctzll(bits)]) return false;
         return true;
     }
 
     std::pair<uint64_t, uint64_t> masks_after(const Configuration& from, int32_t operation) const {
-        const uint64_t own = columns_.times.pending(operation) ? 0 : bit_of(operation);
-        const uint64_t overwritten = columns_.kind[operation] == write ? writes_ : 0;
-        return {from.satisfied | own | overwritten | allowed_[columns_.b[operation]], from.applied | own};
+        const uint64_t own_bit = columns_.times.pending(operation) ? 0 : bit_of(operation);
+        const uint64_t overwritten = columns_.kind[operation] == write ? open_writes_ : 0;
+        return {from.satisfied | own_bit | overwritten | reads_by_value_[columns_.written[operation]],
+                from.applied | own_bit};
     }
 
     Configuration configuration_of(const Candidate& candidate) const {
         Configuration next = parents_[candidate.parent];
         if (candidate.operation < 0) return next;
         std::tie(next.satisfied, next.applied) = masks_after(next, candidate.operation);
-        next.value = columns_.b[candidate.operation];
+        next.value = columns_.written[candidate.operation];
         next.cost = candidate.cost;
-        count(candidate.operation, next.used);
+        increment_counters(candidate.operation, next.used);
         return next;
     }
 
-    // A heuristic cost of the used updates of this operation's class, after using `more` of them.
-    int32_t class_cost(const Configuration& of, int32_t operation, int32_t more = 0) const {
+    // A heuristic cost of the used updates of this operation's class, after using `extra` of them.
+    // The last ones of a class cost the most, and writes more than compare-and-sets, which are legal less often. The
+    // numbers are tuning choices, and cannot make a verdict wrong.
+    int32_t class_cost(const Configuration& configuration, int32_t operation, int32_t extra = 0) const {
         const int counter = __builtin_ctzll(counters_[operation]);
-        const int32_t left = supply_[counter] - of.used[counter] - more;
-        return (columns_.kind[operation] == write ? 3 : 1) * (24 / (left + 1) - 4 * left);
+        const int32_t remaining = available_[counter] - configuration.used[counter] - extra;
+        return (columns_.kind[operation] == write ? 3 : 1) * (24 / (remaining + 1) - 4 * remaining);
     }
 
-    int32_t cost_of(const Configuration& each) const {
+    int32_t cost_of(const Configuration& configuration) const {
         int32_t cost = 0;
-        for (const auto& members : layout_.members) cost += class_cost(each, members[0]);
+        for (const auto& members : layout_.class_members) cost += class_cost(configuration, members[0]);
         return cost;
     }
 
+    // Breaks ties in cost: prefer to satisfy many operations while applying few.
     static int32_t rank_of(uint64_t satisfied, uint64_t applied) {
         return __builtin_popcountll(applied) - __builtin_popcountll(satisfied);
     }
@@ -211,29 +238,32 @@ private:
     }
 
     // Stores or merges a configuration, and returns its index; -1 if another one dominates it.
-    int32_t add(Configuration& next, int32_t operation, std::vector<Entry>& entries, std::vector<Configuration>& stored) {
-        size_t alike = 0, nearest = 0;
+    int32_t add(Configuration& next, int32_t operation, std::vector<Entry>& entries,
+                std::vector<Configuration>& stored) {
+        size_t equal_masks = 0, nearest = 0;
         int32_t least_excess = never;
         for (const Entry& entry : entries) {
+            // An entry can dominate only if it has satisfied a superset of the operations, and applied a subset.
             if ((next.satisfied & ~entry.satisfied) | (entry.applied & ~next.applied)) continue;
-            const int32_t more = excess(stored[entry.index].used, next.used);
-            if (more == 0) return -1;
+            const int32_t entry_excess = excess(stored[entry.index].used, next.used);
+            if (entry_excess == 0) return -1;
             if (entry.satisfied != next.satisfied || entry.applied != next.applied) continue;
-            ++alike;
-            if (more < least_excess) least_excess = more, nearest = entry.index;
+            ++equal_masks;
+            if (entry_excess < least_excess) least_excess = entry_excess, nearest = entry.index;
         }
         // A long scan counts as several configurations, so that the limit also bounds the time.
-        result_.configurations = std::min<uint64_t>(result_.configurations + 1 + entries.size() / 64, max_configurations_);
-        if (result_.configurations == max_configurations_) throw Spent{Reason::configurations};
-        meter_.hold(bytes());
-        if (is_relaxed_ && alike >= width_) {
+        result_.configurations =
+            std::min<uint64_t>(result_.configurations + 1 + entries.size() / 64, max_configurations_);
+        if (result_.configurations == max_configurations_) throw LimitReached{StopReason::configurations};
+        meter_.check_memory(bytes());
+        if (is_relaxed_ && equal_masks >= width_) {
             result_.is_exact = false;
             Counts& used = stored[nearest].used;
             for (size_t i = 0; i < used.size(); ++i) used[i] = std::min(used[i], next.used[i]);
             return static_cast<int32_t>(nearest);
         }
         if (!is_relaxed_ && operation >= 0) {
-            if (trail_.size() == never) throw Spent{Reason::memory};
+            if (trail_.size() == never) throw LimitReached{StopReason::memory};
             trail_.push_back({next.trail, position_, operation});
             next.trail = static_cast<int32_t>(trail_.size() - 1);
         }
@@ -244,7 +274,8 @@ private:
 
     uint64_t bytes() const {
         const size_t stored = frontier_.capacity() + parents_.capacity();
-        return stored * (sizeof(Configuration) + sizeof(Entry)) + trail_.capacity() * sizeof(Step) + queue_.size() * sizeof(Candidate);
+        return stored * (sizeof(Configuration) + sizeof(Entry)) + trail_.capacity() * sizeof(Step) +
+               queue_.size() * sizeof(Candidate);
     }
 
     const Register columns_;
@@ -254,14 +285,14 @@ private:
     const bool is_relaxed_;
     const size_t width_;
     Meter& meter_;
-    Sweep& result_;
+    FrontierResult& result_;
     uint64_t max_configurations_ = 0;
 
     int32_t position_ = 0;
-    std::vector<uint64_t> allowed_;  // for each value, the open reads that it satisfies
-    uint64_t writes_ = 0;            // the open writes
-    std::vector<int32_t> updates_;   // the open updates by their returns, then one of each class of timed-out updates
-    Counts supply_{};
+    std::vector<uint64_t> reads_by_value_;  // for each value, the open reads that it satisfies
+    uint64_t open_writes_ = 0;              // the open writes
+    std::vector<int32_t> updates_;  // the open updates by their returns, then one of each class of timed-out updates
+    Counts available_{};            // per counter: the timed-out updates invoked so far
 
     std::vector<Configuration> frontier_, parents_;
     std::vector<std::vector<Entry>> visited_, kept_;  // for each value, its entries in `parents_` and in `frontier_`

@@ -14,57 +14,64 @@ namespace splitbrain {
 // The results for the keys so far, a column for each field of `Decision` in kernel.py. All orders are verified.
 class Decisions {
 public:
+    // `searched`: whether the linear-time engine did not apply. `configurations`: the number that the search visited.
+    // `rows`: all linearizations, concatenated. `ends`: the end of each key's linearization in `rows`.
     std::vector<int32_t> outcomes, searched, configurations, ends, rows;
 
-    // `numbers` are the rows of the operations in the history.
-    void add(const Register& given, const int32_t* numbers, const Options& options, Meter& meter) {
-        Answer answer;
-        const bool is_searched = !decide_by_zones(given, meter, answer);
-        if (is_searched) search(given, options, meter, answer);
-        if (answer.outcome == Outcome::valid && !is_linearization(given, answer.order.data(), answer.order.size(), meter))
-            answer.outcome = Outcome::unknown;
-        keep(answer, is_searched, numbers);
+    // Checks a register. `history_rows` maps its operations to their rows in the history.
+    void add(const Register& columns, const int32_t* history_rows, const Options& options, Meter& meter) {
+        SearchResult result;
+        const bool is_searched = !decide_by_zones(columns, meter, result);
+        if (is_searched) search(columns, options, meter, result);
+        if (result.outcome == Outcome::valid &&
+            !is_linearization(columns, result.order.data(), result.order.size(), meter))
+            result.outcome = Outcome::unknown;
+        record(result, is_searched, history_rows);
     }
 
+    // Checks the string in a range of rows. The outcome is valid or unknown; Python decides the unknown ones.
     void add(const StringHistory& history, int32_t begin, int32_t size, Meter& meter) {
-        Answer answer;
-        StringColumns given;
+        SearchResult result;
+        StringColumns columns;
         bool needs_search = false;
-        if (history.read(begin, size, given, meter)) {
-            Strings engine(given, meter);
+        if (history.read(begin, size, columns, meter)) {
+            StringChecker engine(columns, meter);
             needs_search = !engine.applies();
-            if (!needs_search && engine.run()) answer.outcome = Outcome::valid, answer.order = std::move(engine.order);
+            if (!needs_search && engine.run()) result.outcome = Outcome::valid, result.order = std::move(engine.order);
         }
-        keep(answer, needs_search, history.rows + begin);
+        record(result, needs_search, history.rows + begin);
     }
 
 private:
-    static bool decide_by_zones(const Register& given, Meter& meter, Answer& answer) {
-        Zones zones(given, meter);
+    // Tries Gibbons & Korach's linear-time check, which needs uniquely written values. Returns whether it applied.
+    static bool decide_by_zones(const Register& columns, Meter& meter, SearchResult& result) {
+        Zones zones(columns, meter);
         const ZonesOutcome outcome = zones.run();
         if (outcome == ZonesOutcome::inapplicable) return false;
-        answer.outcome = outcome == ZonesOutcome::valid ? Outcome::valid : Outcome::invalid;
-        answer.order = std::move(zones.order);
+        result.outcome = outcome == ZonesOutcome::valid ? Outcome::valid : Outcome::invalid;
+        result.order = std::move(zones.order);
         return true;
     }
 
-    static void search(const Register& given, const Options& options, Meter& meter, Answer& answer) {
-        const Tightened tight(given, meter);
-        const auto kind = picked(given.kind, tight.kept);
-        const auto a = picked(given.a, tight.kept), b = picked(given.b, tight.kept);
-        const Times times{static_cast<int32_t>(tight.kept.size()), tight.call.data(), tight.ret.data()};
-        const Register smaller{times, kind.data(), a.data(), b.data(), given.values, given.initial};
-        const auto make = [&](const Events& events) { return RegisterModel(smaller, events, meter); };
-        search_events(times, make, options, meter, answer);
-        answer.order = picked(tight.kept.data(), answer.order);
+    // Runs the WGL search, after dropping unobserved operations and narrowing the intervals.
+    static void search(const Register& columns, const Options& options, Meter& meter, SearchResult& result) {
+        const Tightened tightened(columns, meter);
+        const auto kind = gather(columns.kind, tightened.kept);
+        const auto expected = gather(columns.expected, tightened.kept),
+                   written = gather(columns.written, tightened.kept);
+        const Times times{static_cast<int32_t>(tightened.kept.size()), tightened.call.data(), tightened.ret.data()};
+        const Register simplified{times, kind.data(), expected.data(), written.data(), columns.values, columns.initial};
+        const auto make_model = [&](const Events& events) { return RegisterModel(simplified, events, meter); };
+        search_events(times, make_model, options, meter, result);
+        result.order = gather(tightened.kept.data(), result.order);
     }
 
-    void keep(const Answer& answer, bool is_searched, const int32_t* numbers) {
-        if (answer.outcome == Outcome::valid)
-            for (const int32_t operation : answer.order) rows.push_back(numbers[operation]);
-        outcomes.push_back(static_cast<int32_t>(answer.outcome));
+    void record(const SearchResult& result, bool is_searched, const int32_t* history_rows) {
+        if (result.outcome == Outcome::valid)
+            for (const int32_t operation : result.order) rows.push_back(history_rows[operation]);
+        outcomes.push_back(static_cast<int32_t>(result.outcome));
         searched.push_back(is_searched);
-        configurations.push_back(static_cast<int32_t>(std::min<uint64_t>(answer.configurations, never)));
+        configurations.push_back(static_cast<int32_t>(std::min<uint64_t>(result.configurations, never)));
         ends.push_back(static_cast<int32_t>(rows.size()));
     }
 };

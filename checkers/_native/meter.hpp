@@ -9,52 +9,52 @@
 
 namespace splitbrain {
 
-enum class Reason : int { none = 0, time = 1, configurations = 2, memory = 3, stopped = 4 };
+enum class StopReason : int { none = 0, time = 1, configurations = 2, memory = 3, stopped = 4 };
 
 // Thrown when a limit is reached.
-struct Spent {
-    Reason reason;
+struct LimitReached {
+    StopReason reason;
 };
 
-// Checks the limits periodically. `pulse` checks the clock and the cancellation flag.
+// Checks the limits periodically. `poll` checks the clock and the cancellation flag.
 class Meter {
 public:
-    Meter(std::function<Reason()> pulse, uint64_t bytes) : pulse_(std::move(pulse)), bytes_(bytes) {}
+    Meter(std::function<StopReason()> poll, uint64_t max_bytes) : poll_(std::move(poll)), max_bytes_(max_bytes) {}
 
     // Call once per step. A step should take no more than a few tens of microseconds.
     void tick() {
-        if (++ticks_ % 1024 == 0) look();
+        if (++ticks_ % 1024 == 0) check_limits();
     }
 
-    void look() {
-        if (held_) hold(held_());
-        const Reason reason = pulse_();
-        if (reason != Reason::none) throw Spent{reason};
+    void check_limits() {
+        if (memory_use_) check_memory(memory_use_());
+        const StopReason reason = poll_();
+        if (reason != StopReason::none) throw LimitReached{reason};
     }
 
     // Throws if this much memory, in use or about to be allocated, exceeds the limit.
-    void hold(uint64_t bytes) const {
-        if (bytes > bytes_) throw Spent{Reason::memory};
+    void check_memory(uint64_t bytes) const {
+        if (bytes > max_bytes_) throw LimitReached{StopReason::memory};
     }
 
     // Sets the function that reports the current memory use, in bytes.
-    void watch(std::function<uint64_t()> held) { held_ = std::move(held); }
+    void track_memory(std::function<uint64_t()> memory_use) { memory_use_ = std::move(memory_use); }
 
 private:
-    std::function<Reason()> pulse_;
-    std::function<uint64_t()> held_;
-    uint64_t bytes_, ticks_ = 0;
+    std::function<StopReason()> poll_;
+    std::function<uint64_t()> memory_use_;
+    uint64_t max_bytes_, ticks_ = 0;
 };
 
 // Returns `size` copies of `value`. Touching new memory is slow, so the limits are checked after each mebibyte.
 template <class Element>
-std::vector<Element> filled(size_t size, Element value, Meter& meter) {
-    constexpr size_t bit = size_t{1} << 20;
+std::vector<Element> filled_vector(size_t size, Element value, Meter& meter) {
+    constexpr size_t mebibyte = size_t{1} << 20;
     std::vector<Element> elements;
     elements.reserve(size);
     while (elements.size() < size) {
-        elements.resize(std::min(size, elements.size() + bit / sizeof(Element)), value);
-        meter.look();
+        elements.resize(std::min(size, elements.size() + mebibyte / sizeof(Element)), value);
+        meter.check_limits();
     }
     return elements;
 }

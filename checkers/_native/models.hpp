@@ -1,8 +1,8 @@
 // Models for the search: a register, and a transition table for any model. cells.hpp has the bundled models.
 //
-// `reads_stay` means that a legal read-only operation never changes the state number. That is false for a table, where
-// a number may represent a set of states that a read narrows. `has_parts` means that the model supports segments
-// (PartOf).
+// `step` returns the next state number, or -1 if the operation is illegal. Interchangeable operations have an equal
+// `identity`. `reads_keep_state` means that a legal read-only operation never changes the state number. That is false
+// for a table, where a number may represent a set of states that a read narrows.
 #pragma once
 
 #include <algorithm>
@@ -19,137 +19,143 @@ namespace splitbrain {
 enum Rule : unsigned { greedy = 1, symmetry = 2, dead = 4, live = 8, dominance = 16 };
 
 // Lookahead tables: for each register value, the position of the last event that uses it in each role, or -1.
-struct Outlook {
+struct Lookahead {
     std::vector<int32_t> last_read_call;      // of completed reads
     std::vector<int32_t> last_observer_call;  // of completed reads and compare-and-sets from it
-    std::vector<int32_t> last_taker_return;   // of completed compare-and-sets from it
-    std::vector<int32_t> last_producer_call;  // of operations that write it
-    std::vector<bool> pending_taker, pending_producer;
-    bool any_differs = false;
+    std::vector<int32_t> last_cas_return;     // of completed compare-and-sets from it
+    std::vector<int32_t> last_writer_call;    // of operations that write it
+    std::vector<bool> has_pending_cas, has_pending_writer;
+    bool has_failed_cas = false;
 
-    Outlook(const Register& columns, const Events& events, Meter& meter)
+    Lookahead(const Register& columns, const Events& events, Meter& meter)
         : last_read_call(columns.values, -1), last_observer_call(columns.values, -1),
-          last_taker_return(columns.values, -1), last_producer_call(columns.values, -1),
-          pending_taker(columns.values), pending_producer(columns.values) {
+          last_cas_return(columns.values, -1), last_writer_call(columns.values, -1), has_pending_cas(columns.values),
+          has_pending_writer(columns.values) {
         for (size_t i = 0; i < events.size(); ++i) {
             meter.tick();
-            note(columns, events[i], static_cast<int32_t>(i));
+            record_event(columns, events[i], static_cast<int32_t>(i));
         }
     }
 
 private:
-    void note(const Register& columns, int32_t event, int32_t position) {
+    // An event is `n` for the call of operation n, or `~n` for its return.
+    void record_event(const Register& columns, int32_t event, int32_t position) {
         const int32_t operation = event < 0 ? ~event : event;
         const uint8_t kind = columns.kind[operation];
-        const int32_t a = columns.a[operation], b = columns.b[operation];
+        const int32_t expected = columns.expected[operation], written = columns.written[operation];
         const bool pending = columns.times.pending(operation);
         if (event < 0) {
-            if (kind == cas) last_taker_return[a] = position;
+            if (kind == cas) last_cas_return[expected] = position;
             return;
         }
-        if (kind == write || kind == cas) last_producer_call[b] = position;
+        if (kind == write || kind == cas) last_writer_call[written] = position;
         if (pending) {
-            if (kind == write || kind == cas) pending_producer[b] = true;
-            if (kind == cas) pending_taker[a] = true;
+            if (kind == write || kind == cas) has_pending_writer[written] = true;
+            if (kind == cas) has_pending_cas[expected] = true;
             return;
         }
-        if (kind == read) last_read_call[a] = position;
-        if (kind == read || kind == cas) last_observer_call[a] = position;
-        if (kind == differs) any_differs = true;
+        if (kind == read) last_read_call[expected] = position;
+        if (kind == read || kind == cas) last_observer_call[expected] = position;
+        if (kind == failed_cas) has_failed_cas = true;
     }
 };
 
 // Returns the column's elements at the given indices.
 template <class Element>
-std::vector<Element> picked(const Element* column, const std::vector<int32_t>& numbers) {
+std::vector<Element> gather(const Element* column, const std::vector<int32_t>& indices) {
     std::vector<Element> elements;
-    elements.reserve(numbers.size());
-    for (int32_t number : numbers) elements.push_back(column[number]);
+    elements.reserve(indices.size());
+    for (int32_t index : indices) elements.push_back(column[index]);
     return elements;
 }
 
 // A register, whose state number is its value number.
 class RegisterModel {
 public:
-    static constexpr bool is_register = true, reads_stay = true, has_parts = true;
+    static constexpr bool is_register = true, reads_keep_state = true, supports_segments = true;
 
     RegisterModel(const Register& columns, const Events& events, Meter& meter)
-        : columns(columns), outlook(columns, events, meter) {}
+        : columns(columns), lookahead(columns, events, meter) {}
 
     int32_t initial() const { return columns.initial; }
     int32_t step(int32_t state, int32_t operation) const { return columns.step(state, operation); }
-    bool is_pure(int32_t operation) const {
-        return columns.kind[operation] == read || columns.kind[operation] == differs;
+    bool is_read_only(int32_t operation) const {
+        return columns.kind[operation] == read || columns.kind[operation] == failed_cas;
     }
     auto identity(int32_t operation) const {
-        return std::tuple(columns.kind[operation], columns.a[operation], columns.b[operation]);
+        return std::tuple(columns.kind[operation], columns.expected[operation], columns.written[operation]);
     }
 
+    // The size of the four lookahead tables.
     uint64_t bytes() const { return static_cast<uint64_t>(columns.values) * 4 * sizeof(int32_t); }
 
     const Register columns;
-    const Outlook outlook;
+    const Lookahead lookahead;
 };
 
 // The model for a segment (segment.hpp) with the given operations and times. `starts` covers the initial state if
-// `from_first`, and otherwise every state.
+// `from_initial`, and otherwise every state.
 template <class Model>
-class PartOf;
+class SegmentModel;
 
 template <>
-class PartOf<RegisterModel> {
+class SegmentModel<RegisterModel> {
 public:
-    PartOf(const RegisterModel& whole, const std::vector<int32_t>& numbers, const Times& times, bool from_first,
-           const Events& events, Meter& meter)
-        : kind_(picked(whole.columns.kind, numbers)), a_(picked(whole.columns.a, numbers)),
-          b_(picked(whole.columns.b, numbers)), starts(from_first ? std::vector{whole.columns.initial} : found(whole)),
-          model({times, kind_.data(), a_.data(), b_.data(), whole.columns.values + 1, starts.front()}, events, meter) {}
+    SegmentModel(const RegisterModel& whole, const std::vector<int32_t>& operations, const Times& times,
+                 bool from_initial, const Events& events, Meter& meter)
+        : kind_(gather(whole.columns.kind, operations)), expected_(gather(whole.columns.expected, operations)),
+          written_(gather(whole.columns.written, operations)),
+          starts(from_initial ? std::vector{whole.columns.initial} : possible_starts(whole)),
+          model({times, kind_.data(), expected_.data(), written_.data(), whole.columns.values + 1, starts.front()},
+                events, meter) {}
 
 private:
     // Each value that an operation tests for, and one that represents all others.
-    std::vector<int32_t> found(const RegisterModel& whole) const {
+    std::vector<int32_t> possible_starts(const RegisterModel& whole) const {
         const int32_t values = whole.columns.values;
-        std::vector<int32_t> found{values};
-        for (size_t i = 0; i < a_.size(); ++i)
-            if (kind_[i] != write && a_[i] >= 0 && a_[i] < values) found.push_back(a_[i]);
-        std::sort(found.begin(), found.end());
-        found.erase(std::unique(found.begin(), found.end()), found.end());
-        return found;
+        std::vector<int32_t> candidates{values};
+        for (size_t i = 0; i < expected_.size(); ++i)
+            if (kind_[i] != write && expected_[i] >= 0 && expected_[i] < values) candidates.push_back(expected_[i]);
+        std::sort(candidates.begin(), candidates.end());
+        candidates.erase(std::unique(candidates.begin(), candidates.end()), candidates.end());
+        return candidates;
     }
 
     const std::vector<uint8_t> kind_;
-    const std::vector<int32_t> a_, b_;
+    const std::vector<int32_t> expected_, written_;
 
 public:
     const std::vector<int32_t> starts;
     RegisterModel model;
 };
 
-// Any model, as a memoized transition table. Operations with the same code share transitions; `ask` computes new ones.
+// Any model, as a memoized transition table. Operations with the same code share transitions; `compute_step` computes
+// new ones.
 class TableModel {
 public:
-    static constexpr bool is_register = false, reads_stay = false, has_parts = false;
-    using Ask = std::function<int32_t(int32_t state, int32_t code)>;
+    static constexpr bool is_register = false, reads_keep_state = false, supports_segments = false;
+    using ComputeStep = std::function<int32_t(int32_t state, int32_t code)>;
 
-    TableModel(const int32_t* codes, const uint8_t* pure, int32_t initial, Ask ask)
-        : codes_(codes), pure_(pure), initial_(initial), ask_(std::move(ask)), slots_(1024, Slot{vacant, 0}) {}
+    TableModel(const int32_t* codes, const uint8_t* read_only, int32_t initial, ComputeStep compute_step)
+        : codes_(codes), read_only_(read_only), initial_(initial), compute_step_(std::move(compute_step)),
+          slots_(1024, Slot{vacant, 0}) {}
 
     int32_t initial() const { return initial_; }
 
     int32_t step(int32_t state, int32_t operation) {
         const int32_t code = codes_[operation];
         const uint64_t key = static_cast<uint64_t>(static_cast<uint32_t>(state)) << 32 | static_cast<uint32_t>(code);
-        size_t at = place_of(key);
-        if (slots_[at].key != key) {
-            const int32_t next = ask_(state, code);
+        size_t slot = find_slot(key);
+        if (slots_[slot].key != key) {
+            const int32_t next = compute_step_(state, code);
             if (++count_ * 4 > slots_.size() * 3) grow();
-            at = place_of(key);
-            slots_[at] = {key, next};
+            slot = find_slot(key);
+            slots_[slot] = {key, next};
         }
-        return slots_[at].next;
+        return slots_[slot].next;
     }
 
-    bool is_pure(int32_t operation) const { return pure_[codes_[operation]]; }
+    bool is_read_only(int32_t operation) const { return read_only_[codes_[operation]]; }
     int32_t identity(int32_t operation) const { return codes_[operation]; }
     uint64_t bytes() const { return slots_.size() * sizeof(Slot); }
 
@@ -160,24 +166,25 @@ private:
     };
     static constexpr uint64_t vacant = ~uint64_t{0};
 
-    size_t place_of(uint64_t key) const {
+    // Fibonacci hashing with linear probing.
+    size_t find_slot(uint64_t key) const {
         const uint64_t hash = key * 0x9e3779b97f4a7c15;
-        size_t at = (hash ^ hash >> 32) & (slots_.size() - 1);
-        while (slots_[at].key != key && slots_[at].key != vacant) at = (at + 1) & (slots_.size() - 1);
-        return at;
+        size_t slot = (hash ^ hash >> 32) & (slots_.size() - 1);
+        while (slots_[slot].key != key && slots_[slot].key != vacant) slot = (slot + 1) & (slots_.size() - 1);
+        return slot;
     }
 
     void grow() {
-        std::vector<Slot> before(slots_.size() * 2, Slot{vacant, 0});
-        before.swap(slots_);
-        for (const Slot& slot : before)
-            if (slot.key != vacant) slots_[place_of(slot.key)] = slot;
+        std::vector<Slot> old_slots(slots_.size() * 2, Slot{vacant, 0});
+        old_slots.swap(slots_);
+        for (const Slot& slot : old_slots)
+            if (slot.key != vacant) slots_[find_slot(slot.key)] = slot;
     }
 
     const int32_t* codes_;
-    const uint8_t* pure_;
+    const uint8_t* read_only_;
     int32_t initial_;
-    Ask ask_;
+    ComputeStep compute_step_;
     std::vector<Slot> slots_;
     size_t count_ = 0;
 };

@@ -1,4 +1,4 @@
-// Operations as programs on a row of cells, in the form in which they come from Python.
+// The bytecode of the bundled models. A state is a row of cells, and each operation is a program on that row.
 #pragma once
 
 #include <algorithm>
@@ -6,44 +6,62 @@
 
 namespace splitbrain {
 
-// models/bytecode.py defines the instructions.
-enum Do : int64_t { is, isnt, where, least, most, put, add, swap, append, take, drop, change, count, fail };
+// `Opcode` in models/bytecode.py has the same numbers, and the full definitions.
+enum Opcode : int64_t {
+    is_equal,
+    is_unequal,
+    only_if,
+    at_least,
+    at_most,
+    put,
+    add,
+    swap,
+    append,
+    pop_expected,
+    pop_any,
+    change_amount,
+    read_amount,
+    fail
+};
 
 struct Instruction {
-    int64_t what, cell, value, other;
+    int64_t opcode, cell, value, other;  // `other` is a second cell, as for `swap`.
 
-    bool only_looks() const { return what <= most || what == fail; }
+    bool is_test() const { return opcode <= at_most || opcode == fail; }
 };
 
 // A cell holds an integer or a list. List number n is encoded as `empty_list - n`.
 constexpr int64_t empty_list = -(int64_t{1} << 62);
 
 // The programs and the initial row as passed from Python. Here, a list's number is its index in `list_ends`.
-struct GivenPrograms {
-    const int32_t* code;  // of each operation
-    const int32_t* ends;  // of each code's instructions
-    int32_t codes;
+struct Bytecode {
+    const int32_t* code;  // per operation: the index of its program
+    const int32_t* ends;  // per program: its end offset in `instructions`
+    int32_t codes;        // the number of programs
     const Instruction* instructions;
     const int64_t* row;
-    int32_t width;
-    const int32_t* elements;   // of all lists
-    const int32_t* list_ends;  // of each list's elements
-    int32_t lists;
+    int32_t width;             // the number of cells in `row`
+    const int32_t* elements;   // all lists, concatenated
+    const int32_t* list_ends;  // per list: its end offset in `elements`
+    int32_t lists;             // the number of lists
 
     // Whether all indices are in bounds.
-    bool is_valid(int32_t operations, int64_t all_instructions, int64_t all_elements) const {
-        const auto is_known = [&](int64_t value) { return value > empty_list || empty_list - value < lists; };
+    bool is_valid(int32_t operation_count, int64_t instruction_count, int64_t element_count) const {
+        const auto is_valid_value = [&](int64_t value) { return value > empty_list || empty_list - value < lists; };
         // Whether the end offsets never decrease, and the final one equals `last`.
-        const auto rises = [](const int32_t* ends, int32_t size, int64_t last) {
+        const auto are_valid_ends = [](const int32_t* ends, int32_t size, int64_t last) {
             return std::is_sorted(ends, ends + size) && (!size || ends[0] >= 0) && (size ? ends[size - 1] : 0) == last;
         };
-        if (!rises(ends, codes, all_instructions) || !rises(list_ends, lists, all_elements)) return false;
-        return std::all_of(code, code + operations, [&](int32_t each) { return each >= 0 && each < codes; }) &&
-               std::all_of(row, row + width, is_known) &&
-               std::all_of(instructions, instructions + all_instructions, [&](const Instruction& each) {
-                   return each.what >= is && each.what <= fail && each.cell >= 0 && each.cell < width &&
-                          each.other >= 0 && each.other < width && is_known(each.value) &&
-                          (each.what != append || each.value <= empty_list);
+        if (!are_valid_ends(ends, codes, instruction_count) || !are_valid_ends(list_ends, lists, element_count))
+            return false;
+        return std::all_of(code, code + operation_count,
+                           [&](int32_t program) { return program >= 0 && program < codes; }) &&
+               std::all_of(row, row + width, is_valid_value) &&
+               std::all_of(instructions, instructions + instruction_count, [&](const Instruction& instruction) {
+                   return instruction.opcode >= is_equal && instruction.opcode <= fail && instruction.cell >= 0 &&
+                          instruction.cell < width && instruction.other >= 0 && instruction.other < width &&
+                          is_valid_value(instruction.value) &&
+                          (instruction.opcode != append || instruction.value <= empty_list);
                });
     }
 };

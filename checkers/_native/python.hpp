@@ -37,6 +37,7 @@ private:
     PyThreadState* state_;
 };
 
+// Borrows the memory of a Python array for its lifetime.
 class Buffer {
 public:
     Buffer() = default;
@@ -51,7 +52,8 @@ public:
     const Element* get(PyObject* object, Py_ssize_t size = -1) {
         if (PyObject_GetBuffer(object, &view_, PyBUF_SIMPLE) < 0) throw PythonError{};
         const bool aligned = !view_.len || reinterpret_cast<uintptr_t>(view_.buf) % alignof(Element) == 0;
-        if (!aligned || view_.len % sizeof(Element) || (size >= 0 && view_.len != size * static_cast<Py_ssize_t>(sizeof(Element)))) {
+        if (!aligned || view_.len % sizeof(Element) ||
+            (size >= 0 && view_.len != size * static_cast<Py_ssize_t>(sizeof(Element)))) {
             PyErr_SetString(PyExc_ValueError, "columns of different lengths or of a wrong type");
             throw PythonError{};
         }
@@ -68,61 +70,63 @@ private:
 };
 
 // Checks the deadline, Ctrl-C, and the cancellation flag that another thread may set.
-class Watch {
+class StopConditions {
 public:
-    Watch(double seconds, const volatile uint8_t* stop, WithoutGil& gil)
-        : unlimited_(!(seconds >= 0 && seconds < a_long_time)), deadline_(Clock::now()), stop_(stop), gil_(gil),
-          looked_(Clock::now()) {
-        if (!unlimited_) deadline_ += std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(seconds));
+    StopConditions(double seconds, const volatile uint8_t* stop, WithoutGil& gil)
+        : unlimited_(!(seconds >= 0 && seconds < max_seconds)), deadline_(Clock::now()), stop_(stop), gil_(gil),
+          last_signal_check_(Clock::now()) {
+        if (!unlimited_)
+            deadline_ += std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(seconds));
     }
 
-    Reason look() {
+    StopReason check_limits() {
         const auto now = Clock::now();
-        if (*stop_) return Reason::stopped;
-        if (!unlimited_ && now >= deadline_) return Reason::time;
-        if (now - looked_ > std::chrono::milliseconds(20)) {
-            looked_ = now;
+        if (*stop_) return StopReason::stopped;
+        if (!unlimited_ && now >= deadline_) return StopReason::time;
+        // Checking for signals needs the GIL, so it is done less often.
+        if (now - last_signal_check_ > std::chrono::milliseconds(20)) {
+            last_signal_check_ = now;
             gil_.with_gil([] {
                 if (PyErr_CheckSignals() < 0) throw PythonError{};
                 return 0;
             });
         }
-        return Reason::none;
+        return StopReason::none;
     }
 
 private:
-    static constexpr double a_long_time = 1e9;  // seconds; longer limits could overflow the clock
+    static constexpr double max_seconds = 1e9;  // Longer limits could overflow the clock.
 
     bool unlimited_;
     Clock::time_point deadline_;
     const volatile uint8_t* stop_;
     WithoutGil& gil_;
-    Clock::time_point looked_;
+    Clock::time_point last_signal_check_;
 };
 
 struct Budget {
     double seconds = 0;
     unsigned long long bytes = 0;
-    PyObject* stop = nullptr;
+    PyObject* stop = nullptr;  // a one-byte buffer: the cancellation flag
 };
 
 // Runs the body without the GIL and within the budget. Returns why it was stopped, or Reason::none.
 template <class Body>
-Reason limited(const Budget& budget, Body body) {
+StopReason run_with_limits(const Budget& budget, Body body) {
     Buffer stop;
     const uint8_t* flag = stop.get<uint8_t>(budget.stop, 1);
     WithoutGil gil;
-    Watch watch(budget.seconds, flag, gil);
-    Meter meter([&] { return watch.look(); }, budget.bytes);
+    StopConditions conditions(budget.seconds, flag, gil);
+    Meter meter([&] { return conditions.check_limits(); }, budget.bytes);
     try {
-        meter.look();
+        meter.check_limits();
         body(meter, gil);
-    } catch (const Spent& spent) {
-        return spent.reason;
+    } catch (const LimitReached& reached) {
+        return reached.reason;
     } catch (const std::bad_alloc&) {
-        return Reason::memory;
+        return StopReason::memory;
     }
-    return Reason::none;
+    return StopReason::none;
 }
 
 template <size_t Size>
@@ -147,35 +151,35 @@ inline std::vector<std::string_view> texts_of(PyObject* values) {
 }
 
 // Collects result columns as Python bytes objects.
-class Columns {
+class ResultColumns {
 public:
-    ~Columns() {
+    ~ResultColumns() {
         for (PyObject* column : columns_) Py_DecRef(column);
     }
 
     // Adds a column, and frees the vector.
     template <class Element>
     void add(std::vector<Element>&& elements, Meter& meter, WithoutGil& gil) {
-        Element* to = add_empty<Element>(elements.size(), gil);
+        Element* target = add_empty<Element>(elements.size(), gil);
         for (size_t i = 0; i < elements.size(); ++i) {
             meter.tick();
-            to[i] = elements[i];
+            target[i] = elements[i];
         }
         std::vector<Element>().swap(elements);
     }
 
     // Adds a column with the elements at the given indices.
     template <class Element>
-    void add_picked(const Element* column, const std::vector<int32_t>& numbers, Meter& meter, WithoutGil& gil) {
-        Element* to = add_empty<Element>(numbers.size(), gil);
-        for (size_t i = 0; i < numbers.size(); ++i) {
+    void add_gathered(const Element* column, const std::vector<int32_t>& indices, Meter& meter, WithoutGil& gil) {
+        Element* target = add_empty<Element>(indices.size(), gil);
+        for (size_t i = 0; i < indices.size(); ++i) {
             meter.tick();
-            to[i] = column[numbers[i]];
+            target[i] = column[indices[i]];
         }
     }
 
     // Returns the tuple (reason, *columns).
-    PyObject* with(Reason reason) const {
+    PyObject* to_tuple(StopReason reason) const {
         PyObject* tuple = PyTuple_New(static_cast<Py_ssize_t>(columns_.size() + 1));
         if (!tuple) return nullptr;
         PyTuple_SetItem(tuple, 0, PyLong_FromLong(static_cast<long>(reason)));

@@ -16,12 +16,13 @@ constexpr int64_t no_time = std::numeric_limits<int64_t>::max();
 
 // Sorts operations by call, and numbers all calls and returns in time order. At equal times, calls come before returns,
 // so intervals that only touch are concurrent.
-class Ranked {
+class RankedOperations {
 public:
+    // For each operation in call order: its original index, and its positions. `ret` is `never` if it is pending.
     std::vector<int32_t> order, call, ret;
 
-    Ranked(const int64_t* calls, const int64_t* returns, int32_t size, Meter& meter) : meter_(meter) {
-        meter.hold(uint64_t{48} * static_cast<uint64_t>(size));
+    RankedOperations(const int64_t* calls, const int64_t* returns, int32_t size, Meter& meter) : meter_(meter) {
+        meter.check_memory(uint64_t{48} * static_cast<uint64_t>(size));
         std::vector<Entry> by_call, by_return;
         by_call.reserve(size);
         for (int32_t i = 0; i < size; ++i) {
@@ -31,7 +32,7 @@ public:
         }
         sort(by_call);
         order.reserve(size), call.reserve(size);
-        ret = filled<int32_t>(size, never, meter);
+        ret = filled_vector<int32_t>(size, never, meter);
         by_return.reserve(size);
         for (int32_t i = 0; i < size; ++i) {
             meter.tick();
@@ -40,15 +41,16 @@ public:
         }
         sort(by_return);
         int32_t position = 0;
-        auto next = by_return.begin();
-        for (const Entry& each : by_call) {
+        auto next_return = by_return.begin();
+        for (const Entry& entry : by_call) {
             meter.tick();
-            for (; next != by_return.end() && next->time < each.time; ++next) ret[next->operation] = position++;
+            for (; next_return != by_return.end() && next_return->time < entry.time; ++next_return)
+                ret[next_return->operation] = position++;
             call.push_back(position++);
         }
-        for (; next != by_return.end(); ++next) {
+        for (; next_return != by_return.end(); ++next_return) {
             meter.tick();
-            ret[next->operation] = position++;
+            ret[next_return->operation] = position++;
         }
     }
 
@@ -66,25 +68,25 @@ private:
         };
         if (std::is_sorted(entries.begin(), entries.end(), earlier)) return;
         const auto [first, last] = std::minmax_element(entries.begin(), entries.end(), earlier);
-        const auto least = static_cast<uint64_t>(first->time);
-        const uint64_t range = static_cast<uint64_t>(last->time) - least;
-        std::vector<Entry> other = filled<Entry>(entries.size(), {}, meter_);
-        constexpr int bits = 11;
-        for (int shift = 0; shift < 64 && range >> shift; shift += bits) {
+        const auto min_time = static_cast<uint64_t>(first->time);
+        const uint64_t range = static_cast<uint64_t>(last->time) - min_time;
+        std::vector<Entry> sorted = filled_vector<Entry>(entries.size(), {}, meter_);
+        constexpr int digit_bits = 11;
+        for (int shift = 0; shift < 64 && range >> shift; shift += digit_bits) {
             const auto digit = [=](const Entry& entry) {
-                return (static_cast<uint64_t>(entry.time) - least) >> shift & ((1 << bits) - 1);
+                return (static_cast<uint64_t>(entry.time) - min_time) >> shift & ((1 << digit_bits) - 1);
             };
-            std::array<uint32_t, (1 << bits) + 1> place{};
+            std::array<uint32_t, (1 << digit_bits) + 1> offsets{};
             for (const Entry& entry : entries) {
                 meter_.tick();
-                ++place[digit(entry) + 1];
+                ++offsets[digit(entry) + 1];
             }
-            for (size_t i = 1; i < place.size(); ++i) place[i] += place[i - 1];
+            for (size_t i = 1; i < offsets.size(); ++i) offsets[i] += offsets[i - 1];
             for (const Entry& entry : entries) {
                 meter_.tick();
-                other[place[digit(entry)]++] = entry;
+                sorted[offsets[digit(entry)]++] = entry;
             }
-            entries.swap(other);
+            entries.swap(sorted);
         }
     }
 

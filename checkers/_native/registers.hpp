@@ -11,13 +11,14 @@ namespace splitbrain {
 // A history's columns, followed by lookup tables that are indexed by value number.
 struct HistoryColumns {
     int32_t size;
+    // `f` (the operation name), `key`, `input` and `output` are value numbers. `call` and `ret` are event positions.
     const int32_t *f, *key, *input, *output, *call, *ret;
     const uint8_t* outcome;
 
     // For an operation name: its Kind, or an out-of-range value if registers do not support it.
     const uint8_t* kind;
     // A canonical number that equal values share. The initial value is 0.
-    const int32_t* same;
+    const int32_t* canonical;
     // For a pair: the canonical numbers of its two parts. -1 for other values.
     const int32_t *first, *second;
     // Whether the value is false (0), true (1), or neither.
@@ -36,36 +37,40 @@ struct HistoryColumns {
 class Registers {
 public:
     // Per register: its end in the columns, its number of values, one history row with its key, and its row count.
-    std::vector<int32_t> ends, values, examples, sizes;
-    std::vector<int32_t> rows, a, b, call, ret;
+    std::vector<int32_t> ends, values, first_rows, sizes;
+    std::vector<int32_t> rows, expected, written, call, ret;
     std::vector<uint8_t> kind;
     // False if an operation is malformed.
     bool well_formed = true;
 
-    Registers(const HistoryColumns& given, int32_t numbers, Meter& meter)
-        : given_(given), number_(static_cast<size_t>(numbers), -1), of_(static_cast<size_t>(numbers), -1) {
-        const auto size = static_cast<size_t>(given.size);
-        meter.hold(uint64_t{64} * size + uint64_t{12} * static_cast<uint64_t>(numbers));
+    Registers(const HistoryColumns& history, int32_t canonical_count, Meter& meter)
+        : history_(history), local_number_(static_cast<size_t>(canonical_count), -1),
+          numbered_in_(static_cast<size_t>(canonical_count), -1) {
+        const auto size = static_cast<size_t>(history.size);
+        meter.check_memory(uint64_t{64} * size + uint64_t{12} * static_cast<uint64_t>(canonical_count));
         // First distribute the rows to their registers in one pass, so that reads and writes of memory stay sequential.
-        const std::vector<int32_t> own = register_of(meter);
-        std::vector<int32_t> place{0};
-        for (const int32_t rows_of_one : sizes) place.push_back(place.back() + rows_of_one);
+        const std::vector<int32_t> register_of_key = assign_registers(meter);
+        std::vector<int32_t> begin{0};
+        for (const int32_t row_count : sizes) begin.push_back(begin.back() + row_count);
         std::vector<Access> accesses(size);
-        std::vector<int32_t> end(place);
-        for (int32_t row = 0; row < given.size; ++row) {
+        std::vector<int32_t> end(begin);
+        for (int32_t row = 0; row < history.size; ++row) {
             meter.tick();
-            int32_t& next = end[static_cast<size_t>(own[static_cast<size_t>(given.same[given.key[row]])])];
-            if (take(row, accesses[static_cast<size_t>(next)])) ++next;
+            int32_t& next =
+                end[static_cast<size_t>(register_of_key[static_cast<size_t>(history.canonical[history.key[row]])])];
+            if (decode(row, accesses[static_cast<size_t>(next)])) ++next;
         }
-        rows.reserve(size), a.reserve(size), b.reserve(size), call.reserve(size), ret.reserve(size), kind.reserve(size);
-        for (size_t one = 0; one < sizes.size(); ++one) {
+        rows.reserve(size), expected.reserve(size), written.reserve(size), call.reserve(size), ret.reserve(size),
+            kind.reserve(size);
+        for (size_t register_index = 0; register_index < sizes.size(); ++register_index) {
             values.push_back(0);
-            value(0, one);
-            for (int32_t at = place[one]; at < end[one]; ++at) {
+            local_value(0, register_index);  // The initial value gets number 0 in every register.
+            for (int32_t i = begin[register_index]; i < end[register_index]; ++i) {
                 meter.tick();
-                const Access& access = accesses[static_cast<size_t>(at)];
+                const Access& access = accesses[static_cast<size_t>(i)];
                 rows.push_back(access.row), call.push_back(access.call), ret.push_back(access.ret);
-                kind.push_back(access.does), a.push_back(value(access.found, one)), b.push_back(value(access.left, one));
+                kind.push_back(access.kind), expected.push_back(local_value(access.expected, register_index)),
+                    written.push_back(local_value(access.written, register_index));
             }
             ends.push_back(static_cast<int32_t>(rows.size()));
         }
@@ -74,58 +79,59 @@ public:
 private:
     enum Outcome : uint8_t { ok = 0, fail = 1 };
 
-    // `found` is the value read and `left` the value written, or -1 for none.
+    // `expected` is the value read and `written` the value written, or -1 for none.
     struct Access {
-        int32_t row, found, left, call, ret;
-        Kind does;
+        int32_t row, expected, written, call, ret;
+        Kind kind;
     };
 
-    // Returns each key's register, numbered in order of first use. Also fills `sizes` and `examples`.
-    std::vector<int32_t> register_of(Meter& meter) {
-        std::vector<int32_t> found(number_.size(), -1);
-        for (int32_t row = 0; row < given_.size; ++row) {
+    // Returns each key's register, numbered in order of first use. Also fills `sizes` and `first_rows`.
+    std::vector<int32_t> assign_registers(Meter& meter) {
+        std::vector<int32_t> register_of_key(local_number_.size(), -1);
+        for (int32_t row = 0; row < history_.size; ++row) {
             meter.tick();
-            int32_t& own = found[static_cast<size_t>(given_.same[given_.key[row]])];
-            if (own < 0) {
-                own = static_cast<int32_t>(sizes.size());
-                sizes.push_back(0), examples.push_back(row);
+            int32_t& register_index = register_of_key[static_cast<size_t>(history_.canonical[history_.key[row]])];
+            if (register_index < 0) {
+                register_index = static_cast<int32_t>(sizes.size());
+                sizes.push_back(0), first_rows.push_back(row);
             }
-            ++sizes[static_cast<size_t>(own)];
+            ++sizes[static_cast<size_t>(register_index)];
         }
-        return found;
+        return register_of_key;
     }
 
-    // Maps a canonical value number to its number within register `one`.
-    int32_t value(int32_t same, size_t one) {
-        if (same < 0) return -1;
-        const auto at = static_cast<size_t>(same);
-        if (of_[at] != static_cast<int32_t>(one)) {
-            of_[at] = static_cast<int32_t>(one);
-            number_[at] = values.back()++;
+    // Maps a canonical value number to its number within register `register_index`.
+    int32_t local_value(int32_t canonical, size_t register_index) {
+        if (canonical < 0) return -1;
+        const auto i = static_cast<size_t>(canonical);
+        if (numbered_in_[i] != static_cast<int32_t>(register_index)) {
+            numbered_in_[i] = static_cast<int32_t>(register_index);
+            local_number_[i] = values.back()++;
         }
-        return number_[at];
+        return local_number_[i];
     }
 
     // Decodes a row into `access`. Returns false if the operation is irrelevant or malformed.
-    bool take(int32_t row, Access& access) {
-        const uint8_t does = given_.kind[given_.f[row]], outcome = given_.outcome[row];
-        const int32_t input = given_.input[row], output = given_.output[row];
-        if (does == cas && (given_.first[input] < 0 || (outcome == ok && given_.truth[output] > 1))) {
+    bool decode(int32_t row, Access& access) {
+        const uint8_t access_kind = history_.kind[history_.f[row]], outcome = history_.outcome[row];
+        const int32_t input = history_.input[row], output = history_.output[row];
+        // A compare-and-set takes a pair, and returns true or false.
+        if (access_kind == cas && (history_.first[input] < 0 || (outcome == ok && history_.truth[output] > 1))) {
             well_formed = false;
             return false;
         }
-        if (outcome == fail || (does == read && outcome != ok)) return false;
-        access = {row, -1, -1, given_.call[row], given_.ret[row], static_cast<Kind>(does)};
-        if (does == read) {
-            access.found = given_.same[output];
-        } else if (does == write) {
-            access.left = given_.same[input];
-        } else if (does == cas) {
-            access.found = given_.first[input];
-            if (outcome == ok && !given_.truth[output])
-                access.does = differs;
+        if (outcome == fail || (access_kind == read && outcome != ok)) return false;
+        access = {row, -1, -1, history_.call[row], history_.ret[row], static_cast<Kind>(access_kind)};
+        if (access_kind == read) {
+            access.expected = history_.canonical[output];
+        } else if (access_kind == write) {
+            access.written = history_.canonical[input];
+        } else if (access_kind == cas) {
+            access.expected = history_.first[input];
+            if (outcome == ok && !history_.truth[output])
+                access.kind = failed_cas;
             else
-                access.left = given_.second[input];
+                access.written = history_.second[input];
         } else {
             well_formed = false;
             return false;
@@ -133,8 +139,9 @@ private:
         return true;
     }
 
-    const HistoryColumns& given_;
-    std::vector<int32_t> number_, of_;
+    const HistoryColumns& history_;
+    // Per canonical value: its latest local number, and the register that this number belongs to.
+    std::vector<int32_t> local_number_, numbered_in_;
 };
 
 }  // namespace splitbrain

@@ -11,45 +11,53 @@ namespace splitbrain {
 // The events around the point where a search is stuck. If the history is linearizable, so is the segment from some
 // state: take the part of the linearization between the segment's boundaries. Operations that are open at a boundary
 // may fall outside that part. They are therefore pending in the segment if they are mutators, and omitted otherwise.
+// An event is `n` for the call of operation n, or `~n` for its return. A pending operation returns at `never`.
 class Segment {
 public:
     // Takes up to `width` events before `stuck`, and half as many after. Begins where the fewest mutators are open.
     template <class Model>
-    Segment(const Model& model, const Events& events, const Layout& layout, int32_t stuck, int32_t width, Meter& meter) {
-        const auto changes = [&](int32_t operation) { return !model.is_pure(operation); };
+    Segment(const Model& model, const Events& events, const Layout& layout, int32_t stuck, int32_t width,
+            Meter& meter) {
+        const auto is_mutator = [&](int32_t operation) { return !model.is_read_only(operation); };
         const auto size = static_cast<int32_t>(events.size());
-        const auto to = static_cast<int32_t>(std::min<int64_t>(size, int64_t{stuck} + 1 + width / 2));
-        int32_t open = 0, fewest = never;
-        for (int32_t i = 0, last = std::max(0, stuck - width / 2); i <= last; ++i) {
+        const auto end = static_cast<int32_t>(std::min<int64_t>(size, int64_t{stuck} + 1 + width / 2));
+        // Choose `begin`, between `width` and `width / 2` events before `stuck`.
+        int32_t open_mutators = 0, fewest_open = never;
+        for (int32_t i = 0, latest_begin = std::max(0, stuck - width / 2); i <= latest_begin; ++i) {
             meter.tick();
-            if (i >= stuck - width && open <= fewest) begin = i, fewest = open;
+            if (i >= stuck - width && open_mutators <= fewest_open) begin = i, fewest_open = open_mutators;
             const int32_t operation = events[i] < 0 ? ~events[i] : events[i];
-            if (changes(operation) && layout.returns[operation] != never) open += events[i] < 0 ? -1 : 1;
+            if (is_mutator(operation) && layout.return_position[operation] != never)
+                open_mutators += events[i] < 0 ? -1 : 1;
         }
+        // Add the mutators that are open at `begin`.
         for (int32_t i = 0; i < begin; ++i) {
             meter.tick();
             const int32_t event = events[i];
-            if (event >= 0 && layout.returns[event] >= begin && changes(event)) add(event, 0, never);
+            if (event >= 0 && layout.return_position[event] >= begin && is_mutator(event)) add(event, 0, never);
         }
-        for (int32_t i = begin; i < to; ++i) {
+        // Add the operations that are called inside the segment.
+        for (int32_t i = begin; i < end; ++i) {
             meter.tick();
             const int32_t event = events[i];
             if (event < 0) continue;
-            const bool returns = layout.returns[event] < to;
-            if (returns || changes(event)) add(event, place_of(i), returns ? place_of(layout.returns[event]) : never);
+            const bool returns_inside = layout.return_position[event] < end;
+            if (returns_inside || is_mutator(event))
+                add(event, local_position(i), returns_inside ? local_position(layout.return_position[event]) : never);
         }
     }
 
-    Times times() const { return {static_cast<int32_t>(numbers.size()), call_.data(), ret_.data()}; }
+    Times times() const { return {static_cast<int32_t>(operations.size()), call_.data(), ret_.data()}; }
 
-    int32_t begin = 0;             // the position of its first event
-    std::vector<int32_t> numbers;  // of its operations, in the whole history
+    int32_t begin = 0;                // the position of its first event
+    std::vector<int32_t> operations;  // their indices in the whole history
 
 private:
-    int32_t place_of(int32_t event) const { return event - begin + 1; }
+    // Position 0 is reserved for the calls before the segment.
+    int32_t local_position(int32_t position) const { return position - begin + 1; }
 
     void add(int32_t operation, int32_t call, int32_t ret) {
-        numbers.push_back(operation);
+        operations.push_back(operation);
         call_.push_back(call), ret_.push_back(ret);
     }
 

@@ -19,7 +19,7 @@ public:
     std::vector<int32_t> call, ret;  // their narrowed intervals
 
     Tightened(const Register& columns, Meter& meter) : columns_(columns), times_(columns.times), meter_(meter) {
-        meter.hold(32 * static_cast<uint64_t>(times_.size) + 16 * static_cast<uint64_t>(columns.values));
+        meter.check_memory(32 * static_cast<uint64_t>(times_.size) + 16 * static_cast<uint64_t>(columns.values));
         keep_observed();
         call_.reserve(times_.size), ret_.reserve(times_.size);
         for (int32_t i = 0; i < times_.size; ++i) {
@@ -28,80 +28,92 @@ public:
         }
         find_sources();
         lower_returns();
-        const bool possible = raise_calls() && is_possible();  // If not, the engine will report the violation.
+        // Inconsistent intervals prove a violation. Keep the original ones then, so that the engine reports it.
+        const bool is_consistent =
+            raise_calls() && are_intervals_valid();  // If not, the engine will report the violation.
         kept.reserve(times_.size), call.reserve(times_.size), ret.reserve(times_.size);
         for (int32_t i = 0; i < times_.size; ++i) {
             meter.tick();
             if (!keep_[i]) continue;
             kept.push_back(i);
-            call.push_back(possible ? call_[i] : times_.call[i]);
-            ret.push_back(possible ? ret_[i] : times_.ret[i]);
+            call.push_back(is_consistent ? call_[i] : times_.call[i]);
+            ret.push_back(is_consistent ? ret_[i] : times_.ret[i]);
         }
     }
 
 private:
-    static constexpr int32_t nobody = -1;
+    static constexpr int32_t no_operation = -1;
 
     bool reads(int32_t i) const { return columns_.kind[i] == read || columns_.kind[i] == cas; }
     bool writes(int32_t i) const { return columns_.kind[i] == write || columns_.kind[i] == cas; }
 
+    // Keeps a pending write only if it was called before a possible observer returned. A failed compare-and-set may
+    // have observed any value.
     void keep_observed() {
-        keep_ = filled<bool>(times_.size, true, meter_);
-        std::vector<int32_t> last_found = filled<int32_t>(columns_.values, -1, meter_);  // latest reader return
-        std::vector<int32_t> first = filled<int32_t>(columns_.values, nobody, meter_);   // list of pending writers
-        std::vector<int32_t> next = filled<int32_t>(times_.size, nobody, meter_);
-        int32_t last_differs = -1;
+        keep_ = filled_vector<bool>(times_.size, true, meter_);
+        // Per value: the latest return of a reader, and a linked list of its pending writers.
+        std::vector<int32_t> last_read_return =
+            filled_vector<int32_t>(columns_.values, -1, meter_);  // latest reader return
+        std::vector<int32_t> first_writer =
+            filled_vector<int32_t>(columns_.values, no_operation, meter_);  // list of pending writers
+        std::vector<int32_t> next_writer = filled_vector<int32_t>(times_.size, no_operation, meter_);
+        int32_t last_failed_cas_return = -1;
         for (int32_t i = 0; i < times_.size; ++i) {
             meter_.tick();
             if (times_.pending(i)) {
                 keep_[i] = false;
                 if (!writes(i)) continue;
-                next[i] = first[columns_.b[i]];
-                first[columns_.b[i]] = i;
+                next_writer[i] = first_writer[columns_.written[i]];
+                first_writer[columns_.written[i]] = i;
             } else if (reads(i)) {
-                last_found[columns_.a[i]] = std::max(last_found[columns_.a[i]], times_.ret[i]);
-            } else if (columns_.kind[i] == differs) {
-                last_differs = std::max(last_differs, times_.ret[i]);
+                last_read_return[columns_.expected[i]] =
+                    std::max(last_read_return[columns_.expected[i]], times_.ret[i]);
+            } else if (columns_.kind[i] == failed_cas) {
+                last_failed_cas_return = std::max(last_failed_cas_return, times_.ret[i]);
             }
         }
-        std::vector<int32_t> work = filled<int32_t>(columns_.values, 0, meter_);
-        std::iota(work.begin(), work.end(), 0);
-        while (!work.empty()) {
+        std::vector<int32_t> worklist = filled_vector<int32_t>(columns_.values, 0, meter_);
+        std::iota(worklist.begin(), worklist.end(), 0);
+        while (!worklist.empty()) {
             meter_.tick();
-            const int32_t value = work.back();
-            work.pop_back();
-            for (int32_t i = first[value]; i != nobody; i = next[i]) {
-                if (keep_[i] || times_.call[i] > std::max(last_found[value], last_differs)) continue;
+            const int32_t value = worklist.back();
+            worklist.pop_back();
+            for (int32_t i = first_writer[value]; i != no_operation; i = next_writer[i]) {
+                if (keep_[i] || times_.call[i] > std::max(last_read_return[value], last_failed_cas_return)) continue;
                 keep_[i] = true;
-                if (columns_.kind[i] != cas || last_found[columns_.a[i]] == never) continue;
-                last_found[columns_.a[i]] = never;
-                work.push_back(columns_.a[i]);
+                // A kept pending compare-and-set is itself a reader, which never returns.
+                if (columns_.kind[i] != cas || last_read_return[columns_.expected[i]] == never) continue;
+                last_read_return[columns_.expected[i]] = never;
+                worklist.push_back(columns_.expected[i]);
             }
         }
     }
 
     // Maps each read and compare-and-set to the writer of the value that it saw, if that writer is unique.
     void find_sources() {
-        constexpr int32_t several = -2;
-        std::vector<int32_t> writer = filled<int32_t>(columns_.values, nobody, meter_);
-        writer[columns_.initial] = several;
+        constexpr int32_t ambiguous = -2;
+        std::vector<int32_t> writer = filled_vector<int32_t>(columns_.values, no_operation, meter_);
+        writer[columns_.initial] = ambiguous;  // A read of the initial value needs no writer.
         for (int32_t i = 0; i < times_.size; ++i) {
             meter_.tick();
-            if (keep_[i] && writes(i)) writer[columns_.b[i]] = writer[columns_.b[i]] == nobody ? i : several;
+            if (keep_[i] && writes(i))
+                writer[columns_.written[i]] = writer[columns_.written[i]] == no_operation ? i : ambiguous;
         }
-        source_ = filled<int32_t>(times_.size, nobody, meter_);
+        source_ = filled_vector<int32_t>(times_.size, no_operation, meter_);
         for (int32_t i = 0; i < times_.size; ++i) {
             meter_.tick();
-            if (keep_[i] && reads(i) && writer[columns_.a[i]] != i)
-                source_[i] = std::max(writer[columns_.a[i]], nobody);
+            // The maximum turns `ambiguous` into `no_operation`.
+            if (keep_[i] && reads(i) && writer[columns_.expected[i]] != i)
+                source_[i] = std::max(writer[columns_.expected[i]], no_operation);
         }
     }
 
+    // Moves each source's return back to the earliest return of its readers.
     void lower_returns() {
         std::vector<int32_t> by_return;
         for (int32_t i = 0; i < times_.size; ++i) {
             meter_.tick();
-            if (source_[i] != nobody && ret_[i] != never) by_return.push_back(i);
+            if (source_[i] != no_operation && ret_[i] != never) by_return.push_back(i);
         }
         std::sort(by_return.begin(), by_return.end(), [this](int32_t x, int32_t y) {
             meter_.tick();
@@ -109,7 +121,7 @@ private:
         });
         // In this order no return is lowered twice, and the walk terminates even on cycles.
         for (int32_t operation : by_return)
-            for (int32_t i = operation; source_[i] != nobody && ret_[source_[i]] > ret_[i]; i = source_[i]) {
+            for (int32_t i = operation; source_[i] != no_operation && ret_[source_[i]] > ret_[i]; i = source_[i]) {
                 meter_.tick();
                 ret_[source_[i]] = ret_[i];
             }
@@ -117,28 +129,29 @@ private:
 
     // Moves each call forward to at least its source's call. Returns false if the sources form a cycle.
     bool raise_calls() {
-        enum Mark : uint8_t { untouched, under_way, done };
-        std::vector<uint8_t> mark = filled<uint8_t>(times_.size, untouched, meter_);
+        enum Mark : uint8_t { unvisited, on_path, done };
+        std::vector<uint8_t> mark = filled_vector<uint8_t>(times_.size, unvisited, meter_);
         std::vector<int32_t> path;
         for (int32_t start = 0; start < times_.size; ++start) {
             meter_.tick();
             int32_t i = start;
-            for (; i != nobody && mark[i] == untouched; i = source_[i]) {
+            for (; i != no_operation && mark[i] == unvisited; i = source_[i]) {
                 meter_.tick();
-                mark[i] = under_way;
+                mark[i] = on_path;
                 path.push_back(i);
             }
-            if (i != nobody && mark[i] == under_way) return false;
+            if (i != no_operation && mark[i] == on_path) return false;
             for (; !path.empty(); path.pop_back()) {
-                const int32_t each = path.back();
-                if (source_[each] != nobody) call_[each] = std::max(call_[each], call_[source_[each]]);
-                mark[each] = done;
+                const int32_t operation = path.back();
+                if (source_[operation] != no_operation)
+                    call_[operation] = std::max(call_[operation], call_[source_[operation]]);
+                mark[operation] = done;
             }
         }
         return true;
     }
 
-    bool is_possible() const {
+    bool are_intervals_valid() const {
         for (int32_t i = 0; i < times_.size; ++i) {
             meter_.tick();
             if (keep_[i] && ret_[i] < call_[i]) return false;

@@ -26,40 +26,44 @@ inline int32_t last_position(const Times& times, Meter& meter) {
 // All calls, and the returns of completed operations, by position; at the same position calls come first.
 inline Events events_of(const Times& times, Meter& meter) {
     const int64_t last = last_position(times, meter);
-    size_t total = 0;
+    size_t event_count = 0;
     for (int32_t i = 0; i < times.size; ++i) {
         meter.tick();
-        total += times.pending(i) ? 1 : 2;
+        event_count += times.pending(i) ? 1 : 2;
     }
-    auto each = [&](auto visit) {
+    // Calls `visit(sort key, event)`. The key is twice the position, plus 1 for a return.
+    auto for_each_event = [&](auto visit) {
         for (int32_t i = 0; i < times.size; ++i) {
             meter.tick();
             visit(2 * static_cast<int64_t>(times.call[i]), i);
             if (!times.pending(i)) visit(2 * static_cast<int64_t>(times.ret[i]) + 1, ~i);
         }
     };
-    if (2 * last < 16 * static_cast<int64_t>(total) + 64) {
-        meter.hold((2 * static_cast<size_t>(last) + 3 + total) * sizeof(int32_t));
-        Events events = filled<int32_t>(total, 0, meter);
-        std::vector<uint32_t> place = filled<uint32_t>(2 * static_cast<size_t>(last) + 3, 0, meter);
-        each([&place](int64_t key, int32_t) { ++place[key + 1]; });
-        for (size_t i = 1; i < place.size(); ++i) {
+    // Use a counting sort if the keys are dense: up to about 16 possible keys per event.
+    if (2 * last < 16 * static_cast<int64_t>(event_count) + 64) {
+        // The keys go up to 2 * last + 1, and each is counted at the next index.
+        meter.check_memory((2 * static_cast<size_t>(last) + 3 + event_count) * sizeof(int32_t));
+        Events events = filled_vector<int32_t>(event_count, 0, meter);
+        std::vector<uint32_t> offsets = filled_vector<uint32_t>(2 * static_cast<size_t>(last) + 3, 0, meter);
+        for_each_event([&offsets](int64_t key, int32_t) { ++offsets[key + 1]; });
+        for (size_t i = 1; i < offsets.size(); ++i) {
             meter.tick();
-            place[i] += place[i - 1];
+            offsets[i] += offsets[i - 1];
         }
-        each([&](int64_t key, int32_t event) { events[place[key]++] = event; });
+        for_each_event([&](int64_t key, int32_t event) { events[offsets[key]++] = event; });
         return events;
     }
+    // Otherwise sort by key, and then by operation.
     using Keyed = std::pair<int64_t, int32_t>;
-    meter.hold(total * (sizeof(Keyed) + sizeof(int32_t)));
+    meter.check_memory(event_count * (sizeof(Keyed) + sizeof(int32_t)));
     std::vector<Keyed> keyed;
-    keyed.reserve(total);
-    each([&keyed](int64_t key, int32_t event) { keyed.emplace_back(key, event); });
+    keyed.reserve(event_count);
+    for_each_event([&keyed](int64_t key, int32_t event) { keyed.emplace_back(key, event); });
     std::sort(keyed.begin(), keyed.end(), [&meter](const Keyed& x, const Keyed& y) {
         meter.tick();
         return x.first != y.first ? x.first < y.first : std::max(x.second, ~x.second) < std::max(y.second, ~y.second);
     });
-    Events events(total);
+    Events events(event_count);
     std::transform(keyed.begin(), keyed.end(), events.begin(), [](auto& pair) { return pair.second; });
     return events;
 }

@@ -13,11 +13,11 @@ namespace splitbrain {
 // legal. `apply` executes one operation, and returns whether it was legal.
 template <class Apply>
 bool is_linearization(const Times& times, const int32_t* order, size_t size, Meter& meter, Apply apply) {
-    std::vector<bool> seen = filled<bool>(times.size, false, meter);
+    std::vector<bool> seen = filled_vector<bool>(times.size, false, meter);
     int32_t latest_call = -1;
-    for (size_t place = 0; place < size; ++place) {
+    for (size_t i = 0; i < size; ++i) {
         meter.tick();
-        const int32_t operation = order[place];
+        const int32_t operation = order[i];
         if (operation < 0 || operation >= times.size || seen[operation]) return false;
         seen[operation] = true;
         if (times.ret[operation] < latest_call) return false;
@@ -34,7 +34,7 @@ bool is_linearization(const Times& times, const int32_t* order, size_t size, Met
 inline bool is_linearization(const Register& columns, const int32_t* order, size_t size, Meter& meter) {
     int32_t value = columns.initial;
     return is_linearization(columns.times, order, size, meter, [&](int32_t operation) {
-        value = columns.step(value, operation);
+        value = columns.step(value, operation);  // -1 if the operation is illegal
         return value >= 0;
     });
 }
@@ -42,9 +42,10 @@ inline bool is_linearization(const Register& columns, const int32_t* order, size
 inline bool is_linearization(const StringColumns& columns, const std::vector<int32_t>& order, Meter& meter) {
     std::string string;
     return is_linearization(columns.times, order.data(), order.size(), meter, [&](int32_t operation) {
-        if (columns.does[operation] == StringColumns::put) string.clear();
-        if (columns.does[operation] != StringColumns::get) string += columns.written[operation];
-        return !columns.found[operation].data() || columns.found[operation] == string;
+        if (columns.kind[operation] == StringColumns::put) string.clear();
+        if (columns.kind[operation] != StringColumns::get) string += columns.written[operation];
+        // A null view means that the operation returned no string.
+        return !columns.observed[operation].data() || columns.observed[operation] == string;
     });
 }
 

@@ -12,6 +12,8 @@ namespace splitbrain {
 // Just-in-time linearization (Lowe, "Testing for linearizability", 2017). A configuration consists of a state, a mask
 // of the linearized open operations, and the number of pending operations used from each class. An operation owns its
 // mask slot only from its call to its return, so the mask is as wide as the concurrency.
+// A pending operation has an unknown outcome, and identical ones form a class. `layout.slot` is `~c` for a member of
+// class c. The target is the operation that returns next. `model.step` returns the next state, or -1 if illegal.
 template <class Model>
 class Window {
 public:
@@ -20,8 +22,8 @@ public:
 
     Window(Model& model, const Events& events, const Layout& layout, unsigned rules)
         : model(model), events(events), layout(layout), rules(rules), state(model.initial()), mask(layout.words()),
-          used(layout.members.size()), words_(layout.words()), occupant_(layout.slots), available_(used.size()),
-          open_(words()), open_pure_(words()) {}
+          used(layout.class_members.size()), words_(layout.words()), slot_owner_(layout.slots), available_(used.size()),
+          open_(words()), open_reads_(words()) {}
 
     int words() const { return words_; }
     int classes() const { return static_cast<int>(used.size()); }
@@ -35,16 +37,17 @@ public:
             ++available_[~slot];
             return;
         }
-        occupant_[slot] = operation;
-        set(open_, slot);
-        if (model.is_pure(operation)) set(open_pure_, slot);
+        slot_owner_[slot] = operation;
+        set_bit(open_, slot);
+        if (model.is_read_only(operation)) set_bit(open_reads_, slot);
     }
 
     void leave(int32_t operation) {
-        clear(open_, layout.slot[operation]);
-        clear(open_pure_, layout.slot[operation]);
+        clear_bit(open_, layout.slot[operation]);
+        clear_bit(open_reads_, layout.slot[operation]);
     }
 
+    // Reverts an event: `n` for the call of operation n, or `~n` for its return.
     void undo(int32_t event) {
         if (event < 0) {
             enter(~event);
@@ -58,49 +61,51 @@ public:
     // --- the configuration ---
 
     bool is_linearized(int32_t operation) const { return is_linearized_in(mask.data(), operation); }
-    bool is_linearized_in(const uint64_t* in, int32_t operation) const {
-        return in[layout.slot[operation] >> 6] >> (layout.slot[operation] & 63) & 1;
+    bool is_linearized_in(const uint64_t* bits, int32_t operation) const {
+        return bits[layout.slot[operation] >> 6] >> (layout.slot[operation] & 63) & 1;
     }
 
-    void forget(int32_t operation) { forget_in(mask.data(), operation); }
-    void forget_in(uint64_t* in, int32_t operation) const {
-        in[layout.slot[operation] >> 6] &= ~(uint64_t{1} << (layout.slot[operation] & 63));
+    void clear_linearized(int32_t operation) { clear_linearized_in(mask.data(), operation); }
+    void clear_linearized_in(uint64_t* bits, int32_t operation) const {
+        bits[layout.slot[operation] >> 6] &= ~(uint64_t{1} << (layout.slot[operation] & 63));
     }
 
     // Rule GREEDY: linearize a read-only operation as soon as it is legal.
-    void absorb(int32_t operation) {
-        if (!(rules & greedy) || layout.slot[operation] < 0 || !model.is_pure(operation)) return;
+    void linearize_if_legal_read(int32_t operation) {
+        if (!(rules & greedy) || layout.slot[operation] < 0 || !model.is_read_only(operation)) return;
         if (model.step(state, operation) == state) linearize(operation);
     }
 
     // Appends the possible next operations on the way to `target`, the most promising last. Returns the number of
     // unlikely choices, all pending, at the start of the appended range.
-    size_t choices(int32_t position, int32_t target, std::vector<Choice>& found) {
+    size_t choices(int32_t position, int32_t target, std::vector<Choice>& result) {
         candidates_.clear();
-        const bool pure_never = model.reads_stay && (rules & greedy);  // Legal reads are already linearized.
+        const bool skips_reads = model.reads_keep_state && (rules & greedy);  // Legal reads are already linearized.
         for (int i = 0; i < words(); ++i) {
-            for (uint64_t left = open_[i] & ~mask[i] & ~(pure_never ? open_pure_[i] : 0); left; left &= left - 1)
-                consider(position, target, occupant_[64 * i + __builtin_ctzll(left)]);
+            for (uint64_t remaining = open_[i] & ~mask[i] & ~(skips_reads ? open_reads_[i] : 0); remaining;
+                 remaining &= remaining - 1)
+                add_candidate(position, target, slot_owner_[64 * i + __builtin_ctzll(remaining)]);
         }
         std::sort(candidates_.begin(), candidates_.end(), std::greater<>());
-        const size_t first = found.size();
+        const size_t first = result.size();
         for (int32_t c = 0; c < classes(); ++c)
-            if (used[c] < available_[c] && is_useful(position, c)) found.push_back(~c);
-        const size_t first_open = found.size();
+            if (used[c] < available_[c] && is_useful(position, c)) result.push_back(~c);
+        const size_t first_open = result.size();
         for (size_t i = 0; i < candidates_.size(); ++i)
-            if (!(rules & symmetry) || is_first_of_its_kind(i)) found.push_back(candidates_[i].operation);
+            if (!(rules & symmetry) || is_first_of_identical(i)) result.push_back(candidates_[i].operation);
         // A pending operation that helps the target comes before an open one that does not.
-        const bool is_helped = candidates_.empty() || candidates_.back().helps;
-        return first_open - first - (first_open > first && !is_helped && promote(target, found, first));
+        const bool has_open_enabler = candidates_.empty() || candidates_.back().enables_target;
+        return first_open - first - (first_open > first && !has_open_enabler && promote(target, result, first));
     }
 
     // Applies the choice, and appends the linearized operations to `order`.
     void apply(int32_t position, Choice choice) {
-        const int32_t operation = choice < 0 ? layout.members[~choice][used[~choice]] : choice;
+        const int32_t operation = choice < 0 ? layout.class_members[~choice][used[~choice]] : choice;
         const int32_t next = model.step(state, operation);
         if constexpr (Model::is_register) {
-            if ((rules & dead) && !model.outlook.any_differs && model.columns.kind[operation] == write)
-                squeeze_in(position, operation);
+            // A failed compare-and-set can observe any value, so no write is dead in a history that has one.
+            if ((rules & dead) && !model.lookahead.has_failed_cas && model.columns.kind[operation] == write)
+                linearize_dead_writes(position, operation);
         }
         state = next;
         if (choice < 0) {
@@ -109,7 +114,7 @@ public:
         } else {
             linearize(operation);
         }
-        absorb_all();
+        linearize_legal_reads();
     }
 
     Model& model;
@@ -123,110 +128,115 @@ public:
 
 private:
     struct Candidate {
-        bool helps;  // whether it is the target, or makes the target legal
-        int32_t returns;
+        bool enables_target;  // whether it is the target, or makes the target legal
+        int32_t return_position;
         int32_t operation;
 
         bool operator>(const Candidate& other) const {
-            return helps != other.helps ? other.helps : returns > other.returns;
+            return enables_target != other.enables_target ? other.enables_target
+                                                          : return_position > other.return_position;
         }
     };
 
-    static void set(std::vector<uint64_t>& set, int32_t slot) { set[slot >> 6] |= uint64_t{1} << (slot & 63); }
-    static void clear(std::vector<uint64_t>& set, int32_t slot) { set[slot >> 6] &= ~(uint64_t{1} << (slot & 63)); }
+    static void set_bit(std::vector<uint64_t>& bits, int32_t slot) { bits[slot >> 6] |= uint64_t{1} << (slot & 63); }
+    static void clear_bit(std::vector<uint64_t>& bits, int32_t slot) {
+        bits[slot >> 6] &= ~(uint64_t{1} << (slot & 63));
+    }
 
     void linearize(int32_t operation) {
-        set(mask, layout.slot[operation]);
+        set_bit(mask, layout.slot[operation]);
         order.push_back(operation);
     }
 
-    void absorb_all() {
+    void linearize_legal_reads() {
         if (!(rules & greedy)) return;
         for (int i = 0; i < words(); ++i)
-            for (uint64_t left = open_pure_[i] & ~mask[i]; left; left &= left - 1) {
-                const int32_t operation = occupant_[64 * i + __builtin_ctzll(left)];
+            for (uint64_t remaining = open_reads_[i] & ~mask[i]; remaining; remaining &= remaining - 1) {
+                const int32_t operation = slot_owner_[64 * i + __builtin_ctzll(remaining)];
                 if (model.step(state, operation) == state) linearize(operation);
             }
     }
 
-    template <class Visit>
-    bool any_open(Visit is_wanted) const {
+    template <class Predicate>
+    bool any_unlinearized(Predicate matches) const {
         for (int i = 0; i < words(); ++i)
-            for (uint64_t left = open_[i] & ~mask[i]; left; left &= left - 1)
-                if (is_wanted(occupant_[64 * i + __builtin_ctzll(left)])) return true;
+            for (uint64_t remaining = open_[i] & ~mask[i]; remaining; remaining &= remaining - 1)
+                if (matches(slot_owner_[64 * i + __builtin_ctzll(remaining)])) return true;
         return false;
     }
 
-    void consider(int32_t position, int32_t target, int32_t operation) {
+    void add_candidate(int32_t position, int32_t target, int32_t operation) {
         const int32_t next = model.step(state, operation);
-        if (next < 0 || ((rules & live) && is_doomed(position, operation, next))) return;
-        const bool helps = operation == target || (Model::is_register && model.step(next, target) >= 0);
-        candidates_.push_back({helps, operation == target ? -1 : layout.returns[operation], operation});
+        if (next < 0 || ((rules & live) && loses_needed_value(position, operation, next))) return;
+        const bool enables_target = operation == target || (Model::is_register && model.step(next, target) >= 0);
+        candidates_.push_back(
+            {enables_target, operation == target ? -1 : layout.return_position[operation], operation});
     }
 
     // Rule SYMMETRY: among identical operations, try only the one that returns first.
-    bool is_first_of_its_kind(size_t i) const {
+    bool is_first_of_identical(size_t i) const {
         for (size_t j = 0; j < candidates_.size(); ++j) {
             const int32_t x = candidates_[i].operation, y = candidates_[j].operation;
-            if (layout.returns[y] < layout.returns[x] && model.identity(x) == model.identity(y)) return false;
+            if (layout.return_position[y] < layout.return_position[x] && model.identity(x) == model.identity(y))
+                return false;
         }
         return true;
     }
 
     // Whether the next pending operation of class `c` is legal, changes the state, and is not pruned.
     bool is_useful(int32_t position, int32_t c) {
-        const int32_t operation = layout.members[c][used[c]];
+        const int32_t operation = layout.class_members[c][used[c]];
         const int32_t next = model.step(state, operation);
         if (next < 0 || next == state) return false;
         if constexpr (Model::is_register) {
-            if ((rules & dominance) && !is_wanted(next)) return false;
+            if ((rules & dominance) && !is_observable(next)) return false;
         }
-        return !(rules & live) || !is_doomed(position, operation, next);
+        return !(rules & live) || !loses_needed_value(position, operation, next);
     }
 
     // Whether any operation can observe the value before the target returns. If not, a pending write of it would be
     // overwritten blindly, or can be postponed together with its observer.
-    bool is_wanted(int32_t value) const {
-        const Outlook& outlook = model.outlook;
-        if (outlook.any_differs || outlook.pending_taker[value]) return true;
-        return any_open([&](int32_t operation) {
+    bool is_observable(int32_t value) const {
+        const Lookahead& lookahead = model.lookahead;
+        if (lookahead.has_failed_cas || lookahead.has_pending_cas[value]) return true;
+        return any_unlinearized([&](int32_t operation) {
             const uint8_t kind = model.columns.kind[operation];
-            return (kind == read || kind == cas) && model.columns.a[operation] == value;
+            return (kind == read || kind == cas) && model.columns.expected[operation] == value;
         });
     }
 
     // Rule LIVE: whether the operation overwrites a value that must still be observed and cannot be restored.
-    bool is_doomed(int32_t position, int32_t operation, int32_t next) const {
+    bool loses_needed_value(int32_t position, int32_t operation, int32_t next) const {
         if constexpr (Model::is_register) {
             if (next == state) return false;
-            const Outlook& outlook = model.outlook;
-            if (outlook.pending_producer[state] || outlook.last_producer_call[state] >= position) return false;
+            const Lookahead& lookahead = model.lookahead;
+            if (lookahead.has_pending_writer[state] || lookahead.last_writer_call[state] >= position) return false;
             const Register& columns = model.columns;
-            bool observer = outlook.last_observer_call[state] >= position, producer = false;
-            any_open([&](int32_t other) {
+            bool has_observer = lookahead.last_observer_call[state] >= position, has_writer = false;
+            any_unlinearized([&](int32_t other) {
                 if (other == operation) return false;
                 const uint8_t kind = columns.kind[other];
-                if (kind == cas || kind == read) observer |= columns.a[other] == state;
-                if (kind == cas || kind == write) producer |= columns.b[other] == state;
-                return producer;
+                if (kind == cas || kind == read) has_observer |= columns.expected[other] == state;
+                if (kind == cas || kind == write) has_writer |= columns.written[other] == state;
+                return has_writer;
             });
-            return observer && !producer;
+            return has_observer && !has_writer;
         }
         return false;
     }
 
     // Rule DEAD: before a blind write, linearize the open writes that only open reads can observe, with those reads.
-    void squeeze_in(int32_t position, int32_t write_operation) {
+    void linearize_dead_writes(int32_t position, int32_t write_operation) {
         if constexpr (Model::is_register) {
             const Register& columns = model.columns;
-            const Outlook& outlook = model.outlook;
+            const Lookahead& lookahead = model.lookahead;
             for (int i = 0; i < words(); ++i)
-                for (uint64_t left = open_[i] & ~mask[i]; left; left &= left - 1) {
-                    const int32_t operation = occupant_[64 * i + __builtin_ctzll(left)];
+                for (uint64_t remaining = open_[i] & ~mask[i]; remaining; remaining &= remaining - 1) {
+                    const int32_t operation = slot_owner_[64 * i + __builtin_ctzll(remaining)];
                     if (operation == write_operation || columns.kind[operation] != write) continue;
-                    const int32_t value = columns.b[operation];
-                    if (outlook.pending_taker[value] || outlook.last_taker_return[value] >= position) continue;
-                    if (outlook.last_read_call[value] >= position) continue;
+                    const int32_t value = columns.written[operation];
+                    if (lookahead.has_pending_cas[value] || lookahead.last_cas_return[value] >= position) continue;
+                    if (lookahead.last_read_call[value] >= position) continue;
                     linearize(operation);
                     linearize_reads_of(value);
                 }
@@ -235,22 +245,22 @@ private:
 
     void linearize_reads_of(int32_t value) {
         for (int i = 0; i < words(); ++i)
-            for (uint64_t left = open_pure_[i] & ~mask[i]; left; left &= left - 1) {
-                const int32_t operation = occupant_[64 * i + __builtin_ctzll(left)];
+            for (uint64_t remaining = open_reads_[i] & ~mask[i]; remaining; remaining &= remaining - 1) {
+                const int32_t operation = slot_owner_[64 * i + __builtin_ctzll(remaining)];
                 if (model.step(value, operation) == value) linearize(operation);
             }
     }
 
     // Moves a pending choice that enables the target to the end, where it is tried first. Returns whether one exists.
-    bool promote(int32_t target, std::vector<Choice>& found, size_t first) {
+    bool promote(int32_t target, std::vector<Choice>& result, size_t first) {
         if constexpr (Model::is_register) {
-            for (size_t i = found.size(); i-- > first;) {
-                if (found[i] >= 0) continue;
-                const int32_t c = ~found[i];
-                if (model.step(model.step(state, layout.members[c][used[c]]), target) < 0) continue;
-                const Choice choice = found[i];
-                found.erase(found.begin() + static_cast<std::ptrdiff_t>(i));
-                found.push_back(choice);
+            for (size_t i = result.size(); i-- > first;) {
+                if (result[i] >= 0) continue;
+                const int32_t c = ~result[i];
+                if (model.step(model.step(state, layout.class_members[c][used[c]]), target) < 0) continue;
+                const Choice choice = result[i];
+                result.erase(result.begin() + static_cast<std::ptrdiff_t>(i));
+                result.push_back(choice);
                 return true;
             }
         }
@@ -258,9 +268,9 @@ private:
     }
 
     const int words_;
-    std::vector<int32_t> occupant_;    // per slot: its operation
+    std::vector<int32_t> slot_owner_;  // per slot: its operation
     std::vector<uint16_t> available_;  // per class: the number of operations called so far
-    std::vector<uint64_t> open_, open_pure_;
+    std::vector<uint64_t> open_, open_reads_;
     std::vector<Candidate> candidates_;
 };
 

@@ -20,7 +20,7 @@ from .values import same
 
 
 class Opcode(IntEnum):
-    """The action of an instruction on its `cell`. The numbering matches `_native/cells.hpp`.
+    """The action of an instruction on its `cell`. The numbering matches `_native/programs.hpp`.
 
     - IS, ISNT, LEAST, MOST: fail unless the cell is ==, !=, >= or <= the value, respectively.
     - WHERE: end the program successfully unless the cell equals the value.

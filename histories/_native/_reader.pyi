@@ -8,7 +8,7 @@ Columns = tuple[bytes, ...]
 Split = tuple[int, int, int]
 # Of type `q`: each fresh process, and the recorder's process that it continues.
 Continued = bytes
-# Columns; each value's `Place` flags (see foreign.hpp); the splits after an unknown outcome and during a pending
+# Columns; each value's `Role` flags (see foreign.hpp); the splits after an unknown outcome and during a pending
 # operation; the number of connect errors; whether the order is coarse; and the continued processes.
 Foreign = tuple[Columns, bytes, Split, Split, int, int, Continued]
 # `_NativeJepsen` in formats/known_formats.py names and describes these fields.

@@ -18,18 +18,18 @@ namespace {
 
 using namespace splitbrain;
 
-// Runs `body(pause)` without the GIL. The body calls `pause` periodically, so that Python can handle Ctrl-C.
+// Runs `body(pause)` without the GIL. The body calls `check_signals` periodically, so that Python can handle Ctrl-C.
 template <class Body>
 void without_gil(Body body) {
     PyThreadState* state = PyEval_SaveThread();
-    const auto pause = [&] {
+    const auto check_signals = [&] {
         PyEval_RestoreThread(state);
         const bool interrupted = PyErr_CheckSignals() < 0;
         state = PyEval_SaveThread();
         if (interrupted) throw PythonError{};
     };
     try {
-        body(pause);
+        body(check_signals);
     } catch (...) {
         PyEval_RestoreThread(state);
         throw;
@@ -39,43 +39,48 @@ void without_gil(Body body) {
 
 // Frees each column as soon as it is copied, so that the next copy can use its memory.
 template <class Element>
-PyObject* taken(std::vector<Element>& column) {
+PyObject* move_to_bytes(std::vector<Element>& column) {
     return bytes_of(std::exchange(column, {}));
 }
 
-PyObject* columns_of(Rows& rows, const std::string& list, const std::vector<int64_t>& others) {
-    return Py_BuildValue("NNNNNNNNNNNNNy#", taken(rows.process), taken(rows.f), taken(rows.key),
-                         taken(rows.input), taken(rows.output), taken(rows.outcome), taken(rows.call),
-                         taken(rows.ret), taken(rows.invoked), taken(rows.completed), taken(rows.node),
-                         taken(rows.error), bytes_of(others), list.data(), static_cast<Py_ssize_t>(list.size()));
+PyObject* columns_of(Rows& rows, const std::string& values_json, const std::vector<int64_t>& other_lines) {
+    return Py_BuildValue("NNNNNNNNNNNNNy#", move_to_bytes(rows.process), move_to_bytes(rows.f), move_to_bytes(rows.key),
+                         move_to_bytes(rows.input), move_to_bytes(rows.output), move_to_bytes(rows.outcome),
+                         move_to_bytes(rows.call), move_to_bytes(rows.ret), move_to_bytes(rows.invoked),
+                         move_to_bytes(rows.completed), move_to_bytes(rows.node), move_to_bytes(rows.error),
+                         bytes_of(other_lines), values_json.data(), static_cast<Py_ssize_t>(values_json.size()));
 }
 
-PyObject* split_of(const Processes::Split& split) {
+// Returns (count, first line, first client) for operations that were moved to new processes.
+PyObject* split_of(const ProcessNumbering::Split& split) {
     return Py_BuildValue("LLL", static_cast<long long>(split.count), static_cast<long long>(split.line),
-                         static_cast<long long>(split.name));
+                         static_cast<long long>(split.client));
 }
 
-PyObject* result_of(Ours& reader, Text) { return columns_of(reader.rows, reader.texts.list(), reader.others); }
-
-PyObject* result_of(Foreign& reader, Text) {
-    return Py_BuildValue("NNNNLiN", columns_of(reader.rows, reader.texts.list(), reader.others), bytes_of(reader.places),
-                         split_of(reader.processes.after_unknown), split_of(reader.processes.while_open),
-                         static_cast<long long>(reader.connect_errors), int{reader.coarse}, bytes_of(reader.processes.continued()));
+PyObject* to_python(SplitbrainReader& reader, Text) {
+    return columns_of(reader.rows, reader.texts.json_list(), reader.other_lines);
 }
 
-template <bool in_json>
-PyObject* result_of(Jepsen<in_json>& reader, Text data) {
-    const std::string list = reader.list(data);
-    std::string unknown;
-    for (const Text name : reader.unknown) (unknown += name) += ' ';
-    return Py_BuildValue("NNNNNsiN(NN)", columns_of(reader.rows, list, reader.others),
-                         split_of(reader.processes.after_unknown), split_of(reader.processes.while_open),
-                         bytes_of(reader.outright), bytes_of(reader.untold), unknown.c_str(),
-                         reader.has_times | reader.has_keys << 1, bytes_of(reader.processes.continued()),
-                         taken(reader.invocation_lines), taken(reader.completion_lines));
+PyObject* to_python(ThirdPartyReader& reader, Text) {
+    return Py_BuildValue("NNNNLiN", columns_of(reader.rows, reader.texts.json_list(), reader.other_lines),
+                         bytes_of(reader.roles), split_of(reader.processes.after_unknown),
+                         split_of(reader.processes.while_pending), static_cast<long long>(reader.connect_errors),
+                         int{reader.is_order_ambiguous}, bytes_of(reader.processes.continuations()));
 }
 
-// Reads the buffer from an offset. Returns an empty tuple if it is not plain.
+template <bool is_json>
+PyObject* to_python(JepsenReader<is_json>& reader, Text data) {
+    const std::string values_json = reader.json_list(data);
+    std::string unknown_fields;
+    for (const Text name : reader.unknown_fields) (unknown_fields += name) += ' ';
+    return Py_BuildValue("NNNNNsiN(NN)", columns_of(reader.rows, values_json, reader.other_lines),
+                         split_of(reader.processes.after_unknown), split_of(reader.processes.while_pending),
+                         bytes_of(reader.has_output_field), bytes_of(reader.unconverted), unknown_fields.c_str(),
+                         reader.has_times | reader.has_keys << 1, bytes_of(reader.processes.continuations()),
+                         move_to_bytes(reader.invocation_lines), move_to_bytes(reader.completion_lines));
+}
+
+// Reads the buffer from an offset. Returns an empty tuple if the input needs Python's general reader.
 template <class Reader>
 PyObject* read(PyObject*, PyObject* arguments) {
     Py_buffer data{};
@@ -85,10 +90,10 @@ PyObject* read(PyObject*, PyObject* arguments) {
     try {
         Reader reader;
         const Text text{static_cast<const char*>(data.buf), static_cast<size_t>(data.len)};
-        without_gil([&](const auto& pause) { reader.read(text, static_cast<size_t>(begin), pause); });
-        result = result_of(reader, text);
+        without_gil([&](const auto& check_signals) { reader.read(text, static_cast<size_t>(begin), check_signals); });
+        result = to_python(reader, text);
     } catch (const PythonError&) {
-    } catch (const NotPlain&) {
+    } catch (const UnsupportedInput&) {
         result = Py_BuildValue("()");
     } catch (const std::exception&) {  // out of memory
         PyErr_NoMemory();
@@ -101,8 +106,8 @@ PyObject* read(PyObject*, PyObject* arguments) {
 template <class Element>
 class Column {
 public:
-    explicit Column(PyObject* given, int access = PyBUF_SIMPLE) {
-        if (PyObject_GetBuffer(given, &view_, access) < 0) throw PythonError{};
+    explicit Column(PyObject* source, int access = PyBUF_SIMPLE) {
+        if (PyObject_GetBuffer(source, &view_, access) < 0) throw PythonError{};
     }
     Column(const Column&) = delete;
     Column& operator=(const Column&) = delete;
@@ -118,7 +123,7 @@ private:
 
 // Returns the columns' common length. Raises ValueError if they differ.
 template <class First, class... Others>
-size_t rows_of(const First& first, const Others&... others) {
+size_t common_length(const First& first, const Others&... others) {
     if (((first.size() != others.size()) || ...)) {
         PyErr_SetString(PyExc_ValueError, "the columns are not of one length");
         throw PythonError{};
@@ -134,7 +139,7 @@ void append(PyObject* list, PyObject* item) {
 
 // Calls the body with a new Python list, and returns the list.
 template <class Body>
-PyObject* listed(Body body) {
+PyObject* build_list(Body body) {
     PyObject* list = PyList_New(0);
     try {
         if (list) body(list);
@@ -147,129 +152,133 @@ PyObject* listed(Body body) {
     return nullptr;
 }
 
-PyObject* distinct_in(PyObject*, PyObject* given) {
-    return listed([&](PyObject* list) {
-        const Column<int32_t> column(given);
-        distinct(column.data(), column.size(), [&](int32_t number) { append(list, PyLong_FromLong(number)); });
+PyObject* py_distinct(PyObject*, PyObject* source) {
+    return build_list([&](PyObject* list) {
+        const Column<int32_t> column(source);
+        for_each_distinct(column.data(), column.size(), [&](int32_t number) { append(list, PyLong_FromLong(number)); });
     });
 }
 
-PyObject* pairs_in(PyObject*, PyObject* arguments) {
+PyObject* py_count_pairs(PyObject*, PyObject* arguments) {
     PyObject *first, *second;
     if (!PyArg_ParseTuple(arguments, "OO", &first, &second)) return nullptr;
-    return listed([&](PyObject* list) {
-        const Column<int32_t> column(first);
-        const Column<uint8_t> small(second);
-        for (const Beside& each : beside(column.data(), small.data(), rows_of(column, small)))
-            append(list, Py_BuildValue("((ii)L)", each.number, each.small, static_cast<long long>(each.times)));
+    return build_list([&](PyObject* list) {
+        const Column<int32_t> first_column(first);
+        const Column<uint8_t> second_column(second);
+        for (const PairCount& pair :
+             count_pairs(first_column.data(), second_column.data(), common_length(first_column, second_column)))
+            append(list, Py_BuildValue("((ii)L)", pair.first, pair.second, static_cast<long long>(pair.count)));
     });
 }
 
-// Calls the body with a column of type `B` or `i`.
+// Calls the body with a column of 8-bit or 32-bit integers.
 template <class Body>
-auto with_column(PyObject* given, Body body) {
-    const size_t width = Column<uint8_t>(given).width();
-    if (width == 1) return body(Column<uint8_t>(given));
-    if (width == 4) return body(Column<int32_t>(given));
+auto with_column(PyObject* source, Body body) {
+    const size_t width = Column<uint8_t>(source).width();
+    if (width == 1) return body(Column<uint8_t>(source));
+    if (width == 4) return body(Column<int32_t>(source));
     PyErr_SetString(PyExc_TypeError, "the column is not of type B or i");
     throw PythonError{};
 }
 
-// The same for a column that may also be of type `q`.
+// The same for a column that may also have 64-bit integers.
 template <class Body>
-auto with_any_column(PyObject* given, Body body) {
-    return Column<uint8_t>(given).width() == 8 ? body(Column<int64_t>(given)) : with_column(given, body);
+auto with_any_column(PyObject* source, Body body) {
+    return Column<uint8_t>(source).width() == 8 ? body(Column<int64_t>(source)) : with_column(source, body);
 }
 
-PyObject* first_overlap_in(PyObject*, PyObject* arguments) {
+PyObject* py_first_overlap(PyObject*, PyObject* arguments) {
     PyObject *processes, *calls, *returns;
     if (!PyArg_ParseTuple(arguments, "OOO", &processes, &calls, &returns)) return nullptr;
     return guarded([&] {
         const Column<int64_t> process(processes);
         const Column<int32_t> call(calls), returned(returns);
-        const size_t size = rows_of(process, call, returned);
+        const size_t size = common_length(process, call, returned);
         return PyLong_FromLongLong(first_overlap(process.data(), call.data(), returned.data(), size));
     });
 }
 
-PyObject* times_rise_in(PyObject*, PyObject* arguments) {
-    PyObject* given[4];
-    if (!PyArg_ParseTuple(arguments, "OOOO", &given[0], &given[1], &given[2], &given[3])) return nullptr;
+PyObject* py_are_times_monotonic(PyObject*, PyObject* arguments) {
+    PyObject* objects[4];
+    if (!PyArg_ParseTuple(arguments, "OOOO", &objects[0], &objects[1], &objects[2], &objects[3])) return nullptr;
     return guarded([&] {
-        const Column<int32_t> call(given[0]), returned(given[2]);
-        const Column<int64_t> invoked(given[1]), completed(given[3]);
-        const size_t size = rows_of(call, invoked, returned, completed);
-        return PyBool_FromLong(times_rise(call.data(), invoked.data(), returned.data(), completed.data(), size));
+        const Column<int32_t> call(objects[0]), returned(objects[2]);
+        const Column<int64_t> invoked(objects[1]), completed(objects[3]);
+        const size_t size = common_length(call, invoked, returned, completed);
+        return PyBool_FromLong(
+            are_times_monotonic(call.data(), invoked.data(), returned.data(), completed.data(), size));
     });
 }
 
-PyObject* kinds_in(PyObject*, PyObject* columns) {
+// Groups the rows that are equal in all columns. Returns each row's group, and each group's first row.
+PyObject* py_group_equal_rows(PyObject*, PyObject* columns) {
     return guarded([&] {
-        std::vector<int32_t> kinds, first;
+        std::vector<int32_t> groups, first_rows;
         for (Py_ssize_t i = 0; i < PyTuple_Size(columns); ++i)
-            first = with_column(PyTuple_GetItem(columns, i), [&](const auto& column) {
-                kinds.resize(i ? rows_of(column, kinds) : column.size());
-                return refine(kinds, column.data());
+            first_rows = with_column(PyTuple_GetItem(columns, i), [&](const auto& column) {
+                groups.resize(i ? common_length(column, groups) : column.size());
+                return split_groups(groups, column.data());
             });
-        return Py_BuildValue("NN", bytes_of(kinds), bytes_of(first));
+        return Py_BuildValue("NN", bytes_of(groups), bytes_of(first_rows));
     });
 }
 
-PyObject* rows_with_in(PyObject*, PyObject* arguments) {
-    PyObject *given, *flags;
-    if (!PyArg_ParseTuple(arguments, "OO", &given, &flags)) return nullptr;
+PyObject* py_rows_with(PyObject*, PyObject* arguments) {
+    PyObject *source, *flags;
+    if (!PyArg_ParseTuple(arguments, "OO", &source, &flags)) return nullptr;
     return guarded([&] {
         const Column<uint8_t> wanted(flags);
-        return with_column(given, [&](const auto& column) {
+        return with_column(source, [&](const auto& column) {
             return bytes_of(rows_with(column.data(), column.size(), wanted.data(), wanted.size()));
         });
     });
 }
 
-PyObject* pick_in(PyObject*, PyObject* arguments) {
-    PyObject *given, *numbers, *target;
-    if (!PyArg_ParseTuple(arguments, "OOO", &given, &numbers, &target)) return nullptr;
+PyObject* py_gather(PyObject*, PyObject* arguments) {
+    PyObject *source, *row_numbers, *target;
+    if (!PyArg_ParseTuple(arguments, "OOO", &source, &row_numbers, &target)) return nullptr;
     return guarded([&] {
-        const Column<int32_t> rows(numbers);
-        return with_any_column(given, [&](const auto& column) {
-            const std::decay_t<decltype(column)> picked(target, PyBUF_WRITABLE);
-            pick(column.data(), column.size(), rows.data(), rows_of(rows, picked), picked.data());
+        const Column<int32_t> rows(row_numbers);
+        return with_any_column(source, [&](const auto& column) {
+            const std::decay_t<decltype(column)> result(target, PyBUF_WRITABLE);
+            gather(column.data(), column.size(), rows.data(), common_length(rows, result), result.data());
             return Py_BuildValue("");
         });
     });
 }
 
-PyObject* grouped_in(PyObject*, PyObject* arguments) {
-    PyObject* given;
+PyObject* py_sort_by_group(PyObject*, PyObject* arguments) {
+    PyObject* source;
     unsigned groups;
-    if (!PyArg_ParseTuple(arguments, "OI", &given, &groups)) return nullptr;
+    if (!PyArg_ParseTuple(arguments, "OI", &source, &groups)) return nullptr;
     return guarded([&] {
-        const Column<int32_t> column(given);
-        const auto [rows, ends] = grouped(column.data(), column.size(), groups);
+        const Column<int32_t> column(source);
+        const auto [rows, ends] = sort_by_group(column.data(), column.size(), groups);
         return Py_BuildValue("NN", bytes_of(rows), bytes_of(ends));
     });
 }
 
-PyObject* scatter_in(PyObject*, PyObject* arguments) {
-    PyObject *target, *numbers, *given;
-    if (!PyArg_ParseTuple(arguments, "OOO", &target, &numbers, &given)) return nullptr;
+PyObject* py_scatter(PyObject*, PyObject* arguments) {
+    PyObject *target, *row_numbers, *source;
+    if (!PyArg_ParseTuple(arguments, "OOO", &target, &row_numbers, &source)) return nullptr;
     return guarded([&] {
-        const Column<int32_t> rows(numbers);
-        return with_any_column(given, [&](const auto& cells) {
+        const Column<int32_t> rows(row_numbers);
+        return with_any_column(source, [&](const auto& cells) {
             const std::decay_t<decltype(cells)> column(target, PyBUF_WRITABLE);
-            scatter(cells.data(), rows.data(), rows_of(rows, cells), column.data(), column.size());
+            scatter(cells.data(), rows.data(), common_length(rows, cells), column.data(), column.size());
             return Py_BuildValue("");
         });
     });
 }
 
-PyObject* compare_in(PyObject*, PyObject* arguments) {
+// Returns for each row 0 if the first column is less, 1 if it is equal, and 2 if it is greater.
+PyObject* py_compare(PyObject*, PyObject* arguments) {
     PyObject *first, *second;
     if (!PyArg_ParseTuple(arguments, "OO", &first, &second)) return nullptr;
     return guarded([&] {
         return with_any_column(first, [&](const auto& left) {
             const std::decay_t<decltype(left)> right(second);
-            std::vector<uint8_t> results(rows_of(left, right));
+            std::vector<uint8_t> results(common_length(left, right));
             const auto compare = [](auto x, auto y) { return static_cast<uint8_t>((x >= y) + (x > y)); };
             std::transform(left.data(), left.data() + left.size(), right.data(), results.begin(), compare);
             return bytes_of(results);
@@ -277,12 +286,12 @@ PyObject* compare_in(PyObject*, PyObject* arguments) {
     });
 }
 
-// Like `guarded`, and returns None if the file is not plain.
+// Like `guarded`, but returns None if the input needs Python's general reader.
 template <class Body>
-PyObject* if_plain(Body body) {
+PyObject* guarded_or_none(Body body) {
     try {
         return guarded(body);
-    } catch (const NotPlain&) {
+    } catch (const UnsupportedInput&) {
         return Py_BuildValue("");
     }
 }
@@ -294,7 +303,8 @@ std::pair<Py_ssize_t, Py_ssize_t> extreme_rows(const std::vector<int64_t>& times
             std::max_element(times.begin(), times.end()) - times.begin()};
 }
 
-PyObject* result_of(RecordColumns& columns, Text data, bool is_json) {
+// A cell is the number of a distinct text. Those up to `null` are reserved; the others get an (offset, length) span.
+PyObject* to_python(RecordColumns& columns, Text data, bool is_json) {
     const size_t cells = RecordColumns::null + columns.texts.size();
     std::vector<int64_t> spans(2 * cells);
     std::vector<CellType> types(cells);
@@ -305,14 +315,15 @@ PyObject* result_of(RecordColumns& columns, Text data, bool is_json) {
         types[cell] = type_of(text, is_json);
     }
     columns.texts = {};
-    PyObject* fields = listed([&](PyObject* list) {
+    PyObject* fields = build_list([&](PyObject* list) {
         for (auto& field : columns.fields) {
             const auto [earliest, latest] = extreme_rows(field.times);
             append(list, Py_BuildValue("(y#NN(nn))", field.path.data(), static_cast<Py_ssize_t>(field.path.size()),
-                                       taken(field.cells), taken(field.times), earliest, latest));
+                                       move_to_bytes(field.cells), move_to_bytes(field.times), earliest, latest));
         }
     });
-    return Py_BuildValue("NNNNN", fields, taken(columns.offsets), taken(columns.lines), taken(spans), taken(types));
+    return Py_BuildValue("NNNNN", fields, move_to_bytes(columns.offsets), move_to_bytes(columns.lines),
+                         move_to_bytes(spans), move_to_bytes(types));
 }
 
 PyObject* scan_records(PyObject*, PyObject* arguments) {
@@ -320,9 +331,10 @@ PyObject* scan_records(PyObject*, PyObject* arguments) {
     Py_ssize_t size, max_records;
     PyObject* units;
     int is_edn = false;
-    if (!PyArg_ParseTuple(arguments, "y#sO!n|p", &bytes, &size, &delimiter, &PyDict_Type, &units, &max_records, &is_edn))
+    if (!PyArg_ParseTuple(arguments, "y#sO!n|p", &bytes, &size, &delimiter, &PyDict_Type, &units, &max_records,
+                          &is_edn))
         return nullptr;
-    return if_plain([&] {
+    return guarded_or_none([&] {
         RecordColumns columns;
         columns.max_records = static_cast<size_t>(max_records);
         PyObject *path, *unit;
@@ -332,26 +344,28 @@ PyObject* scan_records(PyObject*, PyObject* arguments) {
             if (PyErr_Occurred()) throw PythonError{};
         }
         const Text data(bytes, static_cast<size_t>(size));
-        without_gil([&](const auto& pause) {
-            if (is_edn) return EdnScanner(data, columns).scan(pause);
-            *delimiter ? CsvScanner(data, *delimiter, columns).scan(pause) : JsonScanner(data, columns).scan(pause);
+        without_gil([&](const auto& check_signals) {
+            if (is_edn) return EdnScanner(data, columns).scan(check_signals);
+            *delimiter ? CsvScanner(data, *delimiter, columns).scan(check_signals)
+                       : JsonScanner(data, columns).scan(check_signals);
         });
-        return result_of(columns, data, !*delimiter);
+        return to_python(columns, data, !*delimiter);
     });
 }
 
 PyObject* cells_as_json(PyObject*, PyObject* arguments) {
     const char* bytes;
     Py_ssize_t size;
-    PyObject* given[3];
+    PyObject* objects[3];
     int is_json, is_edn = false;
-    if (!PyArg_ParseTuple(arguments, "y#OOOp|p", &bytes, &size, &given[0], &given[1], &given[2], &is_json, &is_edn))
+    if (!PyArg_ParseTuple(arguments, "y#OOOp|p", &bytes, &size, &objects[0], &objects[1], &objects[2], &is_json,
+                          &is_edn))
         return nullptr;
     return guarded([&] {
-        const Column<std::array<uint64_t, 2>> spans(given[0]);
-        const Column<CellType> types(given[1]);
-        const Column<uint32_t> cells(given[2]);
-        const size_t count = rows_of(spans, types);
+        const Column<std::array<uint64_t, 2>> spans(objects[0]);
+        const Column<CellType> types(objects[1]);
+        const Column<uint32_t> cells(objects[2]);
+        const size_t count = common_length(spans, types);
         std::string json = "[";
         for (size_t i = 0; i < cells.size(); ++i) {
             const size_t cell = cells.data()[i];
@@ -361,7 +375,7 @@ PyObject* cells_as_json(PyObject*, PyObject* arguments) {
             const Text text = length ? Text(bytes, static_cast<size_t>(size)).substr(offset, length) : "null";
             if (!is_edn || !length)
                 append_json(json, text, types.data()[cell], is_json);
-            else if (!InJson::append(text, json))
+            else if (!EdnToJson::append(text, json))
                 json += "null";  // Python parses this form.
         }
         json += ']';
@@ -370,30 +384,34 @@ PyObject* cells_as_json(PyObject*, PyObject* arguments) {
 }
 
 PyObject* pair_events(PyObject*, PyObject* arguments) {
-    PyObject* given[3];
-    if (!PyArg_ParseTuple(arguments, "OOO", &given[0], &given[1], &given[2])) return nullptr;
-    return if_plain([&] {
-        const Column<int32_t> owners(given[0]);
-        const Column<uint8_t> invokes(given[1]);
-        const Column<int64_t> times(given[2]);
-        EventPairs pairs(owners.data(), invokes.data(), times.data(), rows_of(owners, invokes, times));
-        return Py_BuildValue("NNii", taken(pairs.invocations), taken(pairs.completions), int{pairs.is_sorted},
-                             int{pairs.has_abandoned});
+    PyObject* objects[3];
+    if (!PyArg_ParseTuple(arguments, "OOO", &objects[0], &objects[1], &objects[2])) return nullptr;
+    return guarded_or_none([&] {
+        const Column<int32_t> owners(objects[0]);
+        const Column<uint8_t> invokes(objects[1]);
+        const Column<int64_t> times(objects[2]);
+        EventPairs pairs(owners.data(), invokes.data(), times.data(), common_length(owners, invokes, times));
+        return Py_BuildValue("NNii", move_to_bytes(pairs.invocations), move_to_bytes(pairs.completions),
+                             int{pairs.is_sorted}, int{pairs.has_abandoned});
     });
 }
 
 PyObject* order_operations(PyObject*, PyObject* arguments) {
-    PyObject* given[6];
-    if (!PyArg_ParseTuple(arguments, "OOOOOO", &given[0], &given[1], &given[2], &given[3], &given[4], &given[5])) return nullptr;
-    return if_plain([&] {
-        const Column<int64_t> clients(given[0]), calls(given[1]), returns(given[2]);
-        const Column<int32_t> lines(given[3]);
-        const Column<uint8_t> outcomes(given[4]), keeps(given[5]);
-        const size_t size = rows_of(clients, calls, returns, lines, outcomes, keeps);
-        OrderedOperations found({clients.data(), calls.data(), returns.data(), lines.data(), outcomes.data(), keeps.data(), size});
-        return Py_BuildValue("NNNN(NN)iN", taken(found.rows), taken(found.process), taken(found.call), taken(found.ret),
-                             split_of(found.processes.after_unknown), split_of(found.processes.while_open),
-                             int{found.coarse}, bytes_of(found.processes.continued()));
+    PyObject* objects[6];
+    if (!PyArg_ParseTuple(arguments, "OOOOOO", &objects[0], &objects[1], &objects[2], &objects[3], &objects[4],
+                          &objects[5]))
+        return nullptr;
+    return guarded_or_none([&] {
+        const Column<int64_t> clients(objects[0]), calls(objects[1]), returns(objects[2]);
+        const Column<int32_t> lines(objects[3]);
+        const Column<uint8_t> outcomes(objects[4]), keeps_process(objects[5]);
+        const size_t size = common_length(clients, calls, returns, lines, outcomes, keeps_process);
+        OrderedOperations ordered(
+            {clients.data(), calls.data(), returns.data(), lines.data(), outcomes.data(), keeps_process.data(), size});
+        return Py_BuildValue("NNNN(NN)iN", move_to_bytes(ordered.rows), move_to_bytes(ordered.process),
+                             move_to_bytes(ordered.call), move_to_bytes(ordered.ret),
+                             split_of(ordered.processes.after_unknown), split_of(ordered.processes.while_pending),
+                             int{ordered.is_order_ambiguous}, bytes_of(ordered.processes.continuations()));
     });
 }
 
@@ -401,22 +419,24 @@ PyMethodDef methods[] = {
     {"scan_records", scan_records, METH_VARARGS, "Split JSON, EDN or CSV records into one column per field."},
     {"cells_as_json", cells_as_json, METH_VARARGS, "Some scanned cells as a JSON list."},
     {"pair_events", pair_events, METH_VARARGS, "Pair invocations with their completions."},
-    {"order_operations", order_operations, METH_VARARGS, "Order operations by their times, and assign their processes."},
-    {"scatter", scatter_in, METH_VARARGS, "Copy cells into some rows of a column."},
-    {"compare", compare_in, METH_VARARGS, "Compare two columns row by row."},
-    {"kinds", kinds_in, METH_VARARGS, "Numbers for the distinct rows of some columns, and the first row of each."},
-    {"rows_with", rows_with_in, METH_VARARGS, "The rows that hold one of some numbers."},
-    {"pick", pick_in, METH_VARARGS, "Copy some rows of a column into another column."},
-    {"grouped", grouped_in, METH_VARARGS, "The rows in the order of their numbers."},
-    {"times_rise", times_rise_in, METH_VARARGS, "Whether times agree with the order of events."},
-    {"distinct", distinct_in, METH_O, "The numbers in a column."},
-    {"pairs", pairs_in, METH_VARARGS, "How often numbers of two columns stand beside each other."},
-    {"first_overlap", first_overlap_in, METH_VARARGS, "The first row that overlaps the one before of its process."},
-    {"read_ours", read<Ours>, METH_VARARGS, "The columns of a history in our own format."},
-    {"read_events", read<Events>, METH_VARARGS, "The columns of a history in the format events."},
-    {"read_paired", read<Paired>, METH_VARARGS, "The columns of a history in the format paired."},
-    {"read_jepsen", read<Jepsen<false>>, METH_VARARGS, "The columns of a history in the format jepsen."},
-    {"read_elle", read<Jepsen<true>>, METH_VARARGS, "The columns of a history in the format elle."},
+    {"order_operations", order_operations, METH_VARARGS,
+     "Order operations by their times, and assign their processes."},
+    {"scatter", py_scatter, METH_VARARGS, "Copy cells into some rows of a column."},
+    {"compare", py_compare, METH_VARARGS, "Compare two columns row by row."},
+    {"kinds", py_group_equal_rows, METH_VARARGS,
+     "Numbers for the distinct rows of some columns, and the first row of each."},
+    {"rows_with", py_rows_with, METH_VARARGS, "The rows that hold one of some numbers."},
+    {"pick", py_gather, METH_VARARGS, "Copy some rows of a column into another column."},
+    {"grouped", py_sort_by_group, METH_VARARGS, "The rows in the order of their numbers."},
+    {"times_rise", py_are_times_monotonic, METH_VARARGS, "Whether times agree with the order of events."},
+    {"distinct", py_distinct, METH_O, "The numbers in a column."},
+    {"pairs", py_count_pairs, METH_VARARGS, "How often numbers of two columns stand beside each other."},
+    {"first_overlap", py_first_overlap, METH_VARARGS, "The first row that overlaps the one before of its process."},
+    {"read_ours", read<SplitbrainReader>, METH_VARARGS, "The columns of a history in our own format."},
+    {"read_events", read<EventsReader>, METH_VARARGS, "The columns of a history in the format events."},
+    {"read_paired", read<PairedReader>, METH_VARARGS, "The columns of a history in the format paired."},
+    {"read_jepsen", read<JepsenReader<false>>, METH_VARARGS, "The columns of a history in the format jepsen."},
+    {"read_elle", read<JepsenReader<true>>, METH_VARARGS, "The columns of a history in the format elle."},
     {nullptr, nullptr, 0, nullptr},
 };
 

@@ -10,56 +10,56 @@
 
 namespace splitbrain {
 
-// Iterates over the forms of a text. Plain input is like the output of Clojure's printer: ASCII outside strings, with
-// no comments or discarded forms.
-class Forms {
+// Iterates over the forms of a text. It supports the output of Clojure's printer: ASCII outside strings, with no
+// comments or discarded forms. For other input `require` throws, and Python reads the file instead.
+class FormReader {
 public:
-    Forms(Text data, size_t begin) : data_(data), at_(data.data() + begin), end_(data.data() + data.size()) {}
+    FormReader(Text data, size_t begin) : data_(data), cursor_(data.data() + begin), end_(data.data() + data.size()) {}
 
     // Skips whitespace and peeks at the next character. Returns 0 at the end.
-    char next() {
-        while (at_ < end_ && is_space(*at_)) ++at_;
-        return at_ < end_ ? *at_ : '\0';
+    char peek() {
+        while (cursor_ < end_ && is_space(*cursor_)) ++cursor_;
+        return cursor_ < end_ ? *cursor_ : '\0';
     }
 
-    void skip() { ++at_; }
+    void advance() { ++cursor_; }
 
-    size_t place() const { return static_cast<size_t>(at_ - data_.data()); }
+    size_t offset() const { return static_cast<size_t>(cursor_ - data_.data()); }
 
     // Consumes a form with its tags. It does not check that bracket types match, or that atoms are valid.
-    Text form() {
-        const char initial = next();
-        const char* begin = at_;
-        if (initial != '#' && is_of_atom(initial)) {  // Most forms are atoms.
-            atom();
-            return {begin, static_cast<size_t>(at_ - begin)};
+    Text read_form() {
+        const char initial = peek();
+        const char* begin = cursor_;
+        if (initial != '#' && is_atom_char(initial)) {  // Most forms are atoms.
+            skip_atom();
+            return {begin, static_cast<size_t>(cursor_ - begin)};
         }
-        while (next() == '#' && !begins_set()) tag();
+        while (peek() == '#' && !begins_set()) skip_tag();
         int depth = 0;
         do {
-            const char first = next();
+            const char first = peek();
             if (first == '"') {
-                string();
+                skip_string();
             } else if (first == '#' && !begins_set()) {
-                tag();
+                skip_tag();
             } else if (first == '#') {
-                ++depth, at_ += 2;
+                ++depth, cursor_ += 2;
             } else if (first == '[' || first == '(' || first == '{') {
-                ++depth, ++at_;
+                ++depth, ++cursor_;
             } else if (first == ']' || first == ')' || first == '}') {
                 require(--depth >= 0);
-                ++at_;
+                ++cursor_;
             } else {
-                atom();
+                skip_atom();
             }
         } while (depth > 0);
-        return {begin, static_cast<size_t>(at_ - begin)};
+        return {begin, static_cast<size_t>(cursor_ - begin)};
     }
 
-    void tag() {
-        require(at_ + 1 < end_ && (is_letter(at_[1]) || at_[1] == ':'));
-        ++at_;
-        atom();
+    void skip_tag() {
+        require(cursor_ + 1 < end_ && (is_letter(cursor_[1]) || cursor_[1] == ':'));
+        ++cursor_;
+        skip_atom();
     }
 
     static bool is_letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
@@ -67,7 +67,7 @@ public:
 private:
     static bool is_space(char c) { return c == ' ' || c == ',' || c == '\n' || c == '\t' || c == '\r'; }
 
-    static bool is_of_atom(char c) {
+    static bool is_atom_char(char c) {
         static constexpr auto allowed = [] {
             std::array<bool, 256> flags{};
             for (char each = '!'; each <= '~'; ++each) flags[static_cast<uint8_t>(each)] = true;
@@ -77,84 +77,86 @@ private:
         return allowed[static_cast<uint8_t>(c)];
     }
 
-    bool begins_set() const { return at_ + 1 < end_ && at_[1] == '{'; }
+    bool begins_set() const { return cursor_ + 1 < end_ && cursor_[1] == '{'; }
 
-    void atom() {
-        const char* begin = at_;
-        if (at_ + 1 < end_ && *at_ == '\\') {  // a character, which may be a bracket
-            require(at_[1] > ' ' && at_[1] <= '~');
-            at_ += 2;
+    void skip_atom() {
+        const char* begin = cursor_;
+        if (cursor_ + 1 < end_ && *cursor_ == '\\') {  // a character, which may be a bracket
+            require(cursor_[1] > ' ' && cursor_[1] <= '~');
+            cursor_ += 2;
         }
-        at_ = std::find_if_not(at_, end_, [](char c) { return is_of_atom(c); });
-        require(at_ > begin && (at_ == end_ || static_cast<unsigned char>(*at_) <= '~') && (at_ == end_ || *at_ != ';'));
+        cursor_ = std::find_if_not(cursor_, end_, [](char c) { return is_atom_char(c); });
+        // The atom must not be empty, or end at a non-ASCII character or a comment.
+        require(cursor_ > begin && (cursor_ == end_ || static_cast<unsigned char>(*cursor_) <= '~') &&
+                (cursor_ == end_ || *cursor_ != ';'));
     }
 
-    void string() {
-        for (++at_; at_ < end_ && *at_ != '"';) at_ += *at_ == '\\' ? 2 : 1;
-        require(at_ < end_);
-        ++at_;
+    void skip_string() {
+        for (++cursor_; cursor_ < end_ && *cursor_ != '"';) cursor_ += *cursor_ == '\\' ? 2 : 1;
+        require(cursor_ < end_);
+        ++cursor_;
     }
 
     Text data_;
-    const char *at_, *end_;
+    const char *cursor_, *end_;
 };
 
 // Converts one form to JSON.
-class InJson {
+class EdnToJson {
 public:
     // Appends the form. Returns false, with nothing appended, if it has no simple JSON equivalent.
     static bool append(Text form, std::string& json) {
         const size_t size = json.size();
-        InJson told(form, json);
-        if (told.any(0) && told.at_ == told.end_) return true;
+        EdnToJson converter(form, json);
+        if (converter.convert_value(0) && converter.cursor_ == converter.end_) return true;
         json.resize(size);
         return false;
     }
 
 private:
-    static constexpr int deepest = 50;
+    static constexpr int max_depth = 50;
 
-    InJson(Text form, std::string& json) : at_(form.data()), end_(form.data() + form.size()), json_(json) {}
+    EdnToJson(Text form, std::string& json) : cursor_(form.data()), end_(form.data() + form.size()), json_(json) {}
 
-    bool any(int depth) {
-        if (at_ == end_) return false;
-        if (*at_ == '"') return string();
-        if (*at_ == '[' || *at_ == '(') return depth < deepest && list(depth);
-        const char* begin = at_;
-        while (at_ < end_ && is_of_name(*at_)) ++at_;
-        return atom({begin, static_cast<size_t>(at_ - begin)});
+    bool convert_value(int depth) {
+        if (cursor_ == end_) return false;
+        if (*cursor_ == '"') return convert_string();
+        if (*cursor_ == '[' || *cursor_ == '(') return depth < max_depth && convert_list(depth);
+        const char* begin = cursor_;
+        while (cursor_ < end_ && is_name_char(*cursor_)) ++cursor_;
+        return convert_atom({begin, static_cast<size_t>(cursor_ - begin)});
     }
 
-    bool list(int depth) {
-        const char closing = *at_++ == '[' ? ']' : ')';
+    bool convert_list(int depth) {
+        const char closing = *cursor_++ == '[' ? ']' : ')';
         json_ += '[';
         for (bool first = true;; first = false) {
-            while (at_ < end_ && (*at_ == ' ' || *at_ == ',')) ++at_;
-            if (at_ == end_) return false;
-            if (*at_ == closing) break;
+            while (cursor_ < end_ && (*cursor_ == ' ' || *cursor_ == ',')) ++cursor_;
+            if (cursor_ == end_) return false;
+            if (*cursor_ == closing) break;
             if (!first) json_ += ',';
-            if (!any(depth + 1)) return false;
+            if (!convert_value(depth + 1)) return false;
         }
-        ++at_;
+        ++cursor_;
         json_ += ']';
         return true;
     }
 
-    bool string() {
-        const char* begin = at_++;
-        for (; at_ < end_ && *at_ != '"'; ++at_) {
-            if (static_cast<unsigned char>(*at_) < ' ') return false;
-            if (*at_ == '\\' && (++at_ == end_ || !std::strchr("\"\\bfnrt", *at_))) return false;
+    bool convert_string() {
+        const char* begin = cursor_++;
+        for (; cursor_ < end_ && *cursor_ != '"'; ++cursor_) {
+            if (static_cast<unsigned char>(*cursor_) < ' ') return false;
+            if (*cursor_ == '\\' && (++cursor_ == end_ || !std::strchr("\"\\bfnrt", *cursor_))) return false;
         }
-        if (at_ == end_) return false;
-        json_.append(begin, ++at_);
+        if (cursor_ == end_) return false;
+        json_.append(begin, ++cursor_);
         return true;
     }
 
-    bool atom(Text text) {
+    bool convert_atom(Text text) {
         if (text.empty()) return false;
         const bool keyword = text[0] == ':';
-        if (keyword || Forms::is_letter(text[0])) {
+        if (keyword || FormReader::is_letter(text[0])) {
             if (text == "nil") {
                 json_ += "null";
             } else if (text == "true" || text == "false") {
@@ -172,23 +174,26 @@ private:
     // Whether the number is spelled the same in JSON, and is short enough to rule out overflow.
     static bool is_number(Text text) {
         size_t at = text[0] == '-', begin = at;
-        const auto digits = [&] {
+        const auto skip_digits = [&] {
             const size_t from = at;
             while (at < text.size() && text[at] >= '0' && text[at] <= '9') ++at;
             return at - from;
         };
-        const size_t whole = digits();
-        if (whole == 0 || whole > 18 || (text[begin] == '0' && (whole > 1 || text.size() == 2))) return false;
+        const size_t integer_digits = skip_digits();
+        // Leading zeros and -0 are left to Python.
+        if (integer_digits == 0 || integer_digits > 18 ||
+            (text[begin] == '0' && (integer_digits > 1 || text.size() == 2)))
+            return false;
         if (at == text.size()) return true;
-        return text[at++] == '.' && digits() > 0 && at == text.size() && text.size() < 30;
+        return text[at++] == '.' && skip_digits() > 0 && at == text.size() && text.size() < 30;
     }
 
     // Whether the character can occur in a simple name or number.
-    static bool is_of_name(char c) {
-        return Forms::is_letter(c) || (c >= '0' && c <= '9') || (c != '\0' && std::strchr("-_.:/*+!?<>=", c));
+    static bool is_name_char(char c) {
+        return FormReader::is_letter(c) || (c >= '0' && c <= '9') || (c != '\0' && std::strchr("-_.:/*+!?<>=", c));
     }
 
-    const char *at_, *end_;
+    const char *cursor_, *end_;
     std::string& json_;
 };
 

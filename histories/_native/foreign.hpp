@@ -1,5 +1,5 @@
-// Readers for the `events` and `paired` formats. A file is plain if its processes are numbers, and each completion
-// matches exactly one pending operation of its process.
+// Readers for the JSON Lines formats `events` and `paired`. Processes must be numbers, and each completion must match
+// exactly one pending operation of its process. Otherwise `require` throws, and Python reads the file instead.
 #pragma once
 
 #include <algorithm>
@@ -11,55 +11,58 @@
 namespace splitbrain {
 
 // The result of both readers. Outputs are interpreted later, in Python.
-class Foreign {
+class ThirdPartyReader {
 public:
-    Interned texts;
+    InternTable texts;
     Rows rows;
-    Processes processes;
-    std::vector<int64_t> others;
+    ProcessNumbering processes;
+    std::vector<int64_t> other_lines;  // the start and end offset of each nemesis line
     int64_t connect_errors = 0;
-    // Whether the order of some events is unknown: see time_order.py.
-    bool coarse = false;
-    // The `Place` flags of each interned text, up to the last text that has any.
-    std::vector<uint8_t> places;
+    // Whether equal timestamps left the order of some events open.
+    bool is_order_ambiguous = false;
+    // The `Role` flags of each interned text, up to the last text that has any.
+    std::vector<uint8_t> roles;
 
 protected:
-    enum Place : uint8_t { elsewhere = 0, as_name = 1, as_node = 2, as_error = 4, as_field = 8 };
+    enum Role : uint8_t { no_role = 0, as_name = 1, as_node = 2, as_error = 4, as_field = 8 };
 
-    int32_t text(Text value, Place place = elsewhere) {
-        const int32_t number = texts.number(value);
-        if (place == elsewhere) return number;
-        if (static_cast<size_t>(number) >= places.size()) places.resize(static_cast<size_t>(number) + 1);
-        places[static_cast<size_t>(number)] |= place;
+    // Returns the text's id, which is 0 for null or a missing field. Also records the role for Python.
+    int32_t intern(Text value, Role role = no_role) {
+        const int32_t number = texts.intern(value);
+        if (role == no_role) return number;
+        if (static_cast<size_t>(number) >= roles.size()) roles.resize(static_cast<size_t>(number) + 1);
+        roles[static_cast<size_t>(number)] |= role;
         return number;
     }
 
     // Extracts a line's known fields. Returns false if it has others, whose names are saved for Python to examine.
-    template <size_t Names>
-    bool fields(Text line, const Text (&known)[Names], Text (&values)[Names]) {
-        static_assert(Names < std::extent_v<decltype(successors_)>);
-        bool all = true;
-        named_fields(line, known, values, texts, successors_, [&](Text name) { text(name, as_field), all = false; });
-        return all;
+    template <size_t FieldCount>
+    bool read_fields(Text line, const Text (&field_names)[FieldCount], Text (&values)[FieldCount]) {
+        static_assert(FieldCount < std::extent_v<decltype(predictions_)>);
+        bool all_known = true;
+        extract_fields(line, field_names, values, texts, predictions_,
+                       [&](Text name) { intern(name, as_field), all_known = false; });
+        return all_known;
     }
 
     void finish() {
-        for (int64_t& process : rows.process) process = processes.number_of(process);
+        for (int64_t& process : rows.process) process = processes.final_number(process);
     }
 
 private:
-    Successor successors_[16];
+    FieldPrediction predictions_[16];
 };
 
-class Events : public Foreign {
+// One line per invocation or completion.
+class EventsReader : public ThirdPartyReader {
 public:
-    void read(Text data, size_t begin, const std::function<void()>& pause) {
-        each_line(data, begin, 1, pause, [&](Text line, size_t at, int64_t number) {
-            Text values[names];
-            fields(line, known, values);
+    void read(Text data, size_t begin, const std::function<void()>& check_signals) {
+        for_each_line(data, begin, 1, check_signals, [&](Text line, size_t offset, int64_t number) {
+            Text values[field_count];
+            read_fields(line, field_names, values);
             if (values[process] == "\"nemesis\"") {
-                others.push_back(static_cast<int64_t>(at));
-                others.push_back(static_cast<int64_t>(at + line.size()));
+                other_lines.push_back(static_cast<int64_t>(offset));
+                other_lines.push_back(static_cast<int64_t>(offset + line.size()));
             } else {
                 read_event(values, number);
             }
@@ -68,117 +71,121 @@ public:
     }
 
 private:
-    enum Name { process, type, time, f, key, value, node, error, index, names };
-    static constexpr Text known[names] = {"process", "type", "t", "f", "key", "value", "node", "error", "index"};
+    enum Field { process, type, time, f, key, value, node, error, index, field_count };
+    static constexpr Text field_names[field_count] = {"process", "type", "t",     "f",    "key",
+                                                      "value",   "node", "error", "index"};
 
-    void read_event(const Text (&values)[names], int64_t line) {
-        const int64_t by = integer(values[process]), at = integer(values[time]);
-        processes.see(by);
-        const int32_t what = text(values[f], as_name), on = text(values[key]), said = text(values[value]);
-        const int32_t through = text(values[node], as_node), why = text(values[error], as_error);
+    void read_event(const Text (&values)[field_count], int64_t line) {
+        const int64_t client = parse_integer(values[process]), timestamp = parse_integer(values[time]);
+        processes.register_client(client);
+        const int32_t f_id = intern(values[f], as_name), key_id = intern(values[key]), value_id = intern(values[value]);
+        const int32_t node_id = intern(values[node], as_node), error_id = intern(values[error], as_error);
         if (values[type] == "\"connect-error\"") {
             ++connect_errors;
             return;
         }
-        const int64_t place = values[index].empty() ? last_ + 1 : integer(values[index]);
-        require(at >= latest_ && place > last_);  // Out-of-order events are sorted in Python.
-        latest_ = at, last_ = place;
-        std::vector<int64_t>& open = open_[by];
+        const int64_t event_index = values[index].empty() ? last_index_ + 1 : parse_integer(values[index]);
+        require(timestamp >= last_time_ && event_index > last_index_);  // Out-of-order events are sorted in Python.
+        last_time_ = timestamp, last_index_ = event_index;
+        std::vector<int64_t>& pending = pending_[client];
         if (values[type] == "\"invoke\"") {
-            require(what != 0 && open.size() < most_open);
-            open.push_back(rows.size());
-            rows.invoke(processes.take(by, line), at, what, on, said, through);
+            require(f_id != 0 && pending.size() < max_pending);
+            pending.push_back(rows.size());
+            rows.invoke(processes.acquire(client, line), timestamp, f_id, key_id, value_id, node_id);
             return;
         }
-        const auto completed = completed_by(open, what, on);
+        const auto completed = find_invocation(pending, f_id, key_id);
         const auto row = static_cast<size_t>(*completed);
         const Outcome outcome = outcome_of(values[type]);
-        rows.complete(*completed, at, outcome, outcome == ok ? said : 0, why);
+        rows.complete(*completed, timestamp, outcome, outcome == ok ? value_id : 0, error_id);
+        // After an unknown outcome the operation may still be running, so its process number is never reused.
         if (outcome == info)
-            processes.retire(by);
+            processes.retire(client);
         else
-            processes.give_back(by, rows.process[row]);
-        open.erase(completed);
+            processes.release(client, rows.process[row]);
+        pending.erase(completed);
     }
 
     // Finds the pending operation that matches the completion's function and key, where it has them.
-    std::vector<int64_t>::iterator completed_by(std::vector<int64_t>& open, int32_t what, int32_t on) const {
-        const auto fits = [&](int64_t operation) {
+    std::vector<int64_t>::iterator find_invocation(std::vector<int64_t>& pending, int32_t f_id, int32_t key_id) const {
+        const auto matches = [&](int64_t operation) {
             const auto row = static_cast<size_t>(operation);
-            return !what || (rows.f[row] == what && (!on || rows.key[row] == on));
+            return !f_id || (rows.f[row] == f_id && (!key_id || rows.key[row] == key_id));
         };
-        const auto found = std::find_if(open.begin(), open.end(), fits);
+        const auto found = std::find_if(pending.begin(), pending.end(), matches);
         // If several match, Python compares their values.
-        require(found != open.end() && std::none_of(found + 1, open.end(), fits));
+        require(found != pending.end() && std::none_of(found + 1, pending.end(), matches));
         return found;
     }
 
     // Time and index of the last event.
-    int64_t latest_ = INT64_MIN, last_ = INT64_MIN;
+    int64_t last_time_ = INT64_MIN, last_index_ = INT64_MIN;
     // The pending operations of each process. formats/mapping/layout.py reports an error above this limit.
-    static constexpr size_t most_open = 1000;
-    std::unordered_map<int64_t, std::vector<int64_t>> open_;
+    static constexpr size_t max_pending = 1000;
+    std::unordered_map<int64_t, std::vector<int64_t>> pending_;
 };
 
-class Paired : public Foreign {
+// One line per operation, with its call and return time.
+class PairedReader : public ThirdPartyReader {
 public:
-    void read(Text data, size_t begin, const std::function<void()>& pause) {
-        given_.reserve(data.size() / 80);  // Few lines are shorter.
-        each_line(data, begin, 1, pause, [&](Text line, size_t, int64_t number) { read_row(line, number); });
-        rows.reserve(given_.size());
-        const TimeOrder order(given_);
-        coarse = order.coarse;
+    void read(Text data, size_t begin, const std::function<void()>& check_signals) {
+        records_.reserve(data.size() / 80);  // Few lines are shorter.
+        for_each_line(data, begin, 1, check_signals,
+                      [&](Text line, size_t, int64_t number) { read_row(line, number); });
+        rows.reserve(records_.size());
+        const TimeOrder order(records_);
+        is_order_ambiguous = order.is_order_ambiguous;
         int64_t done = 0;
-        for (const Moment& moment : order.moments) {
-            if (++done % 20000 == 0) pause();
-            take_place(moment);
+        for (const TimedEvent& event : order.events) {
+            if (++done % 20000 == 0) check_signals();
+            add_event(event);
         }
-        given_ = std::vector<Given>();
+        records_ = std::vector<Record>();
         finish();
     }
 
 private:
-    enum Name { client, op, call, ret, key, in, out, node, names };
+    enum Field { client, op, call, ret, key, in, out, node, field_count };
 
-    struct Given {
+    struct Record {
         int64_t client, call, ret, line;
         int32_t operation, f, key, input, output, node;
     };
 
-    void read_row(Text text_of_row, int64_t number) {
-        static constexpr Text known[names] = {"client", "op", "call", "return", "key", "in", "out", "node"};
-        Text values[names];
+    void read_row(Text line, int64_t number) {
+        static constexpr Text field_names[field_count] = {"client", "op", "call", "return", "key", "in", "out", "node"};
+        Text values[field_count];
         // Without a return time, an unknown field may hold the duration.
-        require(fields(text_of_row, known, values) || !values[ret].empty());
-        Given row{};
-        row.client = integer(values[client]), row.call = integer(values[call]), row.line = number;
-        row.ret = end_of(values[ret], row.call);
-        require(!values[op].empty() && (row.ret == no_time || row.ret >= row.call) && given_.size() < 1u << 30);
-        row.f = text(values[op], as_name), row.key = text(values[key]), row.node = text(values[node], as_node);
-        row.input = text(values[in]), row.output = text(values[out]);
-        processes.see(row.client);
-        given_.push_back(row);
+        require(read_fields(line, field_names, values) || !values[ret].empty());
+        Record row{};
+        row.client = parse_integer(values[client]), row.call = parse_integer(values[call]), row.line = number;
+        row.ret = return_time(values[ret], row.call);
+        require(!values[op].empty() && (row.ret == no_time || row.ret >= row.call) && records_.size() < 1u << 30);
+        row.f = intern(values[op], as_name), row.key = intern(values[key]), row.node = intern(values[node], as_node);
+        row.input = intern(values[in]), row.output = intern(values[out]);
+        processes.register_client(row.client);
+        records_.push_back(row);
     }
 
     // Returns the end time, or no_time for null and for placeholders (see `is_missing_time` in times.py).
-    static int64_t end_of(Text said, int64_t call) {
-        const int64_t end = said.empty() || said == "null" ? no_time : integer(said);
+    static int64_t return_time(Text field, int64_t call) {
+        const int64_t end = field.empty() || field == "null" ? no_time : parse_integer(field);
         return end == -1 || end == INT64_MAX || (end == 0 && call > 0) ? no_time : end;
     }
 
-    void take_place(const Moment& moment) {
-        Given& row = given_[static_cast<size_t>(moment.row)];
-        if (moment.is_return) {
+    void add_event(const TimedEvent& event) {
+        Record& row = records_[static_cast<size_t>(event.row)];
+        if (event.is_return) {
             rows.complete(row.operation, row.ret, ok, row.output, 0);
-            processes.give_back(row.client, rows.process[static_cast<size_t>(row.operation)]);
+            processes.release(row.client, rows.process[static_cast<size_t>(row.operation)]);
             return;
         }
         row.operation = static_cast<int32_t>(rows.size());
-        rows.invoke(processes.take(row.client, row.line), row.call, row.f, row.key, row.input, row.node);
+        rows.invoke(processes.acquire(row.client, row.line), row.call, row.f, row.key, row.input, row.node);
         if (row.ret == no_time) processes.retire(row.client);
     }
 
-    std::vector<Given> given_;
+    std::vector<Record> records_;
 };
 
 }  // namespace splitbrain

@@ -1,5 +1,7 @@
-// Reads Jepsen's operations from EDN or JSON. A file is plain if its processes are numbers and each invocation has an
-// `f`. Values and nemesis lines are interpreted later, in Python.
+// Reads Jepsen's operations from EDN or JSON. Values and nemesis lines are interpreted later, in Python.
+//
+// Processes must be numbers, and each invocation needs an `f`. For unsupported input `require` throws, and Python reads
+// the file instead. Some values are interned without using the id, so that Python validates them.
 #pragma once
 
 #include <algorithm>
@@ -10,202 +12,214 @@
 
 namespace splitbrain {
 
-template <bool in_json>
-class Jepsen {
+template <bool is_json>
+class JepsenReader {
 public:
-    Interned texts;
+    InternTable texts;
     Rows rows;
-    Processes processes;
+    ProcessNumbering processes;
     // For each nemesis line: its start offset, its end offset and its position among all events.
-    std::vector<int64_t> others;
+    std::vector<int64_t> other_lines;
     // For each row, whether its output came from an explicit `output` field.
-    std::vector<uint8_t> outright;
+    std::vector<uint8_t> has_output_field;
     // For each row, the line of its invocation, and of its completion or 0.
     std::vector<int32_t> invocation_lines, completion_lines;
     // The distinct names of unrecognized fields.
-    std::vector<Text> unknown;
+    std::vector<Text> unknown_fields;
     // Whether the file has timestamps, and whether it has a key field.
     bool has_times = false, has_keys = false;
     // For each text that could not be converted to JSON: its id, and the start and end of its first occurrence.
-    std::vector<int64_t> untold;
+    std::vector<int64_t> unconverted;
 
-    // Returns all texts in id order as one JSON list, with null for the entries in `untold`.
-    std::string list(Text data) {
+    // Returns all texts in id order as one JSON list, with null for the entries in `unconverted`.
+    std::string json_list(Text data) {
         std::string joined = "[null";
         for (size_t number = 1; number < texts.size(); ++number) {
             joined += ',';
             const Text text = texts[number];
-            if (in_json) {
+            if (is_json) {
                 joined += text;
                 continue;
             }
-            if (InJson::append(text, joined)) continue;
+            if (EdnToJson::append(text, joined)) continue;
             joined += "null";
             const int64_t begin = text.data() - data.data();
             for (const int64_t each : {static_cast<int64_t>(number), begin, begin + static_cast<int64_t>(text.size())})
-                untold.push_back(each);
+                unconverted.push_back(each);
         }
         return joined += ']';
     }
 
-    void read(Text data, size_t begin, const std::function<void()>& pause) {
-        Forms forms(data, begin);
-        char closing = forms.next() == '[' ? ']' : forms.next() == '(' ? ')' : '\0';
-        if (closing) forms.skip();
-        counted_ = data.data() + begin;
-        for (size_t last = forms.place(); forms.next() && forms.next() != closing; last = forms.place()) {
-            if (in_json) require(are_apart(data.substr(last, forms.place() - last), closing));
-            require(data.substr(forms.place(), 2) != "#:");  // A namespace would rename the keys.
-            if (forms.next() == '#') forms.tag();
-            require(forms.next() == '{');
+    void read(Text data, size_t begin, const std::function<void()>& check_signals) {
+        FormReader forms(data, begin);
+        char closing = forms.peek() == '[' ? ']' : forms.peek() == '(' ? ')' : '\0';
+        if (closing) forms.advance();
+        lines_counted_to_ = data.data() + begin;
+        for (size_t previous_end = forms.offset(); forms.peek() && forms.peek() != closing;
+             previous_end = forms.offset()) {
+            if (is_json) require(is_separator(data.substr(previous_end, forms.offset() - previous_end), closing));
+            require(data.substr(forms.offset(), 2) != "#:");  // A namespace would rename the keys.
+            if (forms.peek() == '#') forms.skip_tag();
+            require(forms.peek() == '{');
             read_op(data, forms);
-            if (++position_ % 20000 == 0) pause();
+            if (++position_ % 20000 == 0) check_signals();
         }
         if (closing) {
-            require(forms.next() == closing);
-            forms.skip();
-            forms.next();
+            require(forms.peek() == closing);
+            forms.advance();
+            forms.peek();  // Skip trailing whitespace.
         }
-        require(forms.place() == data.size() && rows.size() > 0);
-        require(back_ <= (in_json ? 0 : (latest_ - earliest_) / 100));
-        for (int64_t& by : rows.process) by = processes.number_of(by);
+        require(forms.offset() == data.size() && rows.size() > 0);
+        // Jepsen's threads race to log, so times in EDN may go back by up to 1% of the history's duration.
+        require(max_time_regression_ <= (is_json ? 0 : (latest_ - earliest_) / 100));
+        for (int64_t& number : rows.process) number = processes.final_number(number);
     }
 
 private:
-    enum Name { process, type, f, value, time, index, error, key, node, output, outcome, what, names };
-    static constexpr Text known[names] = {"process", "type", "f",    "value",  "time",    "index",
-                                          "error",   "key",  "node", "output", "outcome", "what"};
+    enum Field { process, type, f, value, time, index, error, key, node, output, outcome, what, field_count };
+    static constexpr Text field_names[field_count] = {"process", "type", "f",    "value",  "time",    "index",
+                                                      "error",   "key",  "node", "output", "outcome", "what"};
 
     // Whether this is a valid separator between JSON operations: one comma in a list, and otherwise a newline.
-    bool are_apart(Text between, char closing) const {
+    bool is_separator(Text between, char closing) const {
         const auto commas = std::count(between.begin(), between.end(), ',');
         if (closing) return commas == (position_ > 0);
         return commas == 0 && (position_ == 0 || between.find('\n') != Text::npos);
     }
 
-    void read_op(Text data, Forms& forms) {
-        const size_t begin = forms.place();
-        Text values[names], others_here[16];
-        size_t others_count = 0;
-        each_field(forms, [&](Text name, Text held) {
-            const auto found = static_cast<size_t>(std::find(known, known + names, name) - known);
-            if (found < names) {
+    void read_op(Text data, FormReader& forms) {
+        const size_t begin = forms.offset();
+        Text values[field_count], extra_names[16];
+        size_t extra_count = 0;
+        for_each_field(forms, [&](Text name, Text content) {
+            const auto found =
+                static_cast<size_t>(std::find(field_names, field_names + field_count, name) - field_names);
+            if (found < field_count) {
                 require(values[found].empty());
-                values[found] = held;
+                values[found] = content;
                 return;
             }
-            require(others_count < 16);
-            require(std::find(others_here, others_here + others_count, name) == others_here + others_count);
-            others_here[others_count++] = name;
+            require(extra_count < 16);
+            require(std::find(extra_names, extra_names + extra_count, name) == extra_names + extra_count);
+            extra_names[extra_count++] = name;
             // Intern any nontrivial value, so that Python validates it.
             scratch_.clear();
-            if (held.size() > 18 || !InJson::append(held, scratch_)) form(held);
+            if (content.size() > 18 || !EdnToJson::append(content, scratch_)) intern(content);
         });
-        if (!values[process].empty() && word(values[process]) == "nemesis") {
-            for (const auto each : {begin, forms.place(), static_cast<size_t>(position_)})
-                others.push_back(static_cast<int64_t>(each));
+        if (!values[process].empty() && bare_name(values[process]) == "nemesis") {
+            for (const auto each : {begin, forms.offset(), static_cast<size_t>(position_)})
+                other_lines.push_back(static_cast<int64_t>(each));
             return;
         }
-        for (size_t i = 0; i < others_count; ++i) {
-            if (std::find(unknown.begin(), unknown.end(), others_here[i]) != unknown.end()) continue;
-            require(unknown.size() < 100 && is_plain_text(others_here[i]) && others_here[i].find(' ') == Text::npos);
-            unknown.push_back(others_here[i]);
+        for (size_t i = 0; i < extra_count; ++i) {
+            if (std::find(unknown_fields.begin(), unknown_fields.end(), extra_names[i]) != unknown_fields.end())
+                continue;
+            require(unknown_fields.size() < 100 && is_unescaped_ascii(extra_names[i]) &&
+                    extra_names[i].find(' ') == Text::npos);
+            unknown_fields.push_back(extra_names[i]);
         }
-        line_ += std::count(counted_, data.data() + begin, '\n');
-        counted_ = data.data() + begin;
+        line_ += std::count(lines_counted_to_, data.data() + begin, '\n');
+        lines_counted_to_ = data.data() + begin;
         read_event(values);
     }
 
     // Calls `body(name, value)` for each field, the name without its colon or quotes.
     template <class Body>
-    static void each_field(Forms& forms, Body body) {
-        if (in_json) {
-            Text name, held;
-            for (Fields fields(forms.form()); fields.next(name, held);) body(name, held);
+    static void for_each_field(FormReader& forms, Body body) {
+        if (is_json) {
+            Text name, content;
+            for (FieldReader fields(forms.read_form()); fields.next(name, content);) body(name, content);
             return;
         }
-        for (forms.skip(); forms.next() != '}';) {
-            const Text name = forms.form(), held = forms.form();
+        for (forms.advance(); forms.peek() != '}';) {
+            const Text name = forms.read_form(), content = forms.read_form();
             require(name[0] == ':' && name.size() > 1);
-            body(name.substr(1), held);
+            body(name.substr(1), content);
         }
-        forms.skip();
+        forms.advance();
     }
 
     // Strips a keyword's colon or a string's quotes.
-    static Text word(Text text) {
+    static Text bare_name(Text text) {
         if (text[0] == ':') return text.substr(1);
         return text[0] == '"' ? text.substr(1, text.size() - 2) : Text();
     }
 
     // Interns a form. nil has the same id as a missing value.
-    int32_t form(Text text) {
-        require(in_json || text != "null");
-        return texts.number(!in_json && text == "nil" ? Text() : text);
+    int32_t intern(Text text) {
+        require(is_json || text != "null");  // In EDN, `null` is a symbol.
+        return texts.intern(!is_json && text == "nil" ? Text() : text);
     }
 
     static bool is_name(Text text) {
-        return text[0] == '"' || (!in_json && (text[0] == ':' || Forms::is_letter(text[0])));
+        return text[0] == '"' || (!is_json && (text[0] == ':' || FormReader::is_letter(text[0])));
     }
 
-    void read_event(const Text (&values)[names]) {
-        require(values[what].empty() && !values[type].empty());
-        require(in_json || values[type][0] == ':');
-        require(!in_json || (values[output].empty() && values[outcome].empty()));
-        const int64_t by = integer(values[process]), at = time_of(values);
-        processes.see(by);
+    void read_event(const Text (&values)[field_count]) {
+        require(values[what].empty() && !values[type].empty());  // Only nemesis events have `what`.
+        require(is_json || values[type][0] == ':');
+        require(!is_json || (values[output].empty() && values[outcome].empty()));
+        const int64_t client = parse_integer(values[process]), timestamp = time_of(values);
+        processes.register_client(client);
         require(values[f].empty() || is_name(values[f]));
-        const int32_t does = form(values[f]), on = form(values[key]);
+        const int32_t f_id = intern(values[f]), key_id = intern(values[key]);
         has_keys = has_keys || !values[key].empty();
-        auto [open, first] = open_.try_emplace(by, -1);
-        if (word(values[type]) == "invoke") {
-            require(does != 0 && values[output].empty() && values[outcome].empty());
-            if (open->second >= 0) processes.retire(by);
-            open->second = rows.size();
-            rows.invoke(processes.take(by, line_), at, does, on, form(values[value]), form(values[node]));
-            outright.push_back(0);
+        auto [pending, is_new] = pending_.try_emplace(client, -1);
+        if (bare_name(values[type]) == "invoke") {
+            require(f_id != 0 && values[output].empty() && values[outcome].empty());
+            // The client abandoned its previous operation, so it continues under a new process number.
+            if (pending->second >= 0) processes.retire(client);
+            pending->second = rows.size();
+            rows.invoke(processes.acquire(client, line_), timestamp, f_id, key_id, intern(values[value]),
+                        intern(values[node]));
+            has_output_field.push_back(0);
             invocation_lines.push_back(static_cast<int32_t>(line_));
             completion_lines.push_back(0);
-            form(values[error]);
+            intern(values[error]);
             return;
         }
-        require(open->second >= 0);
-        const auto row = static_cast<size_t>(open->second);
-        require(!does || (rows.f[row] == does && (!on || rows.key[row] == on)));
-        const Outcome ended = outcome_called(word(values[values[outcome].empty() ? type : outcome]));
-        const bool is_told = !values[error].empty() && values[error] != (in_json ? "null" : "nil");
-        const bool is_error = ended != ok && !is_told && !values[value].empty() && values[value][0] == ':';
-        const int32_t said = form(values[value]), why = form(values[is_error ? value : error]);
+        require(pending->second >= 0);
+        const auto row = static_cast<size_t>(pending->second);
+        require(!f_id || (rows.f[row] == f_id && (!key_id || rows.key[row] == key_id)));
+        const Outcome result = parse_outcome(bare_name(values[values[outcome].empty() ? type : outcome]));
+        // Without an error field, a keyword value such as :timeout is the error.
+        const bool has_error = !values[error].empty() && values[error] != (is_json ? "null" : "nil");
+        const bool value_is_error = result != ok && !has_error && !values[value].empty() && values[value][0] == ':';
+        const int32_t value_id = intern(values[value]), error_id = intern(values[value_is_error ? value : error]);
         completion_lines[row] = static_cast<int32_t>(line_);
-        outright[row] = !values[output].empty();
-        rows.complete(open->second, at, ended, outright[row] ? form(values[output]) : ended == ok ? said : 0, why);
-        if (ended == info)
-            processes.retire(by);
+        has_output_field[row] = !values[output].empty();
+        rows.complete(pending->second, timestamp, result,
+                      has_output_field[row] ? intern(values[output])
+                      : result == ok        ? value_id
+                                            : 0,
+                      error_id);
+        if (result == info)
+            processes.retire(client);
         else
-            processes.give_back(by, rows.process[row]);
-        form(values[node]);
-        open->second = -1;
+            processes.release(client, rows.process[row]);
+        intern(values[node]);
+        pending->second = -1;
     }
 
-    // Returns the event's time, or its position if the file has no times. In a plain file, all events or none have
-    // times, and likewise indices. Indices increase, and without them times go back only slightly, from racing threads.
-    int64_t time_of(const Text (&values)[names]) {
+    // Returns the event's time, or its position if the file has no times. All events or none must have times, and
+    // likewise indices, which must increase.
+    int64_t time_of(const Text (&values)[field_count]) {
         const bool timed = !values[time].empty(), indexed = !values[index].empty();
         if (rows.size() == 0) has_times = timed, has_indices_ = indexed;
         require(timed == has_times && indexed == has_indices_);
         if (indexed) {
-            const int64_t place = integer(values[index]);
-            require(place > index_);
-            index_ = place;
+            const int64_t event_index = parse_integer(values[index]);
+            require(event_index > last_index_);
+            last_index_ = event_index;
         }
-        const int64_t at = timed ? integer(values[time]) : position_;
-        require(at > -(INT64_MAX / 4) && at < INT64_MAX / 4);
-        earliest_ = std::min(earliest_, at), latest_ = std::max(latest_, at);
-        if (!indexed) back_ = std::max(back_, latest_ - at);
-        return at;
+        const int64_t timestamp = timed ? parse_integer(values[time]) : position_;
+        require(timestamp > -(INT64_MAX / 4) && timestamp < INT64_MAX / 4);  // so that differences cannot overflow
+        earliest_ = std::min(earliest_, timestamp), latest_ = std::max(latest_, timestamp);
+        if (!indexed) max_time_regression_ = std::max(max_time_regression_, latest_ - timestamp);
+        return timestamp;
     }
 
-    static Outcome outcome_called(Text name) {
+    static Outcome parse_outcome(Text name) {
         if (name == "ok") return ok;
         if (name == "fail") return fail;
         require(name == "info");
@@ -213,10 +227,11 @@ private:
     }
 
     // The operation that each process has open, or -1.
-    std::unordered_map<int64_t, int64_t> open_;
+    std::unordered_map<int64_t, int64_t> pending_;
     bool has_indices_ = false;
-    int64_t position_ = 0, line_ = 1, index_ = INT64_MIN, earliest_ = INT64_MAX, latest_ = INT64_MIN, back_ = 0;
-    const char* counted_ = nullptr;
+    int64_t position_ = 0, line_ = 1, last_index_ = INT64_MIN, earliest_ = INT64_MAX, latest_ = INT64_MIN,
+            max_time_regression_ = 0;
+    const char* lines_counted_to_ = nullptr;
     std::string scratch_;
 };
 

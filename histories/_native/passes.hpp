@@ -11,33 +11,34 @@
 
 namespace splitbrain {
 
-// Calls `found` for each number when it first appears. None is negative.
-template <class Found>
-void distinct(const int32_t* column, size_t size, Found found) {
+// Calls `visit` for each number when it first appears. The numbers must not be negative.
+template <class Visit>
+void for_each_distinct(const int32_t* column, size_t size, Visit visit) {
     std::vector<uint8_t> seen;
     for (size_t row = 0; row < size; ++row) {
         const auto number = static_cast<size_t>(column[row]);
         if (number >= seen.size()) seen.resize(2 * number + 64);
         if (seen[number]) continue;
         seen[number] = true;
-        found(column[row]);
+        visit(column[row]);
     }
 }
 
-// Numbers keys from 0, in the order of their first appearance.
-class Numbering {
+// Numbers pairs of integers from 0, in the order of their first appearance.
+class PairNumbering {
 public:
-    int32_t number(int32_t high, int32_t low) {
+    int32_t intern(int32_t high, int32_t low) {
         const uint64_t key = uint64_t{static_cast<uint32_t>(high)} << 32 | static_cast<uint32_t>(low);
         int32_t& slot = slot_of(key);
         if (slot >= 0) return slot;
-        const int32_t fresh = slot = static_cast<int32_t>(keys_.size());
+        const int32_t new_number = slot = static_cast<int32_t>(keys_.size());
         keys_.push_back(key);
-        if (4 * keys_.size() > slots_.size()) grow();
-        return fresh;
+        if (4 * keys_.size() > slots_.size()) grow();  // Keep the load factor at most 1/4.
+        return new_number;
     }
 
 private:
+    // Fibonacci hashing with linear probing. An empty slot holds -1.
     int32_t& slot_of(uint64_t key) {
         const uint64_t hash = (key ^ key >> 29) * 0x9e3779b97f4a7c15;
         size_t at = hash >> 32 & (slots_.size() - 1);
@@ -54,116 +55,120 @@ private:
     std::vector<int32_t> slots_ = std::vector<int32_t>(256, -1);
 };
 
-// A distinct pair of values from two columns, and its count. `beside` lists them in order of first appearance.
-struct Beside {
-    int32_t number;
-    uint8_t small;
-    int64_t times;
+// A distinct pair of values from two columns, and its count. `count_pairs` lists them in order of first appearance.
+struct PairCount {
+    int32_t first;
+    uint8_t second;
+    int64_t count;
 };
 
-inline std::vector<Beside> beside(const int32_t* column, const uint8_t* small, size_t size) {
-    std::vector<Beside> found;
-    Numbering places;
+inline std::vector<PairCount> count_pairs(const int32_t* first, const uint8_t* second, size_t size) {
+    std::vector<PairCount> counts;
+    PairNumbering numbering;
     for (size_t row = 0; row < size; ++row) {
-        const auto place = static_cast<size_t>(places.number(column[row], small[row]));
-        if (place == found.size()) found.push_back({column[row], small[row], 0});
-        ++found[place].times;
+        const auto index = static_cast<size_t>(numbering.intern(first[row], second[row]));
+        if (index == counts.size()) counts.push_back({first[row], second[row], 0});
+        ++counts[index].count;
     }
-    return found;
+    return counts;
 }
 
-// Splits the row groups in `kinds` by one more column. Returns the first row of each new group.
+// Splits the row groups in `groups` by one more column. Returns the first row of each new group.
 template <class Element>
-std::vector<int32_t> refine(std::vector<int32_t>& kinds, const Element* column) {
-    std::vector<int32_t> first;
+std::vector<int32_t> split_groups(std::vector<int32_t>& groups, const Element* column) {
+    std::vector<int32_t> first_rows;
     const auto split = [&](auto number_of) {
-        for (size_t row = 0; row < kinds.size(); ++row) {
-            kinds[row] = number_of(kinds[row], column[row]);
-            if (static_cast<size_t>(kinds[row]) == first.size()) first.push_back(static_cast<int32_t>(row));
+        for (size_t row = 0; row < groups.size(); ++row) {
+            groups[row] = number_of(groups[row], column[row]);
+            if (static_cast<size_t>(groups[row]) == first_rows.size()) first_rows.push_back(static_cast<int32_t>(row));
         }
     };
-    uint64_t width = 0, height = 0;
-    for (size_t row = 0; row < kinds.size(); ++row) {
-        width = std::max(width, uint64_t{static_cast<uint32_t>(column[row])} + 1);
-        height = std::max(height, static_cast<uint64_t>(kinds[row]) + 1);
+    uint64_t value_count = 0, group_count = 0;
+    for (size_t row = 0; row < groups.size(); ++row) {
+        value_count = std::max(value_count, uint64_t{static_cast<uint32_t>(column[row])} + 1);
+        group_count = std::max(group_count, static_cast<uint64_t>(groups[row]) + 1);
     }
-    if (width * height <= 8 * kinds.size()) {  // There is room for every pair, so none needs a hash.
-        std::vector<int32_t> numbers(width * height, -1);
-        split([&](int32_t kind, uint32_t cell) {
-            int32_t& number = numbers[cell * height + kind];
-            return number < 0 ? number = static_cast<int32_t>(first.size()) : number;
+    // Index a table of all (value, group) pairs if it is small enough. Otherwise, hash the pairs.
+    if (value_count * group_count <= 8 * groups.size()) {  // There is room for every pair, so none needs a hash.
+        std::vector<int32_t> numbers(value_count * group_count, -1);
+        split([&](int32_t group, uint32_t cell) {
+            int32_t& number = numbers[cell * group_count + group];
+            return number < 0 ? number = static_cast<int32_t>(first_rows.size()) : number;
         });
     } else {
-        Numbering numbering;
-        split([&](int32_t kind, int32_t cell) { return numbering.number(kind, cell); });
+        PairNumbering numbering;
+        split([&](int32_t group, int32_t cell) { return numbering.intern(group, cell); });
     }
-    return first;
+    return first_rows;
 }
 
-// The rows whose number has a byte in `wanted` that is not 0.
+// Returns the rows for which `wanted[column[row]]` exists and is nonzero.
 template <class Element>
-std::vector<int32_t> rows_with(const Element* column, size_t size, const uint8_t* wanted, size_t numbers) {
+std::vector<int32_t> rows_with(const Element* column, size_t size, const uint8_t* wanted, size_t wanted_size) {
     std::vector<int32_t> rows(size);
-    size_t found = 0;
-    for (size_t row = 0; row < size && numbers; ++row) {  // without a branch, which could not be predicted
+    size_t count = 0;
+    for (size_t row = 0; row < size && wanted_size; ++row) {  // branchless, because matches are unpredictable
         const auto number = static_cast<size_t>(column[row]);
-        rows[found] = static_cast<int32_t>(row);
-        found += (number < numbers) & (wanted[std::min(number, numbers - 1)] != 0);
+        rows[count] = static_cast<int32_t>(row);
+        count += (number < wanted_size) & (wanted[std::min(number, wanted_size - 1)] != 0);
     }
-    rows.resize(found);
+    rows.resize(count);
     return rows;
 }
 
 template <class Element>
-void pick(const Element* column, size_t size, const int32_t* rows, size_t many, Element* picked) {
-    for (size_t i = 0; i < many; ++i) {
+void gather(const Element* column, size_t size, const int32_t* rows, size_t count, Element* result) {
+    for (size_t i = 0; i < count; ++i) {
         if (static_cast<size_t>(rows[i]) >= size) throw std::out_of_range("no such row");
-        picked[i] = column[rows[i]];
+        result[i] = column[rows[i]];
     }
 }
 
 template <class Element>
-void scatter(const Element* cells, const int32_t* rows, size_t many, Element* column, size_t size) {
-    for (size_t i = 0; i < many; ++i) {
+void scatter(const Element* cells, const int32_t* rows, size_t count, Element* column, size_t size) {
+    for (size_t i = 0; i < count; ++i) {
         if (static_cast<size_t>(rows[i]) >= size) throw std::out_of_range("no such row");
         column[rows[i]] = cells[i];
     }
 }
 
 // Counting sort: returns the rows ordered by their number, which is below `groups`, and each group's end offset.
-inline std::pair<std::vector<int32_t>, std::vector<int32_t>> grouped(const int32_t* column, size_t size, size_t groups) {
+inline std::pair<std::vector<int32_t>, std::vector<int32_t>> sort_by_group(const int32_t* column, size_t size,
+                                                                           size_t groups) {
     std::vector<int32_t> rows(size), ends(groups);
     for (size_t row = 0; row < size; ++row) ++ends.at(static_cast<size_t>(column[row]));
     int32_t begin = 0;
+    // Turn the counts into start offsets. Filling the groups then advances these to the end offsets.
     for (int32_t& end : ends) begin += std::exchange(end, begin);
     for (size_t row = 0; row < size; ++row) rows[ends[column[row]]++] = static_cast<int32_t>(row);
     return {std::move(rows), std::move(ends)};
 }
 
-// Whether no event has an earlier time than the event before it. Calls are in order.
-inline bool times_rise(const int32_t* call, const int64_t* invoked, const int32_t* returned, const int64_t* completed,
-                       size_t size) {
+// Whether timestamps never decrease in event order. `call` (sorted) and `returned` (INT32_MAX if pending) are event
+// positions, and `invoked` and `completed` are their timestamps.
+inline bool are_times_monotonic(const int32_t* call, const int64_t* invoked, const int32_t* returned,
+                                const int64_t* completed, size_t size) {
     using Event = std::pair<int32_t, int64_t>;
-    std::priority_queue<Event, std::vector<Event>, std::greater<>> open;
+    std::priority_queue<Event, std::vector<Event>, std::greater<>> open_returns;
     int64_t now = INT64_MIN;
-    const auto reach = [&](int64_t time) { return std::exchange(now, time) <= time; };
+    const auto advance_to = [&](int64_t time) { return std::exchange(now, time) <= time; };
     for (size_t row = 0;; ++row) {
-        for (; !open.empty() && (row == size || open.top().first < call[row]); open.pop())
-            if (!reach(open.top().second)) return false;
+        for (; !open_returns.empty() && (row == size || open_returns.top().first < call[row]); open_returns.pop())
+            if (!advance_to(open_returns.top().second)) return false;
         if (row == size) return true;
-        if (!reach(invoked[row])) return false;
-        if (returned[row] != INT32_MAX) open.emplace(returned[row], completed[row]);
+        if (!advance_to(invoked[row])) return false;
+        if (returned[row] != INT32_MAX) open_returns.emplace(returned[row], completed[row]);
     }
 }
 
 // Returns the first row that was invoked before the previous operation of its process returned, or -1.
 inline int64_t first_overlap(const int64_t* process, const int32_t* call, const int32_t* returned, size_t size) {
-    std::unordered_map<int64_t, int32_t> last;
+    std::unordered_map<int64_t, int32_t> last_return;
     for (size_t row = 0; row < size; ++row) {
-        const auto [at, is_new] = last.try_emplace(process[row], returned[row]);
+        const auto [entry, is_new] = last_return.try_emplace(process[row], returned[row]);
         if (is_new) continue;
-        if (at->second >= call[row]) return static_cast<int64_t>(row);
-        at->second = returned[row];
+        if (entry->second >= call[row]) return static_cast<int64_t>(row);
+        entry->second = returned[row];
     }
     return -1;
 }

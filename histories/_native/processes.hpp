@@ -8,70 +8,81 @@
 
 namespace splitbrain {
 
-class Processes {
+// A process runs one operation at a time, and ends at an unknown outcome. A recorded client starts as the process with
+// its own number, and gets a fresh process whenever none of its processes is idle.
+//
+// Fresh numbers follow the highest client, which is known only at the end. Until then they count up from INT64_MIN.
+class ProcessNumbering {
 public:
+    // A number of operations, with the line and the client of the first one.
     struct Split {
-        int64_t count = 0, line = 0, name = 0;
+        int64_t count = 0, line = 0, client = 0;
     };
     // The operations that were moved to new processes: after an unknown outcome, or while another was pending.
-    Split after_unknown, while_open;
+    Split after_unknown, while_pending;
 
-    // Registers a recorded process, even if it has no operations.
-    void see(int64_t name) {
-        require(name > first_fresh / 2 && name < -(first_fresh / 2));
-        if (name > last_) last_ = name;
+    // Registers a client, even if it has no operations. Its number must be far from the provisional ones.
+    void register_client(int64_t client) {
+        require(client > first_fresh / 2 && client < -(first_fresh / 2));
+        if (client > max_client_) max_client_ = client;
     }
 
-    // Returns a provisional process number for an operation invoked on `line`. See `number_of`.
-    int64_t take(int64_t name, int64_t line) {
-        Thread& thread = thread_of(name);
-        if (!thread.known) thread = {true, 0, {name}};
-        Split& split = thread.open ? while_open : after_unknown;
-        ++thread.open;
-        if (!thread.free.empty()) {
-            const int64_t number = thread.free.back();
-            thread.free.pop_back();
+    // Returns a provisional process number for an operation invoked on `line`. See `final_number`.
+    int64_t acquire(int64_t client, int64_t line) {
+        ClientState& state = state_of(client);
+        if (!state.known) state = {true, 0, {client}};
+        Split& split = state.pending ? while_pending : after_unknown;
+        ++state.pending;
+        if (!state.idle_processes.empty()) {
+            const int64_t number = state.idle_processes.back();
+            state.idle_processes.pop_back();
             return number;
         }
-        if (!split.count++) split.line = line, split.name = name;
-        owners_.push_back(name);
-        return next_++;
+        if (!split.count++) split.line = line, split.client = client;
+        owners_.push_back(client);
+        return next_fresh_++;
     }
 
-    void give_back(int64_t name, int64_t number) {
-        Thread& thread = thread_of(name);
-        --thread.open;
-        thread.free.push_back(number);
+    // Ends an operation, and makes its process available again.
+    void release(int64_t client, int64_t number) {
+        ClientState& state = state_of(client);
+        --state.pending;
+        state.idle_processes.push_back(number);
     }
 
-    void retire(int64_t name) { --thread_of(name).open; }
+    // Ends an operation of unknown outcome. Its process is never reused.
+    void retire(int64_t client) { --state_of(client).pending; }
 
     // Converts a provisional number to the final one. All processes must have been registered.
-    int64_t number_of(int64_t taken) const { return taken < first_fresh / 2 ? last_ + 1 + (taken - first_fresh) : taken; }
+    int64_t final_number(int64_t provisional) const {
+        return provisional < first_fresh / 2 ? max_client_ + 1 + (provisional - first_fresh) : provisional;
+    }
 
-    // Two numbers for each fresh process: its own, and that of the recorder's process which it continues.
-    std::vector<int64_t> continued() const {
+    // Returns flat (fresh process, client) pairs.
+    std::vector<int64_t> continuations() const {
         std::vector<int64_t> pairs;
-        int64_t number = last_;
-        for (const int64_t name : owners_) pairs.insert(pairs.end(), {++number, name});
+        int64_t number = max_client_;
+        for (const int64_t client : owners_) pairs.insert(pairs.end(), {++number, client});
         return pairs;
     }
 
 private:
     static constexpr int64_t first_fresh = INT64_MIN;
 
-    struct Thread {
+    struct ClientState {
         bool known = false;
-        int64_t open = 0;
-        std::vector<int64_t> free;
+        int64_t pending = 0;
+        std::vector<int64_t> idle_processes;
     };
 
-    Thread& thread_of(int64_t name) { return static_cast<uint64_t>(name) < first_.size() ? first_[name] : others_[name]; }
+    ClientState& state_of(int64_t client) {
+        return static_cast<uint64_t>(client) < small_clients_.size() ? small_clients_[client] : other_clients_[client];
+    }
 
-    std::vector<Thread> first_{256};
-    std::unordered_map<int64_t, Thread> others_;
-    std::vector<int64_t> owners_;
-    int64_t next_ = first_fresh, last_ = INT64_MIN;
+    std::vector<ClientState> small_clients_{256};  // a fast path for the usual numbers
+    std::unordered_map<int64_t, ClientState> other_clients_;
+    std::vector<int64_t> owners_;  // per fresh process: its client
+    int64_t next_fresh_ = first_fresh, max_client_ = INT64_MIN;
 };
 
 }  // namespace splitbrain

@@ -1,5 +1,5 @@
 // Splits JSON Lines, a JSON array or CSV into one column per field, without interpreting the fields.
-// formats/sampled/scan.py describes the result.
+// formats/sampled/scan.py describes the result. For unsupported input `require` throws, and Python reads the file.
 #pragma once
 
 #include <algorithm>
@@ -10,7 +10,7 @@
 
 namespace splitbrain {
 
-// The cells of all records.
+// The cells of all records. A cell is a number that identifies a field's text.
 class RecordColumns {
 public:
     // Cells with a fixed number. The texts follow them.
@@ -21,17 +21,17 @@ public:
 
     struct Field {
         std::string path;
-        int64_t unit = 0;            // nonzero for timestamps
+        int64_t unit = 0;            // nanoseconds per unit for a timestamp field, and otherwise 0
         std::vector<int32_t> cells;  // for timestamps, their types
         std::vector<int64_t> times;
     };
 
-    std::map<std::string, int64_t> units;
+    std::map<std::string, int64_t> units;  // the unit of each timestamp field, by path
     size_t max_records = 0;
     std::vector<Field> fields;
     std::vector<int64_t> offsets;  // where each record begins, and where the last one ends
     std::vector<int32_t> lines;
-    Interned texts;
+    InternTable texts;
 
     size_t add_field(const std::string& path) {
         const auto has_path = [&](const Field& field) { return field.path == path; };
@@ -42,6 +42,7 @@ public:
 
     void add_record(size_t offset, int64_t line, size_t file_size) {
         require(line < 1 << 30 && lines.size() < 1 << 30);
+        // Estimate the number of records from a sample, with a 10% margin.
         if (lines.size() == 1000) reserve(std::min(file_size / 16, file_size / offset * 1100));
         offsets.push_back(static_cast<int64_t>(offset));
         lines.push_back(static_cast<int32_t>(line));
@@ -49,7 +50,7 @@ public:
 
     void set(size_t index, Text text, bool is_json) {
         Field& field = next_cell_of(index);
-        if (!field.unit) return field.cells.push_back(text.empty() ? absent : null + texts.number(text));
+        if (!field.unit) return field.cells.push_back(text.empty() ? absent : null + texts.intern(text));
         const Timestamp time = parse_timestamp(text, field.unit, is_json);
         field.cells.push_back(static_cast<int32_t>(time.type));
         field.times.push_back(time.nanoseconds);
@@ -95,25 +96,25 @@ private:
 class JsonScanner {
 public:
     JsonScanner(Text data, RecordColumns& columns)
-        : begin_(data.data()), at_(begin_), end_(begin_ + data.size()), columns_(columns) {}
+        : begin_(data.data()), cursor_(begin_), end_(begin_ + data.size()), columns_(columns) {}
 
-    void scan(const std::function<void()>& pause) {
+    void scan(const std::function<void()>& check_signals) {
         skip_space();
-        const bool is_array = take('[');
+        const bool is_array = consume('[');
         for (int64_t previous_line = 0;;) {
             const int64_t line = line_;
-            columns_.add_record(static_cast<size_t>(at_ - begin_), line, static_cast<size_t>(end_ - begin_));
+            columns_.add_record(static_cast<size_t>(cursor_ - begin_), line, static_cast<size_t>(end_ - begin_));
             read_object(0, 0);
-            require(is_array || (line > previous_line && line_ == line));
+            require(is_array || (line > previous_line && line_ == line));  // JSON Lines: one record per line
             previous_line = line;
-            const auto record_end = static_cast<size_t>(at_ - begin_);
+            const auto record_end = static_cast<size_t>(cursor_ - begin_);
             skip_space();
             if (columns_.is_full()) return columns_.finish(record_end);
-            if (is_array ? !take(',') : at_ == end_) {
-                require((!is_array || take(']')) && at_ == end_);
+            if (is_array ? !consume(',') : cursor_ == end_) {
+                require((!is_array || consume(']')) && cursor_ == end_);
                 return columns_.finish(record_end);
             }
-            if (columns_.lines.size() % 20000 == 0) pause();
+            if (columns_.lines.size() % 20000 == 0) check_signals();
         }
     }
 
@@ -126,15 +127,16 @@ private:
     };
 
     void read_object(size_t parent, int depth) {
-        require(depth < RecordColumns::max_depth && take('{'));
+        require(depth < RecordColumns::max_depth && consume('{'));
         bool is_nemesis = false;
         for (size_t previous = 0; peek() != '}';) {
-            require(!previous || take(','));
+            require(!previous || consume(','));
             const size_t node = read_name(parent, previous ? nodes_[previous].next : nodes_[parent].first);
             (previous ? nodes_[previous].next : nodes_[parent].first) = node;
             previous = node;
             skip_space();
-            require(take(':'));
+            require(consume(':'));
+            // The details of a fault get no columns.
             if (is_nemesis && (peek() == '{' || peek() == '[')) {
                 columns_.set_object(node - 1);
                 skip_collection();
@@ -148,13 +150,13 @@ private:
             }
             skip_space();
         }
-        ++at_;
+        ++cursor_;
     }
 
     size_t read_name(size_t parent, size_t expected) {
-        const Text rest(at_, static_cast<size_t>(end_ - at_)), likely = nodes_[expected].quoted_name;
-        if (expected && rest.substr(0, likely.size()) == likely) {
-            at_ += likely.size();
+        const Text rest(cursor_, static_cast<size_t>(end_ - cursor_)), predicted = nodes_[expected].quoted_name;
+        if (expected && rest.substr(0, predicted.size()) == predicted) {
+            cursor_ += predicted.size();
             return expected;
         }
         require(peek() == '"');
@@ -169,9 +171,9 @@ private:
     }
 
     Text read_value() {
-        const Text value = Fields::first_value({at_, static_cast<size_t>(end_ - at_)});
+        const Text value = FieldReader::first_value({cursor_, static_cast<size_t>(end_ - cursor_)});
         if (value[0] == '[') line_ += std::count(value.begin(), value.end(), '\n');
-        at_ += value.size();
+        cursor_ += value.size();
         return value;
     }
 
@@ -186,28 +188,30 @@ private:
             }
             depth += (next == '{' || next == '[') - (next == '}' || next == ']');
             line_ += next == '\n';
-            ++at_;
+            ++cursor_;
         } while (depth > 0);
     }
 
     char peek() const {
-        require(at_ < end_);
-        return *at_;
+        require(cursor_ < end_);
+        return *cursor_;
     }
 
-    bool take(char wanted) {
+    bool consume(char wanted) {
         if (peek() != wanted) return false;
-        ++at_;
+        ++cursor_;
         skip_space();
         return true;
     }
 
     void skip_space() {
-        for (; at_ < end_ && *at_ <= ' ' && (*at_ == ' ' || *at_ == '\n' || *at_ == '\r' || *at_ == '\t'); ++at_)
-            line_ += *at_ == '\n';
+        for (; cursor_ < end_ && *cursor_ <= ' ' &&
+               (*cursor_ == ' ' || *cursor_ == '\n' || *cursor_ == '\r' || *cursor_ == '\t');
+             ++cursor_)
+            line_ += *cursor_ == '\n';
     }
 
-    const char *begin_, *at_, *end_;
+    const char *begin_, *cursor_, *end_;
     int64_t line_ = 1;
     RecordColumns& columns_;
     std::vector<Node> nodes_{1};
@@ -216,15 +220,16 @@ private:
 // A table whose first line is the header, and whose rows are one line each.
 class CsvScanner {
 public:
-    CsvScanner(Text data, char delimiter, RecordColumns& columns) : data_(data), delimiter_(delimiter), columns_(columns) {}
+    CsvScanner(Text data, char delimiter, RecordColumns& columns)
+        : data_(data), delimiter_(delimiter), columns_(columns) {}
 
-    void scan(const std::function<void()>& pause) {
+    void scan(const std::function<void()>& check_signals) {
         Text header = take_line();
         do columns_.add_field(std::string(take_cell(header)));
         while (take_prefix(header, delimiter_));
-        for (int64_t number = 2; at_ < data_.size() && !columns_.is_full(); ++number) {
-            if (number % 20000 == 0) pause();
-            const size_t offset = at_;
+        for (int64_t number = 2; cursor_ < data_.size() && !columns_.is_full(); ++number) {
+            if (number % 20000 == 0) check_signals();
+            const size_t offset = cursor_;
             Text line = take_line();
             if (line.empty()) continue;
             columns_.add_record(offset, number, data_.size());
@@ -234,13 +239,13 @@ public:
             }
             require(line.empty());
         }
-        columns_.finish(at_);
+        columns_.finish(cursor_);
     }
 
 private:
     Text take_line() {
-        Text line = data_.substr(at_, data_.find('\n', at_) - at_);
-        at_ = std::min(at_ + line.size() + 1, data_.size());
+        Text line = data_.substr(cursor_, data_.find('\n', cursor_) - cursor_);
+        cursor_ = std::min(cursor_ + line.size() + 1, data_.size());
         if (!line.empty() && line.back() == '\r') line.remove_suffix(1);
         require(line.find('\r') == Text::npos);
         return line;
@@ -248,7 +253,8 @@ private:
 
     // The cell without its outer quotes and spaces. Inner quotes stay doubled.
     Text take_cell(Text& line) const {
-        while (take_prefix(line, ' ')) {}
+        while (take_prefix(line, ' ')) {
+        }
         const bool is_quoted = take_prefix(line, '"');
         size_t end = 0;
         if (is_quoted) {
@@ -259,7 +265,8 @@ private:
         }
         Text cell = line.substr(0, end);
         line.remove_prefix(end + is_quoted);
-        while (take_prefix(cell, ' ')) {}
+        while (take_prefix(cell, ' ')) {
+        }
         while (!cell.empty() && cell.back() == ' ') cell.remove_suffix(1);
         return cell;
     }
@@ -267,13 +274,14 @@ private:
     const Text data_;
     const char delimiter_;
     RecordColumns& columns_;
-    size_t at_ = 0;
+    size_t cursor_ = 0;
 };
 
 // `CellType` in formats/sampled/scan.py has the same numbers. Python decodes and classifies the irregular cells.
 enum class CellType : uint8_t { irregular, integer, decimal, string };
 
-// Whether it needs no escapes, cannot hold a record, and has a digit, unlike the words for null.
+// Whether the text is certainly an ordinary string. It must need no escapes, have no `{` or `=` as a nested record
+// would, and contain a digit, which rules out words such as "none".
 inline bool is_regular_string(Text text) {
     static constexpr uint8_t digit = 1, special = 2;
     static constexpr auto flags_of = [] {
@@ -294,19 +302,23 @@ inline bool may_be_literal(Text text) {
     if (is_digit(text[0])) {
         Text rest = text;
         take_digits(rest);
+        // A hyphen after the digits indicates a date or an id.
         return !take_prefix(rest, '-') && text.find_first_not_of("0123456789.,eE+-") == Text::npos;
     }
     if (text[0] != '(') return text[0] == '[' || text[0] == '-' || text[0] == '+';
+    // A name after the parenthesis, as in `(error 1)`, rules out a tuple, except for `(set(), 1)` and `(b'x', 1)`.
     const bool has_name = text.size() > 1 && text[1] >= 'a' && text[1] <= 'z' && text.substr(1, 3) != "set";
     return !has_name || text.find('\'') != Text::npos;
 }
 
+// A regular number is short, and has no leading or trailing zeros. 0 and 1 are irregular, as they may mean booleans.
 inline CellType type_of(Text text, bool is_json) {
     Text rest = text;
     const Text whole = take_digits(rest);
     if (!whole.empty() && whole.size() <= 19 && (whole[0] != '0' || whole.size() == 1)) {
         if (rest.empty()) return text == "0" || text == "1" ? CellType::irregular : CellType::integer;
-        const bool has_fraction = take_prefix(rest, '.') && !take_digits(rest).empty() && rest.empty() && text.back() != '0';
+        const bool has_fraction =
+            take_prefix(rest, '.') && !take_digits(rest).empty() && rest.empty() && text.back() != '0';
         if (has_fraction && text.size() <= (is_json ? 24 : 16)) return CellType::decimal;
     }
     const bool is_string = is_json ? text[0] == '"' : !may_be_literal(text);
@@ -319,6 +331,7 @@ inline void append_json(std::string& json, Text text, CellType type, bool is_jso
     if (is_json || type == CellType::integer || type == CellType::decimal) return void(json += text);
     json += '"';
     if (type == CellType::string) json += text;
+    // CSV doubles its quotes, so the second one is skipped.
     for (size_t at = 0; type == CellType::irregular && at < text.size(); at += text[at] == '"' ? 2 : 1) {
         if (text[at] == '"' || text[at] == '\\' || text[at] == '\t') json += '\\';
         json += text[at] == '\t' ? 't' : text[at];

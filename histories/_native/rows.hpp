@@ -7,6 +7,7 @@
 
 namespace splitbrain {
 
+// As in Jepsen, `info` is an unknown outcome.
 enum Outcome : uint8_t { ok = 0, fail = 1, info = 2 };
 
 inline Outcome outcome_of(Text type) {
@@ -20,8 +21,8 @@ inline Outcome outcome_of(Text type) {
 constexpr int32_t never = INT32_MAX;
 constexpr int64_t no_time = INT64_MIN;
 
-// `f`, `key`, `input`, `output`, `node` and `error` are numbers of texts; `call` and `ret` are positions in the order of
-// events; times are nanoseconds.
+// `f` (the operation name), `key`, `input`, `output`, `node` and `error` are ids of interned texts, with 0 for null.
+// `call` and `ret` are positions in the event order. `invoked` and `completed` are times in nanoseconds.
 class Rows {
 public:
     std::vector<int64_t> process, invoked, completed;
@@ -35,37 +36,37 @@ public:
         for (auto* column : {&f, &key, &input, &output, &node, &error, &call, &ret}) column->reserve(rows);
     }
 
-    void invoke(int64_t by, int64_t time, int32_t what, int32_t on, int32_t given, int32_t through) {
+    void invoke(int64_t process_id, int64_t time, int32_t f_id, int32_t key_id, int32_t input_id, int32_t node_id) {
         require(size() < 1 << 30);
-        process.push_back(by);
+        process.push_back(process_id);
         invoked.push_back(time);
         completed.push_back(no_time);
-        f.push_back(what);
-        key.push_back(on);
-        input.push_back(given);
+        f.push_back(f_id);
+        key.push_back(key_id);
+        input.push_back(input_id);
         output.push_back(0);
-        node.push_back(through);
+        node.push_back(node_id);
         error.push_back(0);
-        call.push_back(rank_++);
+        call.push_back(next_position_++);
         ret.push_back(never);
         outcome.push_back(info);
     }
 
-    // Throws NotPlain if the operation is already complete, or if it completes before its invocation.
-    void complete(int64_t operation, int64_t time, Outcome ended, int32_t answer, int32_t why) {
+    // Throws UnsupportedInput if the operation is already complete, or if it completes before its invocation.
+    void complete(int64_t operation, int64_t time, Outcome result, int32_t output_id, int32_t error_id) {
         require(operation >= 0 && operation < size());
         const auto row = static_cast<size_t>(operation);
         require(completed[row] == no_time && time != no_time && time >= invoked[row]);
         completed[row] = time;
-        output[row] = answer;
-        error[row] = why;
-        outcome[row] = ended;
-        if (ended != info) ret[row] = rank_;
-        ++rank_;
+        output[row] = output_id;
+        error[row] = error_id;
+        outcome[row] = result;
+        if (result != info) ret[row] = next_position_;
+        ++next_position_;
     }
 
 private:
-    int32_t rank_ = 0;
+    int32_t next_position_ = 0;
 };
 
 }  // namespace splitbrain

@@ -1,4 +1,5 @@
 // Pairs and orders scanned records, as formats/mapping/layout.py and formats/rows/numbering.py do.
+// For unsupported input `require` throws, and Python reads the file instead.
 #pragma once
 
 #include "time_order.hpp"
@@ -13,33 +14,34 @@ struct EventPairs {
     bool has_abandoned = false;  // A client invoked an operation while its last one was open.
 
     // `owners` numbers the clients or the operation ids from 0.
-    EventPairs(const int32_t* owners, const uint8_t* invokes, const int64_t* times, size_t size) {
+    EventPairs(const int32_t* owners, const uint8_t* is_invocation, const int64_t* times, size_t size) {
         struct Owner {
-            int32_t open = -1, last = -1;
+            int32_t pending_pair = -1, last_event = -1;
         };
         std::vector<Owner> states(size ? static_cast<size_t>(*std::max_element(owners, owners + size)) + 1 : 0);
         std::vector<std::pair<int32_t, int32_t>> pairs;
-        pairs.reserve(size / 2 + 1024);
+        pairs.reserve(size / 2 + 1024);  // with a margin for operations that never complete
         for (int32_t event = 0; static_cast<size_t>(event) < size; ++event) {
             Owner& owner = states.at(static_cast<size_t>(owners[event]));
-            require(times[event] != no_time && (owner.last < 0 || times[owner.last] <= times[event]));
-            owner.last = event;
+            require(times[event] != no_time && (owner.last_event < 0 || times[owner.last_event] <= times[event]));
+            owner.last_event = event;
             is_sorted &= !event || times[event - 1] <= times[event];
-            if (invokes[event]) {
-                has_abandoned |= owner.open >= 0;
-                owner.open = static_cast<int32_t>(pairs.size());
+            if (is_invocation[event]) {
+                has_abandoned |= owner.pending_pair >= 0;
+                owner.pending_pair = static_cast<int32_t>(pairs.size());
                 pairs.emplace_back(event, -1);
             } else {
-                require(owner.open >= 0);
-                pairs[static_cast<size_t>(owner.open)].second = event;
-                owner.open = -1;
+                require(owner.pending_pair >= 0);
+                pairs[static_cast<size_t>(owner.pending_pair)].second = event;
+                owner.pending_pair = -1;
             }
         }
         const auto is_earlier = [&](const auto& x, const auto& y) { return times[x.first] < times[y.first]; };
         if (!is_sorted) std::stable_sort(pairs.begin(), pairs.end(), is_earlier);
         invocations.reserve(pairs.size());
         completions.reserve(pairs.size());
-        for (const auto& [invocation, completion] : pairs) invocations.push_back(invocation), completions.push_back(completion);
+        for (const auto& [invocation, completion] : pairs)
+            invocations.push_back(invocation), completions.push_back(completion);
     }
 };
 
@@ -62,33 +64,36 @@ struct Intervals {
 struct OrderedOperations {
     std::vector<int32_t> rows, call, ret;
     std::vector<int64_t> process;
-    Processes processes;
-    bool coarse;
+    ProcessNumbering processes;
+    bool is_order_ambiguous;  // Equal timestamps left the order of some events open.
 
-    explicit OrderedOperations(const Intervals& given) : rows(given.size()), call(rows), ret(given.size(), never), process(given.size()) {
-        for (size_t row = 0; row < given.size(); ++row) {
-            require(given.calls[row] != no_time && (given.returns[row] == no_time || given.returns[row] >= given.calls[row]));
-            processes.see(given.clients[row]);
+    explicit OrderedOperations(const Intervals& intervals)
+        : rows(intervals.size()), call(rows), ret(intervals.size(), never), process(intervals.size()) {
+        for (size_t row = 0; row < intervals.size(); ++row) {
+            require(intervals.calls[row] != no_time &&
+                    (intervals.returns[row] == no_time || intervals.returns[row] >= intervals.calls[row]));
+            processes.register_client(intervals.clients[row]);
         }
-        const TimeOrder order(given);
-        coarse = order.coarse;
-        std::vector<int32_t> operation_of(given.size());
-        int32_t position = 0, invoked = 0;
-        for (const auto& [time, is_return, row] : order.moments) {
-            const int64_t client = given.clients[row];
-            const int32_t operation = is_return ? operation_of[row] : operation_of[row] = invoked++;
+        const TimeOrder order(intervals);
+        is_order_ambiguous = order.is_order_ambiguous;
+        std::vector<int32_t> operation_of(intervals.size());
+        int32_t position = 0, next_operation = 0;
+        for (const auto& [time, is_return, row] : order.events) {
+            const int64_t client = intervals.clients[row];
+            const int32_t operation = is_return ? operation_of[row] : operation_of[row] = next_operation++;
             if (!is_return) {
                 rows[operation] = row;
                 call[operation] = position;
-                process[operation] = processes.take(client, given.lines[row]);
-            } else if (given.outcomes[row] != info) {
+                process[operation] = processes.acquire(client, intervals.lines[row]);
+            } else if (intervals.outcomes[row] != info) {  // An unknown outcome (info) never returns.
                 ret[operation] = position;
             }
-            if (is_return || given.returns[row] == no_time)
-                given.keeps_process[row] ? processes.give_back(client, process[operation]) : processes.retire(client);
+            // After the operation's last event, the client either reuses its process number or gets a fresh one.
+            if (is_return || intervals.returns[row] == no_time)
+                intervals.keeps_process[row] ? processes.release(client, process[operation]) : processes.retire(client);
             ++position;
         }
-        for (int64_t& each : process) each = processes.number_of(each);
+        for (int64_t& number : process) number = processes.final_number(number);
     }
 };
 

@@ -10,12 +10,12 @@
 
 namespace splitbrain {
 
-struct Moment {
+struct TimedEvent {
     int64_t time;
     bool is_return;
     int32_t row;
 
-    bool operator<(const Moment& other) const {
+    bool operator<(const TimedEvent& other) const {
         if (time != other.time) return time < other.time;
         return is_return != other.is_return ? other.is_return : row < other.row;
     }
@@ -25,68 +25,76 @@ struct Moment {
 template <class Operations>
 class TimeOrder {
 public:
-    std::vector<Moment> moments;
-    bool coarse = false;
+    std::vector<TimedEvent> events;
+    bool is_order_ambiguous = false;  // Several clients returned and called again at one time.
 
-    explicit TimeOrder(const Operations& given) : given_(given) {
-        moments.reserve(2 * given_.size());
-        for (size_t i = 0; i < given_.size(); ++i) {
-            moments.push_back({given_[i].call, false, static_cast<int32_t>(i)});
-            if (given_[i].ret != no_time) moments.push_back({given_[i].ret, true, static_cast<int32_t>(i)});
+    explicit TimeOrder(const Operations& operations) : operations_(operations) {
+        events.reserve(2 * operations_.size());
+        for (size_t i = 0; i < operations_.size(); ++i) {
+            events.push_back({operations_[i].call, false, static_cast<int32_t>(i)});
+            if (operations_[i].ret != no_time) events.push_back({operations_[i].ret, true, static_cast<int32_t>(i)});
         }
-        sort(moments);
-        for (auto tied = moments.begin(), next = tied; tied != moments.end(); tied = next) {
-            while (next != moments.end() && next->time == tied->time) ++next;
-            if (next - tied > 1) untie(tied, next);
+        sort(events);
+        for (auto tied = events.begin(), next = tied; tied != events.end(); tied = next) {
+            while (next != events.end() && next->time == tied->time) ++next;
+            if (next - tied > 1) break_ties(tied, next);
         }
     }
 
 private:
     // Most files are ordered by call or by return, so the events are nearly sorted, and insertion sort is fastest.
-    static void sort(std::vector<Moment>& moments) {
+    static void sort(std::vector<TimedEvent>& events) {
         size_t moves = 0;
-        for (size_t next = 1; next < moments.size(); ++next) {
-            const Moment moment = moments[next];
+        for (size_t next = 1; next < events.size(); ++next) {
+            const TimedEvent event = events[next];
             size_t at = next;
-            for (; at && moment < moments[at - 1]; --at) moments[at] = moments[at - 1];
-            moments[at] = moment;
-            if ((moves += next - at) > 64 * next) return std::sort(moments.begin(), moments.end());
+            for (; at && event < events[at - 1]; --at) events[at] = events[at - 1];
+            events[at] = event;
+            // Fall back if the input turns out to be far from sorted.
+            if ((moves += next - at) > 64 * next) return std::sort(events.begin(), events.end());
         }
     }
 
-    // Orders events with equal times, as time_order.py does.
-    void untie(typename std::vector<Moment>::iterator begin, typename std::vector<Moment>::iterator end) {
-        if (end - begin == 2 && given_[begin[0].row].client != given_[begin[1].row].client) return;
-        std::unordered_map<int64_t, std::vector<Moment>> by_client;
-        for (auto tied = begin; tied != end; ++tied) by_client[given_[static_cast<size_t>(tied->row)].client].push_back(*tied);
-        std::vector<Moment> calls, returns;
-        std::map<Moment, std::vector<Moment>> again;
-        for (auto& [client, own] : by_client) {
-            const Moment earliest = own.front();
-            std::sort(own.begin(), own.end(), [this](const Moment& x, const Moment& y) { return step(x) < step(y); });
-            const auto is_return = [](const Moment& moment) { return moment.is_return; };
-            const auto first = std::find_if(own.begin(), own.end(), is_return);
-            const auto last = std::find_if_not(own.rbegin(), own.rend(), is_return).base();
-            calls.insert(calls.end(), own.begin(), first);
-            returns.insert(returns.end(), std::max(first, last), own.end());
-            if (first < last) again[earliest].assign(first, last);
+    // Orders events with equal times. Calls precede returns, so that touching operations are concurrent, but each
+    // client's events stay sequential. The result has all leading calls, then each client's run from its first return
+    // to its last call, then all trailing returns.
+    void break_ties(typename std::vector<TimedEvent>::iterator begin, typename std::vector<TimedEvent>::iterator end) {
+        // Fast path: two events of different clients are already in order.
+        if (end - begin == 2 && operations_[begin[0].row].client != operations_[begin[1].row].client) return;
+        std::unordered_map<int64_t, std::vector<TimedEvent>> by_client;
+        for (auto tied = begin; tied != end; ++tied)
+            by_client[operations_[static_cast<size_t>(tied->row)].client].push_back(*tied);
+        std::vector<TimedEvent> calls, returns;
+        std::map<TimedEvent, std::vector<TimedEvent>> middle_runs;
+        for (auto& [client, client_events] : by_client) {
+            const TimedEvent earliest = client_events.front();
+            std::sort(client_events.begin(), client_events.end(), [this](const TimedEvent& x, const TimedEvent& y) {
+                return client_order_key(x) < client_order_key(y);
+            });
+            const auto is_return = [](const TimedEvent& event) { return event.is_return; };
+            const auto first_return = std::find_if(client_events.begin(), client_events.end(), is_return);
+            const auto calls_end = std::find_if_not(client_events.rbegin(), client_events.rend(), is_return).base();
+            calls.insert(calls.end(), client_events.begin(), first_return);
+            returns.insert(returns.end(), std::max(first_return, calls_end), client_events.end());
+            if (first_return < calls_end) middle_runs[earliest].assign(first_return, calls_end);
         }
-        coarse |= again.size() > 1;
+        is_order_ambiguous |= middle_runs.size() > 1;
         std::sort(calls.begin(), calls.end());
         std::sort(returns.begin(), returns.end());
         begin = std::copy(calls.begin(), calls.end(), begin);
-        for (const auto& [earliest, own] : again) begin = std::copy(own.begin(), own.end(), begin);
+        for (const auto& [earliest, client_events] : middle_runs)
+            begin = std::copy(client_events.begin(), client_events.end(), begin);
         std::copy(returns.begin(), returns.end(), begin);
     }
 
     // The sort key for one client's tied events: returns of earlier calls, then instantaneous operations, then calls.
-    std::tuple<int, int32_t, bool> step(const Moment& moment) const {
-        const auto& row = given_[static_cast<size_t>(moment.row)];
-        if (row.ret == row.call || row.ret == no_time) return {1, moment.row, moment.is_return};
-        return {moment.is_return ? 0 : 2, moment.row, moment.is_return};
+    std::tuple<int, int32_t, bool> client_order_key(const TimedEvent& event) const {
+        const auto& row = operations_[static_cast<size_t>(event.row)];
+        if (row.ret == row.call || row.ret == no_time) return {1, event.row, event.is_return};
+        return {event.is_return ? 0 : 2, event.row, event.is_return};
     }
 
-    const Operations& given_;
+    const Operations& operations_;
 };
 
 }  // namespace splitbrain

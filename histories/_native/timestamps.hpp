@@ -1,4 +1,4 @@
-// Parses common timestamp formats exactly as formats/parsers/times.py does. Other formats throw `NotPlain`.
+// Parses common timestamp formats exactly as formats/parsers/times.py does. Other formats throw `UnsupportedInput`.
 #pragma once
 
 #include <cmath>
@@ -9,7 +9,7 @@
 
 namespace splitbrain {
 
-// `TimeType` in formats/sampled/scan.py has the same numbers.
+// `TimeType` in formats/sampled/scan.py has the same numbers. `never` is a placeholder for "did not return".
 enum class TimeType : uint8_t { missing, never, zero, integer, whole_decimal, decimal, date };
 
 struct Timestamp {
@@ -22,7 +22,7 @@ inline bool is_digit(char c) { return c >= '0' && c <= '9'; }
 // Removes the leading digits from the text, and returns them.
 inline Text take_digits(Text& text) {
     size_t count = 0;
-    while (count + 8 <= text.size() && are_digits(eight_bytes(text.data() + count))) count += 8;
+    while (count + 8 <= text.size() && are_digits(load_eight_bytes(text.data() + count))) count += 8;
     while (count < text.size() && is_digit(text[count])) ++count;
     const Text digits = text.substr(0, count);
     text.remove_prefix(count);
@@ -48,10 +48,10 @@ inline int64_t power_of_ten(size_t exponent) {
 }
 
 // Consumes a number with exactly `digits` digits, which must be in the range [least, most].
-inline int64_t take_number(Text& text, size_t digits, int64_t least, int64_t most) {
+inline int64_t take_number(Text& text, size_t digits, int64_t min, int64_t max) {
     Text part = text.substr(0, digits);
     const int64_t value = value_of_digits(take_digits(part));
-    require(text.size() >= digits && part.empty() && value >= least && value <= most);
+    require(text.size() >= digits && part.empty() && value >= min && value <= max);
     text.remove_prefix(digits);
     return value;
 }
@@ -77,15 +77,15 @@ inline int64_t take_minutes(Text& text, bool needs_colon) {
 
 // For example, 2024-05-31T12:30:00.25+02:00.
 inline Timestamp parse_date(Text text) {
-    if (text == "0001-01-01T00:00:00Z") return {TimeType::never, no_time};
+    if (text == "0001-01-01T00:00:00Z") return {TimeType::never, no_time};  // Go's zero time
     int64_t minutes = 24 * 60 * take_days(text);
     require(take_prefix(text, 'T') || take_prefix(text, ' '));
     minutes += take_minutes(text, true);
     require(take_prefix(text, ':'));
-    const int64_t seconds = take_number(text, 2, 0, 60);
+    const int64_t seconds = take_number(text, 2, 0, 60);  // 60 is a leap second.
     int64_t fraction = 0;
     if (take_prefix(text, '.') || take_prefix(text, ',')) {
-        const Text digits = take_digits(text).substr(0, 9);
+        const Text digits = take_digits(text).substr(0, 9);  // nanoseconds
         require(!digits.empty());
         fraction = value_of_digits(digits) * power_of_ten(9 - digits.size());
     }
@@ -106,10 +106,11 @@ inline double parse_decimal(Text text) {
     const bool has_point = take_prefix(rest, '.');
     const Text fraction = take_digits(rest);
     require(!whole.empty() && (whole[0] != '0' || whole.size() == 1) && has_point != fraction.empty());
-    if (rest.empty() && whole.size() + fraction.size() <= 18) {
+    if (rest.empty() && whole.size() + fraction.size() <= 18) {  // 18 digits fit into 64 bits.
         const int64_t digits = value_of_digits(fraction, value_of_digits(whole));
         // If both operands are exact, the quotient is rounded correctly.
-        if (digits < int64_t{1} << 53) return static_cast<double>(digits) / static_cast<double>(power_of_ten(fraction.size()));
+        if (digits < int64_t{1} << 53)
+            return static_cast<double>(digits) / static_cast<double>(power_of_ten(fraction.size()));
     }
     require(rest.empty() || rest.substr(0, 2) == "e-" || rest.substr(0, 2) == "e+" || rest.substr(0, 2) == "E-");
     char terminated[40] = {}, *end;
@@ -121,17 +122,17 @@ inline double parse_decimal(Text text) {
 
 // Parses a numeric timestamp. `unit` is the number of nanoseconds per unit.
 inline Timestamp parse_number(Text text, int64_t unit) {
-    if (text == "-1" || text == "9223372036854775807") return {TimeType::never, no_time};
+    if (text == "-1" || text == "9223372036854775807") return {TimeType::never, no_time};  // INT64_MAX
     Text rest = text;
     take_digits(rest);
     if (rest.empty()) {
         int64_t nanoseconds;
-        require(!__builtin_mul_overflow(integer(text), unit, &nanoseconds));
+        require(!__builtin_mul_overflow(parse_integer(text), unit, &nanoseconds));
         return {nanoseconds ? TimeType::integer : TimeType::zero, nanoseconds};
     }
     const double value = parse_decimal(text);
     if (value == 0) return {TimeType::zero, 0};
-    require(value * static_cast<double>(unit) < 9e18);
+    require(value * static_cast<double>(unit) < 9e18);  // within 64 bits
     const auto whole = static_cast<int64_t>(value);
     const double fraction = value - static_cast<double>(whole);
     const TimeType type = fraction == 0 ? TimeType::whole_decimal : TimeType::decimal;
@@ -142,6 +143,7 @@ inline Timestamp parse_timestamp(Text text, int64_t unit, bool is_json) {
     if (text.empty() || text == "null") return {TimeType::missing, no_time};
     const bool is_quoted = is_json && text[0] == '"';
     if (is_quoted) text = text.substr(1, text.size() - 2);
+    // A date begins with YYYY-MM-DD.
     if (text.size() > 10 && text[4] == '-' && text[7] == '-') return parse_date(text);
     const Timestamp number = parse_number(text, unit);
     require(!is_quoted || number.type == TimeType::integer);  // Protobuf and JavaScript quote large integers.

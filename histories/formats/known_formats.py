@@ -52,7 +52,7 @@ JEPSEN_CLIENT_FIELDS: Final = ("final?", "final", "exception", "poll-ms", "seek-
 """Fields that only steer or describe Jepsen's clients. Its history.txt does not have them."""
 _HEAD_BYTES: Final = 1 << 18
 _NODE, _FIELD = 2, 8
-"""Bit flags for a value that occurs as a node, or as the name of an extra field. They match `Place` in foreign.hpp."""
+"""Bit flags for a value that occurs as a node, or as the name of an extra field. They match `Role` in foreign.hpp."""
 
 
 def fixed_mapping(format: str, records: int, unused: Iterable[str] = ()) -> FieldMapping:

@@ -19,6 +19,7 @@ struct PythonError {};
 class Ref {
 public:
     Ref() = default;
+    // Takes over a new reference. Null means that the call which returned it has failed.
     explicit Ref(PyObject* owned) : object_(owned) {
         if (!owned) throw PythonError{};
     }
@@ -29,6 +30,7 @@ public:
     }
     ~Ref() { Py_XDECREF(object_); }
 
+    // Creates a new reference to a borrowed object.
     static Ref to(PyObject* borrowed) {
         Py_INCREF(borrowed);
         return Ref(borrowed);
@@ -41,7 +43,7 @@ private:
     PyObject* object_ = nullptr;
 };
 
-// Runs the body, and turns the exceptions of C++ into those of Python.
+// Runs the body, and converts C++ exceptions to Python exceptions.
 template <class Body>
 PyObject* guarded(Body body) {
     try {

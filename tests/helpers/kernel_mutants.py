@@ -38,44 +38,44 @@ greedy: whether possible or not (window.hpp)
 - if (model.step(state, operation) == state) linearize
 + linearize
 symmetry: all writes alike (models.hpp)
-- columns.a[operation], columns.b[operation])
+- columns.expected[operation], columns.written[operation])
 + 0, 0)
 symmetry: the last to return (window.hpp)
-- returns[y] < layout.returns[x]
-+ returns[y] > layout.returns[x]
+- return_position[y] < layout.return_position[x]
++ return_position[y] > layout.return_position[x]
 dead: although read later (window.hpp)
-- if (outlook.last_read_call[value] >= position) continue;
+- if (lookahead.last_read_call[value] >= position) continue;
 +
 dead: although taken by a pending one (window.hpp)
-- if (outlook.pending_taker[value] || outlook
-+ if (outlook
+- if (lookahead.has_pending_cas[value] || lookahead
++ if (lookahead
 dead: although taken (window.hpp)
-- || outlook.last_taker_return[value] >= position) continue
+- || lookahead.last_cas_return[value] >= position) continue
 + ) continue
 dead: despite answers of False (window.hpp)
-- && !model.outlook.any_differs
+- && !model.lookahead.has_failed_cas
 +
 live: pending ones bring nothing back (window.hpp)
-- outlook.pending_producer[state] ||
+- lookahead.has_pending_writer[state] ||
 +
 live: later ones bring nothing back (window.hpp)
-- || outlook.last_producer_call[state] >= position
+- || lookahead.last_writer_call[state] >= position
 +
 live: open ones bring nothing back (window.hpp)
-- return observer && !producer
-+ return observer
+- return has_observer && !has_writer
++ return has_observer
 dominance: all alike (configurations.hpp)
-- if (x[i] > y[i]) return false
+- if (their_counts[i] > our_counts[i]) return false
 +
 dominance: the other way round (configurations.hpp)
-- if (x[i] > y[i])
-+ if (x[i] < y[i])
+- if (their_counts[i] > our_counts[i])
++ if (their_counts[i] < our_counts[i])
 wanted: not by answers of False (window.hpp)
-- outlook.any_differs || outlook.pending_taker[value]) return
-+ outlook.pending_taker[value]) return
+- lookahead.has_failed_cas || lookahead.has_pending_cas[value]) return
++ lookahead.has_pending_cas[value]) return
 wanted: not by pending ones (window.hpp)
-- outlook.any_differs || outlook.pending_taker[value]) return
-+ outlook.any_differs) return
+- lookahead.has_failed_cas || lookahead.has_pending_cas[value]) return
++ lookahead.has_failed_cas) return
 wanted: not by open ones (window.hpp)
 - (kind == read || kind == cas) && model
 + false && model
@@ -83,8 +83,8 @@ pending ones never used (window.hpp)
 - if (next < 0 || next == state) return false;
 + return false;
 memory without the mask (configurations.hpp)
-- std::copy(mask, mask + words_, key_.begin() + 1)
-+ std::fill(key_.begin() + 1, key_.begin() + 1 + words_, 0)
+- std::copy(mask, mask + mask_words_, candidate_.begin() + 1)
++ std::fill(candidate_.begin() + 1, candidate_.begin() + 1 + mask_words_, 0)
 memory without the state (configurations.hpp)
 - << 32 | static_cast<uint32_t>(state)
 + << 32
@@ -92,28 +92,28 @@ segment: from the initial value only (search.hpp)
 - segment.begin == 0
 + true
 segment: open ones are left out (segment.hpp)
-- begin && changes(event)) add
+- begin && is_mutator(event)) add
 + begin && false) add
 segment: open ones must return (segment.hpp)
 - add(event, 0, never)
-+ add(event, 0, layout.returns[event] < to ? place_of(layout.returns[event]) : never)
++ add(event, 0, layout.return_position[event] < end ? local_position(layout.return_position[event]) : never)
 segment: what returns later is left out (segment.hpp)
-- if (returns || changes(event))
-+ if (returns)
+- if (returns_inside || is_mutator(event))
++ if (returns_inside)
 tighten: all pending ones left out (tighten.hpp)
-- if (keep_[i] || times_.call[i] > std::max(last_found[value], last_differs)) continue;
+- if (keep_[i] || times_.call[i] > std::max(last_read_return[value], last_failed_cas_return)) continue;
 + continue;
 tighten: pending ones observe nothing (tighten.hpp)
-- last_found[columns_.a[i]] = never;
+- last_read_return[columns_.expected[i]] = never;
 +
 tighten: answers of False observe nothing (tighten.hpp)
-- std::max(last_found[value], last_differs)
-+ last_found[value]
+- std::max(last_read_return[value], last_failed_cas_return)
++ last_read_return[value]
 tighten: one of several writers (tighten.hpp)
-- writer[columns_.b[i]] == nobody ? i : several
+- writer[columns_.written[i]] == no_operation ? i : ambiguous
 + i
 tighten: nobody wrote the initial value (tighten.hpp)
-- writer[columns_.initial] = several;
+- writer[columns_.initial] = ambiguous;
 +
 zones: all pending ones happened (zones.hpp)
 - !times_.pending(i) || included_[i]
@@ -125,28 +125,28 @@ zones: the initial value written again (zones.hpp)
 - || value == columns_.initial) return false
 + ) return false
 zones: a value written twice (zones.hpp)
-- if (writer_[value] != nobody || value
+- if (writer_[value] != no_operation || value
 + if (value
 zones: values nobody wrote (zones.hpp)
-- if (found && writer_[value] == nobody
-+ if (false && writer_[value] == nobody
+- if (observed && writer_[value] == no_operation
++ if (false && writer_[value] == no_operation
 zones: reads in any order (zones.hpp)
-- if (times_.ret[reader] < before) return false;
+- if (times_.ret[reader] < latest_call) return false;
 +
 zones: compare-and-sets in any order (zones.hpp)
-- if (times_.ret[taker] < block.last) return false;
+- if (times_.ret[successor] < block.last_call) return false;
 +
 zones: circles (zones.hpp)
-- return takers_ == 0;
+- return unvisited_cas_ == 0;
 + return true;
 zones: one inside another (zones.hpp)
-- } else if (block.first < covered) {
+- } else if (block.first_return < forward_end) {
 + } else if (false) {
 zones: backward ones inside (zones.hpp)
-- } else if (block.first < covered) {
+- } else if (block.first_return < forward_end) {
 + } else if (block.is_forward()) {
 zones: answers of False anywhere (zones.hpp)
-- place = held_until[not_this] + 1;
+- index = held_until[rejected] + 1;
 + ;
 zones: answers of False at any time (zones.hpp)
 - if (times_.ret[operation] < latest_call) return false;

@@ -11,89 +11,102 @@ Row row_of(PyObject* numbers) {
     const Py_ssize_t size = PyTuple_Size(numbers);
     if (size < 0) throw PythonError{};
     Row row;
-    for (Py_ssize_t place = 0; place < size; ++place) row.push_back(static_cast<Number>(number(item(numbers, place))));
+    for (Py_ssize_t index = 0; index < size; ++index)
+        row.push_back(static_cast<Number>(as_integer(tuple_item(numbers, index))));
     return row;
 }
 
 Ref tuple_of(const Number* numbers, std::size_t count) {
-    Ref made(PyTuple_New(count));
-    for (std::size_t place = 0; place < count; ++place) PyTuple_SetItem(made, place, integer(numbers[place]).release());
-    return made;
+    Ref result(PyTuple_New(count));
+    for (std::size_t index = 0; index < count; ++index)
+        PyTuple_SetItem(result, index, py_int(numbers[index]).release());
+    return result;
 }
 
+// Wraps the Python object. A `Row` is a global state: counters such as row[SUCCEEDED], then from row[NODES] on the
+// state id of each node and of each automaton (a checked property), then the messages in flight.
 class Space {
     PyObject *const space_, *const should_continue_;
 
 public:
     Space(PyObject* space, PyObject* should_continue) : space_(space), should_continue_(should_continue) {}
 
-    const Number nodes = count("nodes"), servers = count("servers"), network = count("network");
-    const bool fifo = flag("fifo"), reliable = flag("reliable"), lasting = flag("lasting"), reduced = flag("reduced");
-    const bool staged = flag("milestone");
+    const Number nodes = number_attribute("nodes"), servers = number_attribute("servers"),
+                 first_message = number_attribute("network");
+    // `reduced` enables the state space reduction. A milestone is an intermediate goal at which the search ends.
+    const bool fifo = bool_attribute("fifo"), reliable = bool_attribute("reliable"),
+               keeps_messages = bool_attribute("lasting"), reduced = bool_attribute("reduced");
+    const bool has_milestone = bool_attribute("milestone");
 
+    // The possible effects of an event on a node in this state.
     const std::vector<Transition>& transitions(Number state, Number kind, Number argument, Number clock) {
         const Number key[] = {state, kind, argument, clock};
-        return *transitions_.get(key, 4, [&] { return read(ask("transitions", key, 4)); });
+        return *transitions_.get(key, 4, [&] { return store_transitions(call_python("transitions", key, 4)); });
     }
 
-    Number step_automaton(Number automaton, Number state, Number seen) {
-        const Number key[] = {automaton, state, seen};
+    Number step_automaton(Number automaton, Number state, Number input) {
+        const Number key[] = {automaton, state, input};
         return cached(steps_, "step_automaton", key, 3);
     }
 
-    Number killable(const Number* states) { return cached(killable_, "killable", states, servers); }
+    // Returns a bit for each server that may be killed, given the servers' states.
+    Number killable_mask(const Number* states) { return cached(killable_, "killable", states, servers); }
 
-    bool reached(const Row& row) {
+    bool reaches_milestone(const Row& row) {
         Row key{row[SUCCEEDED]};
         key.insert(key.end(), row.begin() + NODES, row.begin() + NODES + nodes);
         return cached(reached_, "reached", key.data(), key.size());
     }
 
-    bool should_continue(Py_ssize_t states, Py_ssize_t depth, Py_ssize_t size) const {
-        return is_true(Ref(PyObject_CallFunction(should_continue_, "nnn", states, depth, size)));
+    bool should_continue(Py_ssize_t states, Py_ssize_t depth, Py_ssize_t used_bytes) const {
+        return is_true(Ref(PyObject_CallFunction(should_continue_, "nnn", states, depth, used_bytes)));
     }
 
     std::size_t bytes() const {
-        return transitions_.bytes() + steps_.bytes() + killable_.bytes() + reached_.bytes() + 160 * lists_.size();
+        return transitions_.bytes() + steps_.bytes() + killable_.bytes() + reached_.bytes() +
+               160 * transition_lists_.size();
     }
 
 private:
     Ref attribute(const char* name) const { return Ref(PyObject_GetAttrString(space_, name)); }
-    Number count(const char* name) const { return static_cast<Number>(number(attribute(name))); }
-    bool flag(const char* name) const { return is_true(attribute(name)); }
+    Number number_attribute(const char* name) const { return static_cast<Number>(as_integer(attribute(name))); }
+    bool bool_attribute(const char* name) const { return is_true(attribute(name)); }
 
-    Ref ask(const char* method, const Number* arguments, std::size_t count) const {
+    Ref call_python(const char* method, const Number* arguments, std::size_t count) const {
         return Ref(PyObject_CallObject(attribute(method), tuple_of(arguments, count)));
     }
 
     Number cached(Memo<Number>& memo, const char* method, const Number* key, std::size_t count) {
-        return memo.get(key, count, [&] { return static_cast<Number>(number(ask(method, key, count))); });
+        return memo.get(key, count, [&] { return static_cast<Number>(as_integer(call_python(method, key, count))); });
     }
 
-    const std::vector<Transition>* read(PyObject* transitions) {
-        auto& list = lists_.emplace_back();
-        for (Py_ssize_t place = 0; place < PyTuple_Size(transitions); ++place) {
-            PyObject* const each = item(transitions, place);
-            list.push_back({static_cast<Number>(number(item(each, 0))), is_true(item(each, 1)), is_true(item(each, 2)),
-                            is_true(item(each, 3)), row_of(item(each, 4)), row_of(item(each, 5))});
+    // Converts Python tuples of (state, reads_clock, stalls, succeeds, sends, inputs). The result stays valid.
+    const std::vector<Transition>* store_transitions(PyObject* transitions) {
+        auto& list = transition_lists_.emplace_back();
+        for (Py_ssize_t index = 0; index < PyTuple_Size(transitions); ++index) {
+            PyObject* const fields = tuple_item(transitions, index);
+            list.push_back({static_cast<Number>(as_integer(tuple_item(fields, 0))), is_true(tuple_item(fields, 1)),
+                            is_true(tuple_item(fields, 2)), is_true(tuple_item(fields, 3)),
+                            row_of(tuple_item(fields, 4)), row_of(tuple_item(fields, 5))});
         }
         return &list;
     }
 
-    std::deque<std::vector<Transition>> lists_;
+    std::deque<std::vector<Transition>> transition_lists_;
     Memo<const std::vector<Transition>*> transitions_;
     Memo<Number> steps_, killable_, reached_;
 };
 
 PyObject* search_from(PyObject*, PyObject* arguments) {
-    PyObject *given, *first, *should_continue;
-    if (!PyArg_ParseTuple(arguments, "OOO", &given, &first, &should_continue)) return nullptr;
+    PyObject *python_space, *initial_state, *should_continue;
+    if (!PyArg_ParseTuple(arguments, "OOO", &python_space, &initial_state, &should_continue)) return nullptr;
     try {
-        Space space(given, should_continue);
-        const Searched found = search(space, row_of(first));
-        const Ref path(PySequence_List(tuple_of(found.path.data(), found.path.size())));
-        return tuple(integer(found.end), integer(found.states), integer(found.depth), integer(found.succeeded),
-                     integer(found.size), path).release();
+        Space space(python_space, should_continue);
+        const SearchResult result = search(space, row_of(initial_state));
+        const Ref path(PySequence_List(tuple_of(result.path.data(), result.path.size())));
+        return tuple(py_int(result.end), py_int(result.states), py_int(result.depth), py_int(result.succeeded),
+                     py_int(result.peak_bytes), path)
+            .release();
     } catch (const PythonError&) {
         return nullptr;
     } catch (const std::bad_alloc&) {

@@ -1,4 +1,6 @@
 // Breadth-first search over states encoded as integer rows. ../breadth_first.py is equivalent and explains the rules.
+// A row holds the counters below; then the state id of each node; then that of each automaton (a checked property);
+// then the sorted ids of the messages in flight. A message id is `serial * nodes^2 + source * nodes + destination`.
 #pragma once
 
 #include <algorithm>
@@ -7,21 +9,26 @@
 
 #include "tables.hpp"
 
+// Row indices. The first five count the events that the bounds still allow. A wait advances all clocks, and CLOCK
+// counts the waits so far. CLIENTS counts the active clients. STALLED is 1 + the node that must restart next, or 0.
 enum Counter { OPERATIONS, TIMERS, KILLS, DUPLICATES, WAITS, CLOCK, INVOKED, SUCCEEDED, CLIENTS, STALLED, NODES };
+// The kinds of events. FIRE is a timer with a delay, and PROMPT a timer without one.
 enum Kind : Number { RECEIVE, FIRE, PROMPT, RESTART, INVOKE };
-enum End { EXHAUSTED, STOPPED, FAILED, REACHED };
-inline constexpr Number BROKEN = 0xffffffffu, EVERY = 256, MOST_EAGER = 64;
+enum StopReason { EXHAUSTED, STOPPED, FAILED, REACHED };
+// BROKEN is the state id of a node or an automaton after a violation.
+inline constexpr Number BROKEN = 0xffffffffu, STATES_PER_LIMIT_CHECK = 256, MAX_EAGER_DELIVERIES = 64;
 
+// The effect of an event on one node.
 struct Transition {
     Number state;
-    bool timed, stalls, succeeds;
-    Row sends, inputs;
+    bool reads_clock, stalls, succeeds;  // stalls: its disk sync never ends; succeeds: an operation returns ok
+    Row sends, inputs;                   // message ids; flat (automaton, input) pairs
 };
 
-struct Searched {
-    End end = EXHAUSTED;
-    std::size_t states = 1, depth = 0, succeeded = 0, size = 0;
-    Row path;
+struct SearchResult {
+    StopReason end = EXHAUSTED;
+    std::size_t states = 1, depth = 0, succeeded = 0, peak_bytes = 0;
+    Row path;  // for each step from the initial state, the index of the chosen successor
 };
 
 // Computes the states that follow a state. An empty row stands for a violation.
@@ -35,62 +42,69 @@ public:
     // Returns the number of successors.
     std::size_t of(const Row& row) {
         count_ = 0;
-        const Number killable = row[KILLS] ? space_.killable(&row[NODES]) : 0;
+        const Number killable = row[KILLS] ? space_.killable_mask(&row[NODES]) : 0;
         if (row[STALLED]) {
-            if (killable >> (row[STALLED] - 1) & 1) event(row, row[STALLED] - 1, RESTART);
+            if (killable >> (row[STALLED] - 1) & 1) add_successors(row, row[STALLED] - 1, RESTART);
             return count_;
         }
-        for (std::size_t place = space_.network, head = place; place < row.size(); ++place) {
-            if (rank(row[place]) != rank(row[head])) head = place;
-            if (place == head || (space_.fifo && !space_.reliable))
-                event(row, row[place] % space_.nodes, RECEIVE, row[place], head, place + 1);
+        // Deliver the head of each link or group of equal messages. A lossy FIFO link may also skip ahead.
+        for (std::size_t i = space_.first_message, head = i; i < row.size(); ++i) {
+            if (sort_key(row[i]) != sort_key(row[head])) head = i;
+            if (i == head || (space_.fifo && !space_.reliable))
+                add_successors(row, row[i] % space_.nodes, RECEIVE, row[i], head, i + 1);
         }
         for (Number node = 0; node < space_.nodes; ++node) {
-            event(row, node, PROMPT);
-            if (row[TIMERS]) event(row, node, FIRE);
-            if (killable >> node & 1) event(row, node, RESTART);
+            add_successors(row, node, PROMPT);
+            if (row[TIMERS]) add_successors(row, node, FIRE);
+            if (killable >> node & 1) add_successors(row, node, RESTART);
+            // Clients follow the servers, and start in order, so only the first unused one is tried.
             if (row[OPERATIONS] && node >= space_.servers && node - space_.servers <= row[CLIENTS])
-                event(row, node, INVOKE, row[INVOKED]);
+                add_successors(row, node, INVOKE, row[INVOKED]);
         }
         return count_;
     }
 
 private:
-    Number rank(Number message) const { return space_.fifo ? message % (space_.nodes * space_.nodes) : message; }
+    Number sort_key(Number message) const { return space_.fifo ? message % (space_.nodes * space_.nodes) : message; }
 
-    Row& next() {
+    Row& new_successor() {
         if (count_ == rows_.size()) rows_.emplace_back();
         return rows_[count_++];
     }
 
-    void event(const Row& row, Number node, Kind kind, Number argument = 0, std::size_t from = 0, std::size_t to = 0) {
+    // Adds the states after one event, which consumes a range of the row's messages. If the handler reads the clock,
+    // the event is also tried after a wait.
+    void add_successors(const Row& row, Number node, Kind kind, Number argument = 0, std::size_t consumed_begin = 0,
+                        std::size_t consumed_end = 0) {
         for (Number wait = 0; wait < 2; ++wait) {
-            bool timed = false;
+            bool reads_clock = false;
             for (const auto& transition : space_.transitions(row[NODES + node], kind, argument, row[CLOCK] + wait)) {
-                timed |= transition.timed;
+                reads_clock |= transition.reads_clock;
                 if (transition.stalls && !row[KILLS]) continue;
-                const bool optional = kind != INVOKE && !wait && !space_.fifo;
-                if (optional && same(row, node, transition) && !adds(row, transition)) continue;
-                after_ = row;
-                if (!apply(after_, node, transition)) {
-                    next().clear();
+                const bool is_skippable = kind != INVOKE && !wait && !space_.fifo;
+                if (is_skippable && changes_no_state(row, node, transition) && !sends_new_message(row, transition))
+                    continue;
+                successor_ = row;
+                if (!apply(successor_, node, transition)) {
+                    new_successor().clear();
                     continue;
                 }
-                count(after_, node, kind, wait);
+                update_counters(successor_, node, kind, wait);
                 if (kind == RECEIVE && row[DUPLICATES]) {
-                    Row& duplicated = next() = after_;
+                    Row& duplicated = new_successor() = successor_;
                     --duplicated[DUPLICATES];
-                    send(duplicated, node, transition);
+                    finish_step(duplicated, node, transition);
                 }
-                if (!space_.lasting) after_.erase(after_.begin() + from, after_.begin() + to);
-                send(after_, node, transition);
-                next().swap(after_);
+                if (!space_.keeps_messages)
+                    successor_.erase(successor_.begin() + consumed_begin, successor_.begin() + consumed_end);
+                finish_step(successor_, node, transition);
+                new_successor().swap(successor_);
             }
-            if (!row[WAITS] || !timed) return;
+            if (!row[WAITS] || !reads_clock) return;
         }
     }
 
-    bool same(const Row& row, Number node, const Transition& transition) {
+    bool changes_no_state(const Row& row, Number node, const Transition& transition) {
         if (transition.state != row[NODES + node] || transition.stalls) return false;
         for (std::size_t at = 0; at < transition.inputs.size(); at += 2) {
             const Number automaton = transition.inputs[at], state = row[NODES + space_.nodes + automaton];
@@ -100,14 +114,15 @@ private:
     }
 
     bool is_new(const Row& row, Number message) const {
-        return !space_.lasting || !std::binary_search(row.begin() + space_.network, row.end(), message);
+        return !space_.keeps_messages || !std::binary_search(row.begin() + space_.first_message, row.end(), message);
     }
 
-    bool adds(const Row& row, const Transition& transition) const {
+    bool sends_new_message(const Row& row, const Transition& transition) const {
         const Row& sends = transition.sends;
         return std::any_of(sends.begin(), sends.end(), [&](Number each) { return is_new(row, each); });
     }
 
+    // Updates the node and the automata. Returns false on a violation.
     bool apply(Row& row, Number node, const Transition& transition) {
         row[NODES + node] = transition.state;
         row[SUCCEEDED] += transition.succeeds;
@@ -120,7 +135,7 @@ private:
         return transition.state != BROKEN;
     }
 
-    void count(Row& row, Number node, Kind kind, Number wait) const {
+    void update_counters(Row& row, Number node, Kind kind, Number wait) const {
         row[TIMERS] -= kind == FIRE;
         row[KILLS] -= kind == RESTART;
         row[WAITS] -= wait;
@@ -131,111 +146,117 @@ private:
         row[CLIENTS] = std::max(row[CLIENTS], node - space_.servers + 1);
     }
 
-    void send(Row& row, Number node, const Transition& transition) {
-        waiting_.clear();
-        add(row, transition);
+    // Sends the messages. A reduced search then performs every delivery that only sends more messages, instead of
+    // exploring the orders of these deliveries.
+    void finish_step(Row& row, Number node, const Transition& transition) {
+        eager_messages_.clear();
+        add_messages(row, transition);
         if (!space_.reduced || row[STALLED]) return;
-        for (std::size_t place = space_.network; place < row.size(); ++place)
-            if (row[place] % space_.nodes == node) waiting_.push_back(row[place]);
-        for (Number steps = 1; !waiting_.empty() && steps <= MOST_EAGER;) {
-            const Number message = waiting_.back(), receiver = message % space_.nodes;
-            waiting_.pop_back();
-            for (const Transition& each : space_.transitions(row[NODES + receiver], RECEIVE, message, row[CLOCK])) {
-                if (!adds(row, each) || !same(row, receiver, each)) continue;
-                add(row, each);
+        for (std::size_t i = space_.first_message; i < row.size(); ++i)
+            if (row[i] % space_.nodes == node) eager_messages_.push_back(row[i]);
+        for (Number steps = 1; !eager_messages_.empty() && steps <= MAX_EAGER_DELIVERIES;) {
+            const Number message = eager_messages_.back(), receiver = message % space_.nodes;
+            eager_messages_.pop_back();
+            for (const Transition& delivery : space_.transitions(row[NODES + receiver], RECEIVE, message, row[CLOCK])) {
+                if (!sends_new_message(row, delivery) || !changes_no_state(row, receiver, delivery)) continue;
+                add_messages(row, delivery);
                 ++steps;
             }
         }
     }
 
-    void add(Row& row, const Transition& transition) {
+    void add_messages(Row& row, const Transition& transition) {
         for (const Number message : transition.sends) {
             if (!is_new(row, message)) continue;
-            std::size_t place = row.size();
+            std::size_t i = row.size();
             row.push_back(message);
-            for (; place > space_.network && rank(row[place - 1]) > rank(message); --place) row[place] = row[place - 1];
-            row[place] = message;
-            waiting_.push_back(message);
+            for (; i > space_.first_message && sort_key(row[i - 1]) > sort_key(message); --i) row[i] = row[i - 1];
+            row[i] = message;
+            eager_messages_.push_back(message);
         }
     }
 
     Space& space_;
     std::vector<Row> rows_;
     std::size_t count_ = 0;
-    Row after_, waiting_;
+    Row successor_, eager_messages_;
 };
 
-// The states that no other state covers. States with equal nodes share one byte list. Each entry holds a 64-bit mask of
-// its messages (index mod 64), its length, the remaining timers and kills, and delta-encoded message indexes.
-class Covering {
+// The states that no other state covers. A state covers another with equal nodes if it has at least the same resources:
+// remaining timers, remaining kills and messages in flight.
+//
+// States with equal nodes share one byte list. An entry holds a 64-bit mask of its messages (serial mod 64) as a quick
+// subset filter, then varints: its length, the timers, the kills, and the delta-encoded serials.
+class MaximalStates {
 public:
-    Covering(Number network, Number nodes) : network_(network), links_(nodes * nodes) {}
+    MaximalStates(Number first_message, Number nodes) : first_message_(first_message), links_(nodes * nodes) {}
 
     // Returns whether the state is new. It then replaces the states that it covers.
     bool add(const Row& row) {
-        List& list = list_of(row);
-        for (Place at = list.cbegin(); at != list.cend(); at = end_of(at))
-            if ((bits_ & ~bits_at(at)) == 0 && covers(read(at), own_)) return false;
-        for (Place at = list.cbegin(); at != list.cend(); at = end_of(at))
-            if ((bits_at(at) & ~bits_) || !covers(own_, read(at))) entries_.insert(entries_.end(), at, end_of(at));
+        List& list = encode_and_find_list(row);
+        for (Cursor at = list.cbegin(); at != list.cend(); at = end_of(at))
+            if ((mask_ & ~mask_at(at)) == 0 && covers(decode(at), resources_)) return false;
+        for (Cursor at = list.cbegin(); at != list.cend(); at = end_of(at))
+            if ((mask_at(at) & ~mask_) || !covers(resources_, decode(at)))
+                entries_.insert(entries_.end(), at, end_of(at));
         bytes_ += entries_.size() - list.size();
         List(entries_).swap(list);
         return true;
     }
 
     bool has(const Row& row) {
-        const List& list = list_of(row);
-        for (Place at = list.cbegin(); at != list.cend(); at = end_of(at))
-            if (bits_at(at) == bits_ && read(at) == own_) return true;
+        const List& list = encode_and_find_list(row);
+        for (Cursor at = list.cbegin(); at != list.cend(); at = end_of(at))
+            if (mask_at(at) == mask_ && decode(at) == resources_) return true;
         return false;
     }
 
-    std::size_t bytes() const { return bytes_ + numbers_.bytes() + lists_.size() * (sizeof(List) + 16); }
+    std::size_t bytes() const { return bytes_ + list_by_nodes_.bytes() + lists_.size() * (sizeof(List) + 16); }
 
 private:
     using List = std::vector<std::uint8_t>;
-    using Place = List::const_iterator;
+    using Cursor = List::const_iterator;
 
-    // Also puts the timers, kills and indexes of the state into `own_`, and its entry into `entries_`.
-    List& list_of(const Row& row) {
-        own_.assign({row[TIMERS], row[KILLS]});
-        bits_ = 0;
+    // Sets `resources_` (timers, kills, serials), `mask_` and `entries_` for the state, and returns its list.
+    List& encode_and_find_list(const Row& row) {
+        resources_.assign({row[TIMERS], row[KILLS]});
+        mask_ = 0;
         body_.clear();
-        put(body_, row[TIMERS]);
-        put(body_, row[KILLS]);
-        for (Number place = network_, last = 0; place < row.size(); ++place) {
-            const Number index = row[place] / links_;
-            own_.push_back(index);
-            bits_ |= Hash{1} << index % 64;
-            put(body_, index - std::exchange(last, index));
+        write_varint(body_, row[TIMERS]);
+        write_varint(body_, row[KILLS]);
+        for (Number i = first_message_, last = 0; i < row.size(); ++i) {
+            const Number serial = row[i] / links_;
+            resources_.push_back(serial);
+            mask_ |= Hash{1} << serial % 64;
+            write_varint(body_, serial - std::exchange(last, serial));
         }
-        entries_.resize(sizeof bits_);
-        std::memcpy(entries_.data(), &bits_, sizeof bits_);
-        put(entries_, static_cast<Number>(body_.size()));
+        entries_.resize(sizeof mask_);
+        std::memcpy(entries_.data(), &mask_, sizeof mask_);
+        write_varint(entries_, static_cast<Number>(body_.size()));
         entries_.insert(entries_.end(), body_.begin(), body_.end());
-        other_.assign(row.begin(), row.begin() + network_);
-        other_[TIMERS] = other_[KILLS] = 0;
-        return *numbers_.get(other_.data(), other_.size(), [&] { return &lists_.emplace_back(); });
+        scratch_.assign(row.begin(), row.begin() + first_message_);
+        scratch_[TIMERS] = scratch_[KILLS] = 0;
+        return *list_by_nodes_.get(scratch_.data(), scratch_.size(), [&] { return &lists_.emplace_back(); });
     }
 
-    static Hash bits_at(Place at) {
-        Hash bits;
-        std::memcpy(&bits, &*at, sizeof bits);
-        return bits;
+    static Hash mask_at(Cursor at) {
+        Hash mask;
+        std::memcpy(&mask, &*at, sizeof mask);
+        return mask;
     }
 
-    static Place end_of(Place at) {
+    static Cursor end_of(Cursor at) {
         at += sizeof(Hash);
-        const Number length = take(at);
+        const Number length = read_varint(at);
         return at + length;
     }
 
-    const Row& read(Place at) {
-        const Place end = end_of(at);
-        take(at += sizeof(Hash));
-        other_.assign({take(at), take(at)});
-        for (Number index = 0; at != end;) other_.push_back(index += take(at));
-        return other_;
+    const Row& decode(Cursor at) {
+        const Cursor end = end_of(at);
+        read_varint(at += sizeof(Hash));  // Skip the mask and the length.
+        scratch_.assign({read_varint(at), read_varint(at)});
+        for (Number serial = 0; at != end;) scratch_.push_back(serial += read_varint(at));
+        return scratch_;
     }
 
     static bool covers(const Row& more, const Row& less) {
@@ -243,28 +264,28 @@ private:
                std::includes(more.begin() + 2, more.end(), less.begin() + 2, less.end());
     }
 
-    const Number network_, links_;
-    Memo<List*> numbers_;
+    const Number first_message_, links_;
+    Memo<List*> list_by_nodes_;
     std::deque<List> lists_;
     std::size_t bytes_ = 0;
-    Hash bits_ = 0;
-    Row own_, other_;
+    Hash mask_ = 0;
+    Row resources_, scratch_;
     List body_, entries_;
 };
 
 template <class Space>
-Searched search(Space& space, Row row) {
+SearchResult search(Space& space, Row row) {
     struct Origin {
         Number parent, position;
     };
     Successors<Space> successors(space);
     Visited visited;
-    Covering covering(space.network, space.nodes);
+    MaximalStates maximal(space.first_message, space.nodes);
     Queue queue;
     std::deque<Origin> origins(1);
     std::vector<Hash> hashes;
-    Searched result;
-    const auto traced = [&](End end, Origin last) {
+    SearchResult result;
+    const auto finish_with_path = [&](StopReason end, Origin last) {
         for (result.path = {last.position}; last.parent; result.path.push_back(last.position))
             last = origins[last.parent];
         std::reverse(result.path.begin(), result.path.end());
@@ -273,37 +294,38 @@ Searched search(Space& space, Row row) {
     };
     result.succeeded = row[SUCCEEDED];
     visited.add(hash_of(row.data(), row.size()));
-    if (space.reduced) covering.add(row);
+    if (space.reduced) maximal.add(row);
     queue.push(row);
     for (std::size_t state = 0, level_end = 1; state < result.states; ++state) {
         if (state == level_end) {
             level_end = result.states;
             ++result.depth;
         }
-        if (state % EVERY == 0) {
+        if (state % STATES_PER_LIMIT_CHECK == 0) {
             const std::size_t size =
-                visited.bytes() + covering.bytes() + queue.bytes() + result.states * sizeof(Origin) + space.bytes();
-            result.size = std::max(result.size, size);
+                visited.bytes() + maximal.bytes() + queue.bytes() + result.states * sizeof(Origin) + space.bytes();
+            result.peak_bytes = std::max(result.peak_bytes, size);
+            // The second test keeps state numbers well within 32 bits.
             if (!space.should_continue(result.states, result.depth, size) || result.states > BROKEN / 2) {
                 result.end = STOPPED;
                 return result;
             }
         }
         queue.pop(row);
-        if (space.reduced && !covering.has(row)) continue;
+        if (space.reduced && !maximal.has(row)) continue;  // A later state has covered it.
         hashes.resize(successors.of(row));
         for (Number position = 0; position < hashes.size(); ++position)
             visited.prefetch(hashes[position] = hash_of(successors[position].data(), successors[position].size()));
         for (Number position = 0; position < hashes.size(); ++position) {
-            const Row& after = successors[position];
+            const Row& successor = successors[position];
             const Origin origin{static_cast<Number>(state), position};
-            if (after.empty()) return traced(FAILED, origin);
-            if (!visited.add(hashes[position]) || (space.reduced && !covering.add(after))) continue;
+            if (successor.empty()) return finish_with_path(FAILED, origin);
+            if (!visited.add(hashes[position]) || (space.reduced && !maximal.add(successor))) continue;
             origins.push_back(origin);
-            queue.push(after);
+            queue.push(successor);
             ++result.states;
-            result.succeeded = std::max<std::size_t>(result.succeeded, after[SUCCEEDED]);
-            if (space.staged && space.reached(after)) return traced(REACHED, origin);
+            result.succeeded = std::max<std::size_t>(result.succeeded, successor[SUCCEEDED]);
+            if (space.has_milestone && space.reaches_milestone(successor)) return finish_with_path(REACHED, origin);
         }
     }
     return result;

@@ -11,7 +11,7 @@ using Number = std::uint32_t;
 using Hash = std::uint64_t;
 using Row = std::vector<Number>;
 
-// A hash of 64 bits that is never 0.
+// A 64-bit multiply-and-fold hash. It is never 0, which marks an empty slot.
 inline Hash hash_of(const Number* numbers, std::size_t count) {
     const auto mix = [](Hash hash, Hash word) {
         const __uint128_t product = static_cast<__uint128_t>(hash ^ word) * 0x9e3779b97f4a7c15u;
@@ -27,22 +27,22 @@ inline Hash hash_of(const Number* numbers, std::size_t count) {
 class Visited {
 public:
     void prefetch(Hash hash) const {
-        const auto& slots = parts_[hash >> 56].slots;
+        const auto& slots = shards_[hash >> 56].slots;
         __builtin_prefetch(&slots[hash & (slots.size() - 1)]);
     }
 
     // Returns whether the hash is new.
     bool add(Hash hash) {
-        Part& part = parts_[hash >> 56];
-        Hash& slot = find(part.slots, hash);
+        Shard& shard = shards_[hash >> 56];
+        Hash& slot = probe(shard.slots, hash);
         if (slot) return false;
         slot = hash;
-        if (++part.count * 4 > part.slots.size() * 3) {
-            std::vector<Hash> larger(2 * part.slots.size());
-            for (const Hash each : part.slots)
-                if (each) find(larger, each) = each;
-            bytes_ += part.slots.size() * sizeof(Hash);
-            part.slots.swap(larger);
+        if (++shard.count * 4 > shard.slots.size() * 3) {  // Keep the load factor at most 3/4.
+            std::vector<Hash> larger(2 * shard.slots.size());
+            for (const Hash each : shard.slots)
+                if (each) probe(larger, each) = each;
+            bytes_ += shard.slots.size() * sizeof(Hash);
+            shard.slots.swap(larger);
         }
         return true;
     }
@@ -50,31 +50,31 @@ public:
     std::size_t bytes() const { return bytes_; }
 
 private:
-    struct Part {
+    struct Shard {
         std::vector<Hash> slots = std::vector<Hash>(4);
         std::size_t count = 0;
     };
 
-    static Hash& find(std::vector<Hash>& slots, Hash hash) {
+    static Hash& probe(std::vector<Hash>& slots, Hash hash) {
         std::size_t at = hash & (slots.size() - 1);
         while (slots[at] && slots[at] != hash) at = (at + 1) & (slots.size() - 1);
         return slots[at];
     }
 
-    std::array<Part, 256> parts_;
+    std::array<Shard, 256> shards_;
     std::size_t bytes_ = 0;
 };
 
 // Appends a varint (seven bits per byte).
 template <class Bytes>
-void put(Bytes& bytes, Number number) {
+void write_varint(Bytes& bytes, Number number) {
     for (; number > 127; number >>= 7) bytes.push_back(static_cast<std::uint8_t>(number | 128));
     bytes.push_back(static_cast<std::uint8_t>(number));
 }
 
 // Reads a varint and advances the iterator.
 template <class Iterator>
-Number take(Iterator& at) {
+Number read_varint(Iterator& at) {
     for (Number number = 0, shift = 0;; shift += 7) {
         const Number byte = *at++;
         number |= (byte & 127) << shift;
@@ -82,18 +82,18 @@ Number take(Iterator& at) {
     }
 }
 
-// Rows, first in and first out.
+// A FIFO queue of rows, compressed as varints.
 class Queue {
 public:
     void push(const Row& row) {
-        put(bytes_, static_cast<Number>(row.size()));
-        for (const Number number : row) put(bytes_, number);
+        write_varint(bytes_, static_cast<Number>(row.size()));
+        for (const Number number : row) write_varint(bytes_, number);
     }
 
     void pop(Row& row) {
         auto at = bytes_.cbegin();
-        row.resize(take(at));
-        for (Number& number : row) number = take(at);
+        row.resize(read_varint(at));
+        for (Number& number : row) number = read_varint(at);
         bytes_.erase(bytes_.cbegin(), at);
     }
 
@@ -110,13 +110,13 @@ public:
     template <class Compute>
     Value get(const Number* key, std::size_t count, Compute&& compute) {
         const Hash hash = hash_of(key, count);
-        if (const Slot& slot = find(slots_, hash); slot.hash) return slot.value;
+        if (const Slot& slot = probe(slots_, hash); slot.hash) return slot.value;
         const Value value = compute();
-        find(slots_, hash) = {hash, value};
+        probe(slots_, hash) = {hash, value};
         if (++count_ * 2 > slots_.size()) {
             std::vector<Slot> larger(2 * slots_.size());
             for (const Slot& each : slots_)
-                if (each.hash) find(larger, each.hash) = each;
+                if (each.hash) probe(larger, each.hash) = each;
             slots_.swap(larger);
         }
         return value;
@@ -130,7 +130,7 @@ private:
         Value value;
     };
 
-    static Slot& find(std::vector<Slot>& slots, Hash hash) {
+    static Slot& probe(std::vector<Slot>& slots, Hash hash) {
         std::size_t at = hash & (slots.size() - 1);
         while (slots[at].hash && slots[at].hash != hash) at = (at + 1) & (slots.size() - 1);
         return slots[at];

@@ -1,4 +1,12 @@
-// Finds dependencies between transactions. dependencies.py is the equivalent in Python, and explains the algorithm.
+// Finds Adya's write-write (ww), write-read (wr) and read-write (rw) dependencies, and the anomalies of single steps. A
+// register has no known version order, so it yields only wr edges. dependencies.py is the Python equivalent.
+//
+// For example, A appends 1, B appends 2, C reads [1] and D reads [1, 2]. The edges are A -> B (ww), A -> C and B -> D
+// (wr), and C -> B (rw).
+//
+// `t` is a transaction and `k` a key. A step's version counts from 1. It is 0 for the initial state or an unread
+// append, and -1 if unknown. Version v has the writer `writers[version_offsets[k] + v - 1]`, which is negative if there
+// is none or it is ambiguous.
 #pragma once
 
 #include <algorithm>
@@ -10,149 +18,167 @@ namespace splitbrain {
 
 class Dependencies {
 public:
-    explicit Dependencies(const Transactions& given) : given_(given), nodes(given.size()) {
-        problems.assign(given.odd.begin(), given.odd.end());
-        find_happened();
-        replaced_.assign(given.writers.size, 0);
-        dirty_.assign(given.ordered.size, never);
-        unread_of_.assign(given.ordered.size, -1);
+    explicit Dependencies(const Transactions& history) : history_(history), nodes(history.size()) {
+        problems.assign(history.anomalies.begin(), history.anomalies.end());
+        find_committed();
+        is_intermediate_.assign(history.writers.size, 0);
+        clean_versions_.assign(history.key_type.size, never);
+        unread_of_.assign(history.key_type.size, -1);
         order_writes();
-        look_at_own_writes();
+        check_own_writes();
         follow_reads();
-        for (Unread& each : unread) link(each);
+        for (UnreadAppends& appends : unread) link_unread(appends);
         sort_problems();
     }
 
 private:
-    const Transactions& given_;
+    const Transactions& history_;
 
 public:
     // For one list: the writers of appends that were never read, and the readers of its longest observed version.
-    struct Unread {
+    struct UnreadAppends {
         int32_t key;
         std::vector<int32_t> writers, readers;
     };
 
-    int32_t nodes;
-    std::vector<uint8_t> happened;
-    Edges writes, reads, overwrites;
-    std::vector<int32_t> problems;
-    std::vector<Unread> unread;
+    int32_t nodes;  // the number of transactions plus hubs (see `link_unread`)
+    std::vector<uint8_t> committed;
+    Edges ww_edges, wr_edges, rw_edges;
+    std::vector<int32_t> problems;  // flat (Problem, transaction, step) triples
+    std::vector<UnreadAppends> unread;
 
 private:
     void add_problem(Problem problem, int32_t t, int32_t step) { problems.insert(problems.end(), {problem, t, step}); }
 
-    void find_happened() {
-        happened.resize(given_.outcome.size);
-        bool unsure = false;
-        for (size_t t = 0; t < happened.size(); ++t) {
-            happened[t] = given_.outcome[t] == ok;
-            unsure = unsure || given_.outcome[t] == info;
+    // A transaction committed if it returned ok, or if its outcome is unknown (info) and one of its writes was read.
+    void find_committed() {
+        committed.resize(history_.outcome.size);
+        bool has_indeterminate = false;
+        for (size_t t = 0; t < committed.size(); ++t) {
+            committed[t] = history_.outcome[t] == ok;
+            has_indeterminate = has_indeterminate || history_.outcome[t] == info;
         }
-        if (!unsure) return;
-        for (int32_t k = 0; k < given_.keys(); ++k)
-            for (int32_t at = given_.versions[k]; given_.ordered[k] == list && at < given_.versions[k + 1]; ++at) saw(given_.writers[at]);
-        for (size_t step = 0; step < given_.kind.size; ++step) {
-            const int32_t k = given_.key[step], at = given_.place[step];
-            if (given_.kind[step] == read && at > 0 && given_.ordered[k] != list) saw(given_.writers[given_.versions[k] + at - 1]);
+        if (!has_indeterminate) return;
+        for (int32_t k = 0; k < history_.keys(); ++k)
+            for (int32_t i = history_.version_offsets[k];
+                 history_.key_type[k] == list_key && i < history_.version_offsets[k + 1]; ++i)
+                mark_observed(history_.writers[i]);
+        for (size_t step = 0; step < history_.kind.size; ++step) {
+            const int32_t k = history_.key[step], version = history_.version[step];
+            if (history_.kind[step] == read && version > 0 && history_.key_type[k] != list_key)
+                mark_observed(history_.writers[history_.version_offsets[k] + version - 1]);
         }
     }
 
-    void saw(int32_t writer) {
-        if (writer >= 0 && given_.outcome[writer] == info) happened[writer] = 1;
+    void mark_observed(int32_t writer) {
+        if (writer >= 0 && history_.outcome[writer] == info) committed[writer] = 1;
     }
 
+    // Adds a ww edge between the committed writers of consecutive versions of each list.
     void order_writes() {
-        for (int32_t k = 0; k < given_.keys(); ++k) {
-            if (given_.ordered[k] == unordered) continue;
-            bool clean = false;
-            int32_t before = -1;
-            for (int32_t at = given_.versions[k]; at < given_.versions[k + 1]; ++at) {
-                const int32_t writer = given_.writers[at];
-                if (writer < 0 || !happened[writer]) {
-                    if (writer != several && !clean) dirty_[k] = at - given_.versions[k], clean = true;
+        for (int32_t k = 0; k < history_.keys(); ++k) {
+            if (history_.key_type[k] == register_key) continue;
+            bool found_dirty = false;
+            int32_t previous = -1;
+            for (int32_t i = history_.version_offsets[k]; i < history_.version_offsets[k + 1]; ++i) {
+                const int32_t writer = history_.writers[i];
+                if (writer < 0 || !committed[writer]) {
+                    if (writer != ambiguous_writer && !found_dirty)
+                        clean_versions_[k] = i - history_.version_offsets[k], found_dirty = true;
                     continue;
                 }
-                if (before != writer && before >= 0) writes.add(before, writer);
-                before = writer;
+                if (previous != writer && previous >= 0) ww_edges.add(previous, writer);
+                previous = writer;
             }
         }
     }
 
-    void look_at_own_writes() {
-        std::vector<int32_t> writer(given_.ordered.size, -1), latest(given_.ordered.size, 0);
-        for (int32_t t = 0; t < given_.size(); ++t)
-            for (int32_t step = given_.first[t]; step < given_.last[t]; ++step) {
-                if (given_.kind[step] == read) continue;
-                const int32_t k = given_.key[step], at = given_.place[step];
+    // Finds intermediate versions and misordered appends, and orders unread appends after each list's last writer.
+    void check_own_writes() {
+        std::vector<int32_t> writer(history_.key_type.size, -1), latest(history_.key_type.size, 0);
+        for (int32_t t = 0; t < history_.size(); ++t)
+            for (int32_t step = history_.steps_begin[t]; step < history_.steps_end[t]; ++step) {
+                if (history_.kind[step] == read) continue;
+                const int32_t k = history_.key[step], version = history_.version[step];
                 if (writer[k] == t) {
-                    const int32_t before = latest[k];
-                    if (before > 0 && happened[t]) replaced_[given_.versions[k] + before - 1] = 1;
-                    if (at && (!before || at <= before) && happened[t] && given_.ordered[k] != unordered) add_problem(misplaced, t, step);
+                    const int32_t previous = latest[k];
+                    if (previous > 0 && committed[t]) is_intermediate_[history_.version_offsets[k] + previous - 1] = 1;
+                    if (version && (!previous || version <= previous) && committed[t] &&
+                        history_.key_type[k] != register_key)
+                        add_problem(misplaced, t, step);
                 }
-                writer[k] = t, latest[k] = at;
-                if (!at && happened[t]) {
-                    if (unread_of_[k] < 0) unread_of_[k] = static_cast<int32_t>(unread.size()), unread.push_back({k, {}, {}});
-                    std::vector<int32_t>& some = unread[unread_of_[k]].writers;
-                    if (some.empty() || some.back() != t) some.push_back(t);
+                writer[k] = t, latest[k] = version;
+                if (!version && committed[t]) {
+                    if (unread_of_[k] < 0)
+                        unread_of_[k] = static_cast<int32_t>(unread.size()), unread.push_back({k, {}, {}});
+                    std::vector<int32_t>& writers = unread[unread_of_[k]].writers;
+                    if (writers.empty() || writers.back() != t) writers.push_back(t);
                 }
             }
-        for (const Unread& each : unread) {
-            int32_t end = -1;
-            for (int32_t at = given_.versions[each.key + 1]; end < 0 && at-- > given_.versions[each.key];)
-                if (given_.writers[at] >= 0 && happened[given_.writers[at]]) end = given_.writers[at];
-            for (const int32_t t : each.writers)
-                if (end >= 0 && t != end) writes.add(end, t);
+        for (const UnreadAppends& appends : unread) {
+            int32_t last_writer = -1;
+            for (int32_t i = history_.version_offsets[appends.key + 1];
+                 last_writer < 0 && i-- > history_.version_offsets[appends.key];)
+                if (history_.writers[i] >= 0 && committed[history_.writers[i]]) last_writer = history_.writers[i];
+            for (const int32_t t : appends.writers)
+                if (last_writer >= 0 && t != last_writer) ww_edges.add(last_writer, t);
         }
     }
 
     // One transaction's reads and writes of a key so far.
-    struct Use {
-        int32_t by = -1, known = -1, own = 0, own_first = 0, own_last = 0;
+    // `external_version` is the version that it saw apart from its own writes, or -1.
+    struct KeyAccess {
+        int32_t transaction = -1, external_version = -1, own_writes = 0, first_written = 0, last_written = 0;
     };
 
+    // Adds the wr and rw edges of each read in an ok transaction, and records its problems.
     void follow_reads() {
-        std::vector<Use> uses(given_.ordered.size);
-        for (int32_t t = 0; t < given_.size(); ++t) {
-            if (given_.outcome[t] != ok) continue;
-            for (int32_t step = given_.first[t]; step < given_.last[t]; ++step) {
-                Use& use = uses[given_.key[step]];
-                if (use.by != t) use = {t, -1, 0, -1, -1};
-                if (given_.kind[step] == read) {
-                    if (given_.place[step] >= 0) follow_read(t, step, use);
+        std::vector<KeyAccess> accesses(history_.key_type.size);
+        for (int32_t t = 0; t < history_.size(); ++t) {
+            if (history_.outcome[t] != ok) continue;
+            for (int32_t step = history_.steps_begin[t]; step < history_.steps_end[t]; ++step) {
+                KeyAccess& access = accesses[history_.key[step]];
+                if (access.transaction != t) access = {t, -1, 0, -1, -1};
+                if (history_.kind[step] == read) {
+                    if (history_.version[step] >= 0) follow_read(t, step, access);
                     continue;
                 }
-                if (!use.own++) use.own_first = given_.place[step];
-                use.own_last = given_.place[step];
+                if (!access.own_writes++) access.first_written = history_.version[step];
+                access.last_written = history_.version[step];
             }
         }
     }
 
-    void follow_read(int32_t t, int32_t step, Use& use) {
-        const int32_t k = given_.key[step], at = given_.place[step];
-        const bool is_list = given_.ordered[k] == list;
-        int32_t outside = at;
-        if (use.own) {
-            outside = is_list ? at - use.own : use.known;
-            if (!at || use.own_last != at || (is_list && use.own_first != outside + 1)) add_problem(internal, t, step);
+    void follow_read(int32_t t, int32_t step, KeyAccess& access) {
+        const int32_t k = history_.key[step], version = history_.version[step];
+        const bool is_list = history_.key_type[k] == list_key;
+        // Internal consistency: the read must show the transaction's own writes, on top of one unchanging version.
+        int32_t external = version;
+        if (access.own_writes) {
+            external = is_list ? version - access.own_writes : access.external_version;
+            if (!version || access.last_written != version || (is_list && access.first_written != external + 1))
+                add_problem(internal, t, step);
         }
-        if (use.known != -1 && use.known != outside) add_problem(internal, t, step);
-        use.known = outside;
-        const int32_t version = given_.versions[k] + at;
-        if (at) {
-            const int32_t writer = given_.writers[version - 1];
-            if (at > dirty_[k] || (!is_list && (writer == nobody || (writer >= 0 && !happened[writer])))) find_dirty(t, step);
+        if (access.external_version != -1 && access.external_version != external) add_problem(internal, t, step);
+        access.external_version = external;
+        const int32_t next_index = history_.version_offsets[k] + version;
+        if (version) {
+            const int32_t writer = history_.writers[next_index - 1];
+            // A read of a list shows all versions up to its own, and a read of a register only one.
+            if (version > clean_versions_[k] ||
+                (!is_list && (writer == no_writer || (writer >= 0 && !committed[writer]))))
+                report_dirty_read(t, step);
             if (writer == t) {
-                if (use.own_last != at && !wrote_before(t, step)) add_problem(future, t, step);
-            } else if (writer >= 0 && happened[writer]) {
-                if (replaced_[version - 1]) add_problem(intermediate, t, step);
-                reads.add(writer, t);
+                if (access.last_written != version && !wrote_before(t, step)) add_problem(future, t, step);
+            } else if (writer >= 0 && committed[writer]) {
+                if (is_intermediate_[next_index - 1]) add_problem(intermediate, t, step);
+                wr_edges.add(writer, t);
             }
         }
-        if (given_.ordered[k] == unordered) return;
-        if (version < given_.versions[k + 1]) {
-            const int32_t writer = given_.writers[version];
-            if (writer >= 0 && writer != t && happened[writer]) overwrites.add(t, writer);
+        if (history_.key_type[k] == register_key) return;
+        if (next_index < history_.version_offsets[k + 1]) {
+            const int32_t writer = history_.writers[next_index];
+            if (writer >= 0 && writer != t && committed[writer]) rw_edges.add(t, writer);
         } else if (unread_of_[k] >= 0) {
             unread[unread_of_[k]].readers.push_back(t);
         }
@@ -160,52 +186,59 @@ private:
 
     // Whether an earlier step of the transaction wrote the version that this step read.
     bool wrote_before(int32_t t, int32_t step) const {
-        for (int32_t s = given_.first[t]; s < step; ++s)
-            if (given_.kind[s] != read && given_.key[s] == given_.key[step] && given_.place[s] == given_.place[step]) return true;
+        for (int32_t s = history_.steps_begin[t]; s < step; ++s)
+            if (history_.kind[s] != read && history_.key[s] == history_.key[step] &&
+                history_.version[s] == history_.version[step])
+                return true;
         return false;
     }
 
-    void find_dirty(int32_t t, int32_t step) {
-        const int32_t k = given_.key[step], at = given_.place[step], base = given_.versions[k];
-        bool by_nobody = false, by_aborted = false;
-        for (int32_t place = given_.ordered[k] == list ? dirty_[k] : at - 1; place < at; ++place) {
-            const int32_t writer = given_.writers[base + place];
-            by_nobody = by_nobody || writer == nobody;
-            by_aborted = by_aborted || (writer >= 0 && writer != t && !happened[writer]);
+    void report_dirty_read(int32_t t, int32_t step) {
+        const int32_t k = history_.key[step], version = history_.version[step], base = history_.version_offsets[k];
+        bool has_unwritten = false, has_aborted = false;
+        for (int32_t i = history_.key_type[k] == list_key ? clean_versions_[k] : version - 1; i < version; ++i) {
+            const int32_t writer = history_.writers[base + i];
+            has_unwritten = has_unwritten || writer == no_writer;
+            has_aborted = has_aborted || (writer >= 0 && writer != t && !committed[writer]);
         }
-        if (by_nobody) add_problem(unwritten, t, step);
-        if (by_aborted) add_problem(aborted, t, step);
+        if (has_unwritten) add_problem(unwritten, t, step);
+        if (has_aborted) add_problem(aborted, t, step);
     }
 
-    void link(Unread& each) {
-        const std::vector<int32_t>&readers = each.readers, &writers = each.writers;
+    // Adds rw edges from all readers to all writers. To avoid a quadratic number, they go through a hub: a reader that
+    // is also a writer, or else a new node.
+    void link_unread(UnreadAppends& appends) {
+        const std::vector<int32_t>&readers = appends.readers, &writers = appends.writers;
         if (writers.size() == 1 || readers.size() <= 1) {
             for (const int32_t reader : readers)
                 for (const int32_t writer : writers)
-                    if (reader != writer) overwrites.add(reader, writer);
+                    if (reader != writer) rw_edges.add(reader, writer);
             return;
         }
         std::vector<int32_t> sorted(writers);
         std::sort(sorted.begin(), sorted.end());
-        int32_t both = nodes;
+        int32_t hub = nodes;
         for (const int32_t reader : readers)
-            if (reader < both && std::binary_search(sorted.begin(), sorted.end(), reader)) both = reader;
+            if (reader < hub && std::binary_search(sorted.begin(), sorted.end(), reader)) hub = reader;
         for (const int32_t reader : readers)
-            if (reader != both) overwrites.add(reader, both);
+            if (reader != hub) rw_edges.add(reader, hub);
         for (const int32_t writer : writers)
-            if (writer != both) overwrites.add(both, writer);
-        nodes += both == nodes;
+            if (writer != hub) rw_edges.add(hub, writer);
+        nodes += hub == nodes;
     }
 
     void sort_problems() {
         std::vector<std::array<int32_t, 3>> sorted(problems.size() / 3);
-        for (size_t i = 0; i < sorted.size(); ++i) sorted[i] = {problems[3 * i], problems[3 * i + 1], problems[3 * i + 2]};
+        for (size_t i = 0; i < sorted.size(); ++i)
+            sorted[i] = {problems[3 * i], problems[3 * i + 1], problems[3 * i + 2]};
         std::sort(sorted.begin(), sorted.end());
-        for (size_t i = 0; i < sorted.size(); ++i) std::copy(sorted[i].begin(), sorted[i].end(), problems.begin() + 3 * static_cast<ptrdiff_t>(i));
+        for (size_t i = 0; i < sorted.size(); ++i)
+            std::copy(sorted[i].begin(), sorted[i].end(), problems.begin() + 3 * static_cast<ptrdiff_t>(i));
     }
 
-    std::vector<uint8_t> replaced_;
-    std::vector<int32_t> dirty_, unread_of_;
+    std::vector<uint8_t> is_intermediate_;  // per version: whether its writer wrote the key again
+    // Per key: the number of versions before the first aborted or unwritten one; its index in `unread`, or -1.
+    std::vector<int32_t> clean_versions_, unread_of_;
 };
 
 }  // namespace splitbrain

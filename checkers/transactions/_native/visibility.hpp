@@ -1,5 +1,12 @@
-// Checks that a transaction sees all writes of the transactions that it sees. visibility.py is the equivalent in
-// Python, and explains the algorithm.
+// Checks read atomic and causal consistency on lists: a reader must not miss a write of a transaction that it sees.
+// visibility.py is the Python equivalent.
+//
+// A transaction sees the writers of the elements that it read, and its predecessors in its session. For causal
+// consistency, this relation is transitive.
+//
+// `t` is a transaction and `k` a key. A step's version counts from 1. It is 0 for the initial state or an unread
+// append, and -1 if unknown. Version v has the writer `writers[version_offsets[k] + v - 1]`, which is negative if
+// unknown.
 #pragma once
 
 #include <algorithm>
@@ -9,25 +16,29 @@
 
 namespace splitbrain {
 
-struct TooLong {};
+struct StepLimitReached {};
 
 class Visibility {
 public:
-    // `order` lists each transaction after the ones that it sees. `previous` is empty if the level ignores sessions.
-    Visibility(const Transactions& given, const Array<uint8_t>& happened, const Array<int32_t>& order,
-               const Array<int32_t>& previous, bool closed, int64_t allowed)
-        : given_(given), happened_(happened), previous_(previous), closed_(closed), allowed_(allowed), rank_(given.outcome.size, -1),
-          unread_(given.ordered.size), following_(given.outcome.size, -1), suspected_(given.outcome.size, 0) {
+    // `order` lists each transaction after the ones that it sees. `session_predecessor` is empty if the level ignores
+    // sessions.
+    Visibility(const Transactions& history, const ArrayView<uint8_t>& committed, const ArrayView<int32_t>& order,
+               const ArrayView<int32_t>& session_predecessor, bool is_transitive, int64_t max_steps)
+        : history_(history), committed_(committed), session_predecessor_(session_predecessor),
+          is_transitive_(is_transitive), max_steps_(max_steps), rank_(history.outcome.size, -1),
+          unread_writers_(history.key_type.size), next_on_path_(history.outcome.size, -1),
+          suspected_(history.outcome.size, 0) {
         for (size_t i = 0; i < order.size; ++i) rank_[order[i]] = static_cast<int32_t>(i);
-        for (int32_t t = 0; t < given.size(); ++t)
-            for (int32_t step = given.first[t]; step < given.last[t]; ++step)
-                if (given.kind[step] == write && !given.place[step] && happened[t]) unread_[given.key[step]].push_back(t);
+        for (int32_t t = 0; t < history.size(); ++t)
+            for (int32_t step = history.steps_begin[t]; step < history.steps_end[t]; ++step)
+                if (history.kind[step] == write && !history.version[step] && committed[t])
+                    unread_writers_[history.key[step]].push_back(t);
     }
 
     // A path in which each transaction sees the previous one, but the last misses a write of the first. Empty if none.
-    std::vector<int32_t> missed() {
-        for (int32_t t = 0; t < given_.size(); ++t) {
-            if (given_.outcome[t] != ok) continue;
+    std::vector<int32_t> find_missed_write() {
+        for (int32_t t = 0; t < history_.size(); ++t) {
+            if (history_.outcome[t] != ok) continue;
             find_later_writers(t);
             if (suspects_.empty()) continue;
             std::vector<int32_t> path = path_to(t);
@@ -41,81 +52,87 @@ private:
     // Collects in `suspects_` the transactions that precede t in the order, but wrote a version that t missed.
     void find_later_writers(int32_t t) {
         suspects_.clear();
-        const auto suspect = [&](int32_t writer) {
+        const auto add_suspect = [&](int32_t writer) {
             if (!suspected_[writer]) suspected_[writer] = 1, suspects_.push_back(writer);
         };
-        for (int32_t step = given_.first[t]; step < given_.last[t]; ++step) {
-            const int32_t k = given_.key[step], at = given_.place[step];
-            if (given_.kind[step] != read || at < 0 || given_.ordered[k] == unordered) continue;
-            for (int32_t version = given_.versions[k] + at; version < given_.versions[k + 1]; ++version) {
-                const int32_t writer = given_.writers[version];
-                if (writer < 0 || !happened_[writer] || writer == t) continue;
-                if (rank_[writer] > rank_[t]) break;
-                suspect(writer);
+        for (int32_t step = history_.steps_begin[t]; step < history_.steps_end[t]; ++step) {
+            const int32_t k = history_.key[step], version = history_.version[step];
+            if (history_.kind[step] != read || version < 0 || history_.key_type[k] == register_key) continue;
+            for (int32_t index = history_.version_offsets[k] + version; index < history_.version_offsets[k + 1];
+                 ++index) {
+                const int32_t writer = history_.writers[index];
+                if (writer < 0 || !committed_[writer] || writer == t) continue;
+                if (rank_[writer] > rank_[t]) break;  // The writers of later versions rank higher still.
+                add_suspect(writer);
             }
-            for (const int32_t writer : unread_[k])
-                if (rank_[writer] < rank_[t]) suspect(writer);
+            for (const int32_t writer : unread_writers_[k])
+                if (rank_[writer] < rank_[t]) add_suspect(writer);
         }
     }
 
     // The visibility path from a suspect to t, or an empty one if t sees no suspect.
     std::vector<int32_t> path_to(int32_t t) {
-        int32_t least = never;
-        for (const int32_t suspect : suspects_) least = std::min(least, rank_[suspect]);
-        std::vector<int32_t> touched(1, t), layer(1, t), reached, path;
-        following_[t] = t;
+        int32_t min_rank = never;
+        for (const int32_t suspect : suspects_) min_rank = std::min(min_rank, rank_[suspect]);
+        std::vector<int32_t> touched(1, t), layer(1, t), next_layer, path;
+        next_on_path_[t] = t;
         while (!layer.empty() && path.empty()) {
-            reached.clear();
+            next_layer.clear();
             for (size_t i = 0; i < layer.size() && path.empty(); ++i) {
-                find_seen(layer[i], least);
+                find_seen(layer[i], min_rank);
                 for (const int32_t other : seen_) {
-                    if (following_[other] >= 0) continue;
-                    following_[other] = layer[i];
+                    if (next_on_path_[other] >= 0) continue;
+                    next_on_path_[other] = layer[i];
                     touched.push_back(other);
                     if (suspected_[other]) {
                         path.assign(1, other);
-                        while (path.back() != t) path.push_back(following_[path.back()]);
+                        while (path.back() != t) path.push_back(next_on_path_[path.back()]);
                         break;
                     }
-                    reached.push_back(other);
+                    next_layer.push_back(other);
                 }
             }
-            if (!closed_) break;
-            layer.swap(reached);
+            if (!is_transitive_) break;
+            layer.swap(next_layer);
         }
-        for (const int32_t each : touched) following_[each] = -1;
+        for (const int32_t each : touched) next_on_path_[each] = -1;
         return path;
     }
 
-    // Collects in `seen_` the transactions that t sees directly and whose rank is at least `least`.
-    void find_seen(int32_t t, int32_t least) {
+    // Collects in `seen_` the transactions that t sees directly and whose rank is at least `min_rank`.
+    void find_seen(int32_t t, int32_t min_rank) {
         seen_.clear();
-        int32_t before = previous_.size ? previous_[t] : -1;
-        for (; before >= 0 && rank_[before] >= least; before = closed_ ? -1 : previous_[before]) seen_.push_back(before);
-        for (int32_t step = given_.first[t]; given_.outcome[t] == ok && step < given_.last[t]; ++step) {
-            const int32_t k = given_.key[step], at = given_.place[step], base = given_.versions[k];
-            if (given_.kind[step] != read || at <= 0) continue;
-            const int32_t end = given_.ordered[k] == list ? base : base + at - 1;
-            for (int32_t version = base + at - 1; version >= end; --version) {
-                const int32_t writer = given_.writers[version];
+        // A transitive search reaches the rest of the session through the direct predecessor.
+        int32_t predecessor = session_predecessor_.size ? session_predecessor_[t] : -1;
+        for (; predecessor >= 0 && rank_[predecessor] >= min_rank;
+             predecessor = is_transitive_ ? -1 : session_predecessor_[predecessor])
+            seen_.push_back(predecessor);
+        for (int32_t step = history_.steps_begin[t]; history_.outcome[t] == ok && step < history_.steps_end[t];
+             ++step) {
+            const int32_t k = history_.key[step], version = history_.version[step], base = history_.version_offsets[k];
+            if (history_.kind[step] != read || version <= 0) continue;
+            // A read of a list shows all versions up to its own, and a read of a register only one.
+            const int32_t oldest = history_.key_type[k] == list_key ? base : base + version - 1;
+            for (int32_t index = base + version - 1; index >= oldest; --index) {
+                const int32_t writer = history_.writers[index];
                 ++steps_;
-                if (writer < 0 || !happened_[writer]) continue;
-                if (rank_[writer] < least) break;
+                if (writer < 0 || !committed_[writer]) continue;
+                if (rank_[writer] < min_rank) break;
                 if (writer != t) seen_.push_back(writer);
             }
         }
-        if (steps_ > allowed_) throw TooLong();
+        if (steps_ > max_steps_) throw StepLimitReached();
     }
 
-    const Transactions& given_;
-    const Array<uint8_t>& happened_;
-    const Array<int32_t>& previous_;
-    const bool closed_;
-    const int64_t allowed_;
+    const Transactions& history_;
+    const ArrayView<uint8_t>& committed_;
+    const ArrayView<int32_t>& session_predecessor_;
+    const bool is_transitive_;
+    const int64_t max_steps_;
     int64_t steps_ = 0;
-    std::vector<int32_t> rank_;
-    std::vector<std::vector<int32_t>> unread_;
-    std::vector<int32_t> following_, suspects_, seen_;
+    std::vector<int32_t> rank_;                         // per transaction: its index in the order
+    std::vector<std::vector<int32_t>> unread_writers_;  // per key: the writers of its unread appends
+    std::vector<int32_t> next_on_path_, suspects_, seen_;
     std::vector<uint8_t> suspected_;
 };
 

@@ -7,6 +7,8 @@ namespace {
 
 using namespace splitbrain;
 
+// Parses (bytes, start offset) without the GIL. Returns the columns, or None if the input needs Python's general
+// reader.
 template <Notation notation>
 PyObject* read(PyObject*, PyObject* arguments) {
     const char* text;
@@ -16,7 +18,7 @@ PyObject* read(PyObject*, PyObject* arguments) {
     return guarded([&]() -> PyObject* {
         if (begin < 0 || begin > size) throw std::invalid_argument("a place outside of the text");
         PyThreadState* state = PyEval_SaveThread();
-        const auto pause = [&] {
+        const auto check_signals = [&] {
             PyEval_RestoreThread(state);
             const bool interrupted = PyErr_CheckSignals() < 0;
             state = PyEval_SaveThread();
@@ -24,8 +26,8 @@ PyObject* read(PyObject*, PyObject* arguments) {
         };
         Reader<notation> reader({text, static_cast<size_t>(size)});
         try {
-            reader.read(static_cast<size_t>(begin), pause);
-        } catch (const NotPlain&) {
+            reader.read(static_cast<size_t>(begin), check_signals);
+        } catch (const UnsupportedInput&) {
             PyEval_RestoreThread(state);
             return Py_BuildValue("");
         } catch (...) {
@@ -33,26 +35,28 @@ PyObject* read(PyObject*, PyObject* arguments) {
             throw;
         }
         PyEval_RestoreThread(state);
-        const Assembly& found = reader.assembly;
-        return Py_BuildValue("NNNNNNNNNNNNNNNNNN(NNNNNNNNO)", bytes_of(found.process), bytes_of(found.outcome), bytes_of(found.call),
-                             bytes_of(found.ret), bytes_of(found.first), bytes_of(found.last), bytes_of(found.standing),
-                             bytes_of(found.kind), bytes_of(found.key), bytes_of(found.place), bytes_of(found.versions),
-                             bytes_of(found.writers), bytes_of(found.ordered), bytes_of(found.odd), bytes_of(found.steps),
-                             bytes_of(found.names), bytes_of(found.elements), bytes_of(found.values),
-                             bytes_of(reader.invoked), bytes_of(reader.completed), bytes_of(reader.node), bytes_of(reader.error),
-                             bytes_of(reader.inputs), bytes_of(reader.outputs), bytes_of(reader.texts()), bytes_of(reader.others),
-                             reader.has_times ? Py_True : Py_False);
+        const ColumnBuilder& columns = reader.builder;
+        return Py_BuildValue(
+            "NNNNNNNNNNNNNNNNNN(NNNNNNNNO)", bytes_of(columns.process), bytes_of(columns.outcome),
+            bytes_of(columns.call), bytes_of(columns.ret), bytes_of(columns.steps_begin), bytes_of(columns.steps_end),
+            bytes_of(columns.storage_order), bytes_of(columns.kind), bytes_of(columns.key), bytes_of(columns.version),
+            bytes_of(columns.version_offsets), bytes_of(columns.writers), bytes_of(columns.key_type),
+            bytes_of(columns.anomalies), bytes_of(columns.steps), bytes_of(columns.names), bytes_of(columns.elements),
+            bytes_of(columns.values), bytes_of(reader.invoked), bytes_of(reader.completed), bytes_of(reader.node),
+            bytes_of(reader.error), bytes_of(reader.inputs), bytes_of(reader.outputs), bytes_of(reader.texts()),
+            bytes_of(reader.nemesis_events), reader.has_times ? Py_True : Py_False);
     });
 }
 
 PyMethodDef methods[] = {
-    {"read_ours", read<Notation::ours>, METH_VARARGS, "The transactions in our own format, in columns."},
+    {"read_ours", read<Notation::splitbrain>, METH_VARARGS, "The transactions in our own format, in columns."},
     {"read_edn", read<Notation::edn>, METH_VARARGS, "Those in Jepsen's EDN."},
     {"read_json", read<Notation::json>, METH_VARARGS, "Those in the JSON of elle-cli."},
     {nullptr, nullptr, 0, nullptr},
 };
 
-PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_plain", "Reads plain files of transactions.", 0, methods, nullptr, nullptr, nullptr, nullptr};
+PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_plain", "Reads plain files of transactions.", 0, methods,
+                          nullptr, nullptr, nullptr, nullptr};
 
 }  // namespace
 

@@ -1,4 +1,4 @@
-// Columnar storage of transactions. See columns.py for the meaning of each column.
+// Columnar storage of transactions, as in columns.py. `t` is a transaction, `k` a key, and a step one read or write.
 #pragma once
 
 #include <cstddef>
@@ -10,53 +10,71 @@ namespace splitbrain {
 
 enum Outcome : uint8_t { ok = 0, fail = 1, info = 2 };
 enum Kind : uint8_t { read = 0, write = 1 };
-enum Order : uint8_t { unordered = 0, list = 1 };
-enum Problem : int32_t { ambiguous, unwritten, aborted, intermediate, incompatible, duplicate, future, internal, misplaced };
+enum KeyType : uint8_t { register_key = 0, list_key = 1 };
+enum Problem : int32_t {
+    ambiguous,
+    unwritten,
+    aborted,
+    intermediate,
+    incompatible,
+    duplicate,
+    future,
+    internal,
+    misplaced
+};
 
+// The return position of a transaction with an unknown outcome (info).
 constexpr int32_t never = INT32_MAX;
 // Sentinels for a version with no writer, or with several.
-constexpr int32_t nobody = -1, several = -2;
+constexpr int32_t no_writer = -1, ambiguous_writer = -2;
 
 // A non-owning view of an array.
 template <class Element>
-struct Array {
+struct ArrayView {
     const Element* data = nullptr;
     size_t size = 0;
 
-    const Element& operator[](size_t place) const { return data[place]; }
+    const Element& operator[](size_t index) const { return data[index]; }
     const Element* begin() const { return data; }
     const Element* end() const { return data + size; }
 };
 
 struct Transactions {
-    Array<int64_t> process;
-    Array<uint8_t> outcome;
-    Array<int32_t> call, ret, first, last;
-    Array<uint8_t> kind;
-    Array<int32_t> key, place, versions, writers;
-    Array<uint8_t> ordered;
-    Array<int32_t> odd;
+    // Per transaction. `call` and `ret` are event positions.
+    ArrayView<int64_t> process;
+    ArrayView<uint8_t> outcome;
+    ArrayView<int32_t> call, ret, steps_begin, steps_end;
+    // Per step. A version counts from 1. It is 0 for the initial state or an unread append, and -1 if unknown.
+    ArrayView<uint8_t> kind;
+    ArrayView<int32_t> key, version, version_offsets, writers;
+    ArrayView<uint8_t> key_type;   // per key
+    ArrayView<int32_t> anomalies;  // found while reading: flat (Problem, transaction, step or key) triples
 
     int32_t size() const { return static_cast<int32_t>(outcome.size); }
-    int32_t keys() const { return static_cast<int32_t>(ordered.size); }
+    int32_t keys() const { return static_cast<int32_t>(key_type.size); }
 
     // Returns whether the column sizes agree, and the stored indices are in bounds.
     bool is_valid() const {
         const size_t rows = outcome.size, steps = kind.size;
-        if (call.size != rows || ret.size != rows || first.size != rows || last.size != rows || process.size != rows) return false;
-        if (key.size != steps || place.size != steps || versions.size != ordered.size + 1) return false;
-        if (versions[0] != 0 || static_cast<size_t>(versions[ordered.size]) != writers.size) return false;
-        for (size_t k = 0; k < ordered.size; ++k)
-            if (versions[k + 1] < versions[k]) return false;
+        if (call.size != rows || ret.size != rows || steps_begin.size != rows || steps_end.size != rows ||
+            process.size != rows)
+            return false;
+        if (key.size != steps || version.size != steps || version_offsets.size != key_type.size + 1) return false;
+        if (version_offsets[0] != 0 || static_cast<size_t>(version_offsets[key_type.size]) != writers.size)
+            return false;
+        for (size_t k = 0; k < key_type.size; ++k)
+            if (version_offsets[k + 1] < version_offsets[k]) return false;
         for (size_t t = 0; t < rows; ++t)
-            if (first[t] < 0 || last[t] < first[t] || static_cast<size_t>(last[t]) > steps || outcome[t] > info) return false;
+            if (steps_begin[t] < 0 || steps_end[t] < steps_begin[t] || static_cast<size_t>(steps_end[t]) > steps ||
+                outcome[t] > info)
+                return false;
         for (size_t step = 0; step < steps; ++step) {
             const int32_t k = key[step];
-            if (k < 0 || static_cast<size_t>(k) >= ordered.size) return false;
-            if (place[step] < -1 || place[step] > versions[k + 1] - versions[k]) return false;
+            if (k < 0 || static_cast<size_t>(k) >= key_type.size) return false;
+            if (version[step] < -1 || version[step] > version_offsets[k + 1] - version_offsets[k]) return false;
         }
         for (const int32_t writer : writers)
-            if (writer < several || writer >= size()) return false;
+            if (writer < ambiguous_writer || writer >= size()) return false;
         return true;
     }
 };

@@ -1,6 +1,6 @@
-// Reads transactions from plain files, as written by Splitbrain, Jepsen and elle-cli. Other files are left to the
-// general readers, which report errors. All input is validated here, except for errors, nodes and nemesis events, which
-// envelopes.py decodes.
+// Reads transactions in the layouts that Splitbrain, Jepsen and elle-cli write. For other input `require` throws, and
+// Python's general readers take over and report any errors. All input is validated here, except for errors, nodes and
+// nemesis events, which envelopes.py decodes.
 //
 //     {"type":"ok","operation":7,"process":3,"time":12,"output":[["r","x",[1,2]],["append","x",3]]}
 //     {:type :ok, :process 3, :f :txn, :value [[:r x [1 2]] [:append x 3]], :time 12, :index 15}
@@ -15,77 +15,91 @@
 
 namespace splitbrain {
 
-enum class Notation { ours, edn, json };
+enum class Notation { splitbrain, edn, json };
 
 template <Notation notation>
 class Reader {
 public:
-    explicit Reader(Text data) : assembly(data), data_(data), at_(data.data()), end_(data.data() + data.size()) {}
+    explicit Reader(Text data) : builder(data), data_(data), cursor_(data.data()), end_(data.data() + data.size()) {}
 
-    Assembly assembly;
+    ColumnBuilder builder;
     // Per-operation data for reports: times, interned texts, and the byte ranges of the input and output.
     std::vector<int64_t> invoked, completed;
     std::vector<int32_t> node, error;
     std::vector<Span> inputs, outputs;
     // The byte ranges of the nemesis events.
-    std::vector<Span> others;
+    std::vector<Span> nemesis_events;
     bool has_times = false;
 
     // Returns the byte ranges of the node and error texts. Entry 0 is null.
     std::vector<Span> texts() const {
-        std::vector<Span> found(1);
-        for (size_t number = 1; number < texts_.size(); ++number) found.push_back(span_of(texts_[number]));
-        return found;
+        std::vector<Span> result(1);
+        for (size_t number = 1; number < texts_.size(); ++number) result.push_back(span_of(texts_[number]));
+        return result;
     }
 
-    void read(size_t begin, const std::function<void()>& pause) {
-        at_ += begin;
-        next();
-        listed_ = notation != Notation::ours && at_ < end_ && (*at_ == '[' || (is_edn && *at_ == '('));
-        const char closing = listed_ ? (*at_++ == '[' ? ']' : ')') : '\0';
-        for (next(); at_ < end_ && *at_ != closing; next()) {
-            if (is_edn && *at_ == '#') {
-                require(++at_ < end_ && is_letter(*at_));
-                while (at_ < end_ && is_of_name(*at_)) ++at_;
+    void read(size_t begin, const std::function<void()>& check_signals) {
+        cursor_ += begin;
+        skip_space();
+        is_list_ =
+            notation != Notation::splitbrain && cursor_ < end_ && (*cursor_ == '[' || (is_edn && *cursor_ == '('));
+        const char closing = is_list_ ? (*cursor_++ == '[' ? ']' : ')') : '\0';
+        for (skip_space(); cursor_ < end_ && *cursor_ != closing; skip_space()) {
+            if (is_edn && *cursor_ == '#') {  // a tag, as in #jepsen.history.Op{...}
+                require(++cursor_ < end_ && is_letter(*cursor_));
+                while (cursor_ < end_ && is_name_char(*cursor_)) ++cursor_;
             }
             read_event();
-            if (++position_ % 100000 == 0) pause();
+            if (++event_count_ % 100000 == 0) check_signals();
             if (is_edn) continue;
             // JSON events are separated by a comma in a list, and otherwise by a newline.
-            while (at_ < end_ && (*at_ == ' ' || *at_ == '\r')) ++at_;
-            if (!listed_) {
-                require(at_ == end_ || *at_ == '\n');
+            while (cursor_ < end_ && (*cursor_ == ' ' || *cursor_ == '\r')) ++cursor_;
+            if (!is_list_) {
+                require(cursor_ == end_ || *cursor_ == '\n');
             } else {
-                next();
-                require(at_ < end_);
-                if (*at_ != ',') {
-                    require(*at_ == closing);
+                skip_space();
+                require(cursor_ < end_);
+                if (*cursor_ != ',') {
+                    require(*cursor_ == closing);
                 } else {
-                    ++at_;
-                    next();
-                    require(at_ < end_ && *at_ == '{');
+                    ++cursor_;
+                    skip_space();
+                    require(cursor_ < end_ && *cursor_ == '{');
                 }
             }
         }
         if (closing) {
-            require(at_ < end_);
-            ++at_;
-            next();
+            require(cursor_ < end_);
+            ++cursor_;
+            skip_space();
         }
-        require(at_ == end_ && std::any_of(requested_.begin(), requested_.end(), [](int32_t steps) { return steps > 0; }));
+        require(cursor_ == end_ &&
+                std::any_of(request_steps_.begin(), request_steps_.end(), [](int32_t steps) { return steps > 0; }));
         // Transactions that are not ok have unknown reads, so add only their writes.
-        for (int32_t t = 0; t < static_cast<int32_t>(assembly.outcome.size()); ++t)
-            if (assembly.outcome[t] != ok) read_steps(t, assembly.steps[t].begin);
-        assembly.finish();
+        for (int32_t t = 0; t < static_cast<int32_t>(builder.outcome.size()); ++t)
+            if (builder.outcome[t] != ok) read_steps(t, builder.steps[t].begin);
+        builder.finish();
     }
 
 private:
-    static constexpr bool is_edn = notation == Notation::edn, is_ours = notation == Notation::ours;
+    static constexpr bool is_edn = notation == Notation::edn, is_splitbrain = notation == Notation::splitbrain;
 
     enum class Type { none, invoke, completed };
 
     // A bit for each field that an event of a client may have.
-    enum Field { of_type = 1, of_process = 2, of_number = 4, of_time = 8, of_f = 16, of_input = 32, of_output = 64, of_error = 128, of_node = 256, of_key = 512, of_other = 1024 };
+    enum Field {
+        type_field = 1,
+        process_field = 2,
+        id_field = 4,
+        time_field = 8,
+        f_field = 16,
+        input_field = 32,
+        output_field = 64,
+        error_field = 128,
+        node_field = 256,
+        key_field = 512,
+        unsupported_field = 1024
+    };
 
     struct Event {
         int fields = 0;
@@ -93,13 +107,14 @@ private:
         int32_t steps = -1;
         Type type = Type::none;
         Outcome outcome = info;
-        int64_t process = 0, operation = -1, index = -1, time = no_time_;
+        int64_t process = 0, operation = -1, index = -1, time = no_time;
         const char *input = nullptr, *output = nullptr;
         bool by_nemesis = false;
-        Text asked, answered, error, node;
+        Text input_text, output_text, error, node;
 
-        bool has(int some) const { return fields & some; }
-        void add(Field field) { fields |= has(field) ? of_other : field; }
+        bool has(int mask) const { return fields & mask; }
+        // A repeated field is unsupported.
+        void add(Field field) { fields |= has(field) ? unsupported_field : field; }
     };
 
     Span span_of(Text text) const {
@@ -108,379 +123,400 @@ private:
     }
 
     // Consumes any value and returns its text, which is empty for null.
-    Text form() {
-        if (is_nothing()) return {};
-        const char* begin = at_;
-        skip();
-        return {begin, static_cast<size_t>(at_ - begin)};
+    Text read_any() {
+        if (consume_null()) return {};
+        const char* begin = cursor_;
+        skip_value();
+        return {begin, static_cast<size_t>(cursor_ - begin)};
     }
 
     // Skips the steps of a request. Returns how many there are.
     int32_t skip_steps() {
         int32_t count = 0;
-        take('[');
-        for (bool first = true; more(']', first); ++count) {
-            take('[');
-            const Text f = name();
+        expect('[');
+        for (bool first = true; has_next(']', first); ++count) {
+            expect('[');
+            const Text f = read_name();
             const bool reads = f == "r" || f == "read";
             require(reads || f == "append" || f == "w" || f == "write");
-            if (!is_edn) take(',');
-            atom();
-            if (!is_edn) take(',');
+            if (!is_edn) expect(',');
+            read_atom();
+            if (!is_edn) expect(',');
             if (reads && peek() == '[') {
-                ++at_;
-                for (bool begins = true; more(']', begins);) atom();
-            } else if (!reads || !is_nothing()) {
-                atom();
+                ++cursor_;
+                for (bool first_element = true; has_next(']', first_element);) read_atom();
+            } else if (!reads || !consume_null()) {
+                read_atom();
             }
-            take(']');
+            expect(']');
         }
         return count;
     }
 
-    void next() {
-        while (at_ < end_ && (*at_ == ' ' || *at_ == '\n' || *at_ == '\t' || *at_ == '\r' || (is_edn && *at_ == ','))) ++at_;
+    void skip_space() {
+        while (cursor_ < end_ && (*cursor_ == ' ' || *cursor_ == '\n' || *cursor_ == '\t' || *cursor_ == '\r' ||
+                                  (is_edn && *cursor_ == ',')))
+            ++cursor_;
     }
 
     char peek() {
-        next();
-        require(at_ < end_);
-        return *at_;
+        skip_space();
+        require(cursor_ < end_);
+        return *cursor_;
     }
 
-    void take(char wanted) {
+    void expect(char wanted) {
         require(peek() == wanted);
-        ++at_;
+        ++cursor_;
     }
 
     // Consumes a keyword, a symbol, or a string without escapes or separators, and returns the name. It must not look
     // like a number.
-    Text name() {
+    Text read_name() {
         const char first = peek();
         const bool quoted = first == '"';
-        if (quoted || (is_edn && first == ':')) ++at_;
-        const char* begin = at_;
+        if (quoted || (is_edn && first == ':')) ++cursor_;
+        const char* begin = cursor_;
         if (quoted) {
-            while (at_ < end_ && *at_ != '"' && *at_ != '\\' && *at_ > ' ' && *at_ <= '~' && *at_ != '[' && !is_end(*at_)) ++at_;
-            require(at_ < end_ && *at_ == '"');
+            while (cursor_ < end_ && *cursor_ != '"' && *cursor_ != '\\' && *cursor_ > ' ' && *cursor_ <= '~' &&
+                   *cursor_ != '[' && !is_delimiter(*cursor_))
+                ++cursor_;
+            require(cursor_ < end_ && *cursor_ == '"');
         } else {
             require(is_edn);
-            while (at_ < end_ && is_of_name(*at_)) ++at_;
+            while (cursor_ < end_ && is_name_char(*cursor_)) ++cursor_;
         }
-        const Text found(begin, static_cast<size_t>(at_ - begin));
-        require(quoted || (at_ < end_ && is_end(*at_)));
-        require(!found.empty() && is_letter(found[0]) && found != "null" && found != "nil" && found != "true" && found != "false");
-        at_ += quoted;
-        return found;
+        const Text result(begin, static_cast<size_t>(cursor_ - begin));
+        require(quoted || (cursor_ < end_ && is_delimiter(*cursor_)));
+        require(!result.empty() && is_letter(result[0]) && result != "null" && result != "nil" && result != "true" &&
+                result != "false");
+        cursor_ += quoted;
+        return result;
     }
 
     static bool is_letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_'; }
-    static bool is_of_name(char c) { return is_letter(c) || (c >= '0' && c <= '9') || c == '-' || c == '.'; }
+    static bool is_name_char(char c) { return is_letter(c) || (c >= '0' && c <= '9') || c == '-' || c == '.'; }
 
     // Consumes a canonical decimal integer, or a name.
-    Text atom() {
+    Text read_atom() {
         const char first = peek();
-        if (first != '-' && (first < '0' || first > '9')) return name();
-        const char* begin = at_++;
-        while (at_ < end_ && *at_ >= '0' && *at_ <= '9') ++at_;
-        const auto size = static_cast<size_t>(at_ - begin);
+        if (first != '-' && (first < '0' || first > '9')) return read_name();
+        const char* begin = cursor_++;
+        while (cursor_ < end_ && *cursor_ >= '0' && *cursor_ <= '9') ++cursor_;
+        const auto size = static_cast<size_t>(cursor_ - begin);
         const size_t digits = size - (first == '-');
-        require(digits > 0 && digits < 19 && (begin[size - digits] != '0' || size == 1) && at_ < end_ && is_end(*at_));
+        // Up to 18 digits always fit into 64 bits.
+        require(digits > 0 && digits < 19 && (begin[size - digits] != '0' || size == 1) && cursor_ < end_ &&
+                is_delimiter(*cursor_));
         return {begin, size};
     }
 
-    static bool is_end(char c) { return c == ',' || c == ' ' || c == ']' || c == '}' || c == '\n' || c == '\r' || c == '\t'; }
+    static bool is_delimiter(char c) {
+        return c == ',' || c == ' ' || c == ']' || c == '}' || c == '\n' || c == '\r' || c == '\t';
+    }
 
     // Consumes null or nil if it is next, and returns whether it did.
-    bool is_nothing() {
-        const Text nothing = is_edn ? "nil" : "null";
-        if (peek() != 'n' || static_cast<size_t>(end_ - at_) <= nothing.size() || Text(at_, nothing.size()) != nothing || !is_end(at_[nothing.size()]))
+    bool consume_null() {
+        const Text null_text = is_edn ? "nil" : "null";
+        if (peek() != 'n' || static_cast<size_t>(end_ - cursor_) <= null_text.size() ||
+            Text(cursor_, null_text.size()) != null_text || !is_delimiter(cursor_[null_text.size()]))
             return false;
-        at_ += nothing.size();
+        cursor_ += null_text.size();
         return true;
     }
 
-    int64_t number() {
-        const Text text = atom();
-        return integer(text);
+    int64_t read_integer() {
+        const Text text = read_atom();
+        return parse_integer(text);
     }
 
     // Finds the end of any value. It does not check the value.
-    void skip() {
+    void skip_value() {
         int depth = 0;
         do {
             const char first = peek();
             if (first == '"') {
-                for (++at_; at_ < end_ && *at_ != '"'; ++at_)
-                    if (*at_ == '\\') ++at_;
-                require(at_ < end_);
-                ++at_;
+                for (++cursor_; cursor_ < end_ && *cursor_ != '"'; ++cursor_)
+                    if (*cursor_ == '\\') ++cursor_;
+                require(cursor_ < end_);
+                ++cursor_;
             } else if (first == '[' || first == '{' || (is_edn && first == '(')) {
-                ++depth, ++at_;
+                ++depth, ++cursor_;
             } else if (first == ']' || first == '}' || (is_edn && first == ')')) {
                 require(--depth >= 0);
-                ++at_;
+                ++cursor_;
             } else {
                 require(first != ';' && first != '#' && first != '\\');
-                const char* begin = at_;
-                while (at_ < end_ && !is_end(*at_) && *at_ != '[' && *at_ != '{' && *at_ != '"' && *at_ != '(' && *at_ != ')') ++at_;
-                at_ += at_ == begin;
+                const char* begin = cursor_;
+                while (cursor_ < end_ && !is_delimiter(*cursor_) && *cursor_ != '[' && *cursor_ != '{' &&
+                       *cursor_ != '"' && *cursor_ != '(' && *cursor_ != ')')
+                    ++cursor_;
+                cursor_ += cursor_ == begin;
             }
         } while (depth > 0);
     }
 
     // Whether a keyword follows, or in JSON a string.
-    bool is_word() { return peek() == (is_edn ? ':' : '"'); }
+    bool is_at_keyword() { return peek() == (is_edn ? ':' : '"'); }
 
     // Returns whether the list or map has another element. If not, consumes `closing`.
-    bool more(char closing, bool& first) {
+    bool has_next(char closing, bool& first) {
         if (peek() == closing) {
-            ++at_;
+            ++cursor_;
             return false;
         }
-        if (!is_edn && !first) take(','), require(peek() != closing);
+        if (!is_edn && !first) expect(','), require(peek() != closing);
         first = false;
         return true;
     }
 
     void read_event() {
-        next();
-        const char* begin = at_;
-        take('{');
+        skip_space();
+        const char* begin = cursor_;
+        expect('{');
         Event event;
-        int32_t begun = -1;
-        for (bool first = true; more('}', first);) {
-            require(is_word());
-            const Text field = name();
-            if (!is_edn) take(':');
+        int32_t transaction = -1;  // set if the response is parsed inside the loop
+        for (bool first = true; has_next('}', first);) {
+            require(is_at_keyword());
+            const Text field = read_name();
+            if (!is_edn) expect(':');
             if (field == "type") {
-                event.add(of_type);
-                require(is_word());
-                const Text type = name();
+                event.add(type_field);
+                require(is_at_keyword());
+                const Text type = read_name();
                 event.type = type == "invoke" ? Type::invoke : Type::completed;
                 event.outcome = type == "ok" ? ok : type == "fail" ? fail : info;
-                if (is_ours && type == "nemesis") event.by_nemesis = true;
+                if (is_splitbrain && type == "nemesis") event.by_nemesis = true;
                 require(event.type == Type::invoke || event.outcome != info || type == "info" || event.by_nemesis);
             } else if (field == "process") {
-                event.add(of_process);
-                if (peek() == '-' || (*at_ >= '0' && *at_ <= '9'))
-                    event.process = number();
+                event.add(process_field);
+                if (peek() == '-' || (*cursor_ >= '0' && *cursor_ <= '9'))
+                    event.process = read_integer();
                 else
-                    require(!is_ours && is_word() && name() == "nemesis"), event.by_nemesis = true;
-            } else if (field == "operation" && is_ours) {
-                event.add(of_number), event.operation = number();
-            } else if (field == "index" && !is_ours) {
-                event.add(of_number), event.index = number();
+                    require(!is_splitbrain && is_at_keyword() && read_name() == "nemesis"), event.by_nemesis = true;
+            } else if (field == "operation" && is_splitbrain) {
+                event.add(id_field), event.operation = read_integer();
+            } else if (field == "index" && !is_splitbrain) {
+                event.add(id_field), event.index = read_integer();
                 require(event.index >= 0);
             } else if (field == "time") {
-                event.add(of_time), event.time = number();
-            } else if (field == (is_ours ? "output" : "value")) {
-                event.add(of_output), peek();
-                event.output = at_;
+                event.add(time_field), event.time = read_integer();
+            } else if (field == (is_splitbrain ? "output" : "value")) {
+                event.add(output_field), peek();
+                event.output = cursor_;
                 // Parse the value now if it is known to be a response. Otherwise, skip it.
-                if (event.type == Type::completed && event.outcome == ok && event.has(of_process) && *at_ == '[' && !event.by_nemesis && begun < 0)
-                    begun = complete(event), read_steps(begun, at_ - data_.data());
-                else if (!is_ours && event.type == Type::invoke && event.has(of_process) && !event.by_nemesis)
+                if (event.type == Type::completed && event.outcome == ok && event.has(process_field) &&
+                    *cursor_ == '[' && !event.by_nemesis && transaction < 0)
+                    transaction = complete(event), read_steps(transaction, cursor_ - data_.data());
+                else if (!is_splitbrain && event.type == Type::invoke && event.has(process_field) && !event.by_nemesis)
                     event.steps = skip_steps();
                 else
-                    skip();
-                event.answered = Text(event.output, static_cast<size_t>(at_ - event.output));
-            } else if (field == "input" && is_ours) {
-                event.add(of_input), peek();
-                event.input = at_;
+                    skip_value();
+                event.output_text = Text(event.output, static_cast<size_t>(cursor_ - event.output));
+            } else if (field == "input" && is_splitbrain) {
+                event.add(input_field), peek();
+                event.input = cursor_;
                 event.steps = skip_steps();
-                event.asked = Text(event.input, static_cast<size_t>(at_ - event.input));
+                event.input_text = Text(event.input, static_cast<size_t>(cursor_ - event.input));
             } else if (field == "error") {
-                event.add(of_error), event.error = form();
+                event.add(error_field), event.error = read_any();
             } else if (field == "node") {
-                event.add(of_node), event.node = form();
+                event.add(node_field), event.node = read_any();
             } else if (field == "f") {
-                event.add(form() == (is_edn ? ":txn" : "\"txn\"") ? of_f : of_other);
+                event.add(read_any() == (is_edn ? ":txn" : "\"txn\"") ? f_field : unsupported_field);
             } else {
                 // Any other field may change what the rest means.
-                event.add(form().empty() && field == "key" ? of_key : of_other);
+                event.add(read_any().empty() && field == "key" ? key_field : unsupported_field);
             }
         }
-        const Text whole(begin, static_cast<size_t>(at_ - begin));
-        require(is_edn || listed_ || whole.find('\n') == Text::npos);
-        if (position_ == 0) has_times = event.has(of_time);
-        require(event.has(of_time) == has_times);
+        const Text event_text(begin, static_cast<size_t>(cursor_ - begin));
+        require(is_edn || is_list_ || event_text.find('\n') == Text::npos);
+        if (event_count_ == 0) has_times = event.has(time_field);
+        require(event.has(time_field) == has_times);
         if (event.by_nemesis) {
-            require(begun < 0);
-            others.push_back(span_of(whole));
+            require(transaction < 0);
+            nemesis_events.push_back(span_of(event_text));
             return;
         }
-        require(has_its_fields(event));
-        settle(event, begun);
+        require(has_valid_fields(event));
+        record_event(event, transaction);
     }
 
-    static bool has_its_fields(const Event& event) {
+    static bool has_valid_fields(const Event& event) {
         const bool invokes = event.type == Type::invoke;
-        const int needed = of_type | of_process | (is_ours ? of_number | of_time | (invokes ? of_f : 0) : 0);
-        const int foreign = of_other | (!is_ours ? 0 : invokes ? of_output | of_error : of_f | of_key | of_input | of_node);
-        return (event.fields & needed) == needed && !event.has(foreign);
+        const int required =
+            type_field | process_field | (is_splitbrain ? id_field | time_field | (invokes ? f_field : 0) : 0);
+        const int forbidden = unsupported_field | (!is_splitbrain ? 0
+                                                   : invokes      ? output_field | error_field
+                                                                  : f_field | key_field | input_field | node_field);
+        return (event.fields & required) == required && !event.has(forbidden);
     }
 
     // Validates steps that were skipped earlier, and returns their number.
-    int32_t steps_at(const char* steps) {
-        const char* here = std::exchange(at_, steps);
+    int32_t count_steps_at(const char* steps) {
+        const char* saved = std::exchange(cursor_, steps);
         const int32_t count = skip_steps();
-        at_ = here;
+        cursor_ = saved;
         return count;
     }
 
-    void settle(const Event& event, int32_t begun) {
-        if (!is_ours) {
+    // Adds a client's event to the columns. `transaction` is -1 unless the response has already been added.
+    void record_event(const Event& event, int32_t transaction) {
+        if (!is_splitbrain) {
+            // All events or none must have an index. `has_indices_` is -1 before the first event.
             require(has_indices_ == (event.index >= 0 ? 1 : 0) || has_indices_ < 0);
             has_indices_ = event.index >= 0;
-            require(!has_indices_ || event.index > index_);
+            require(!has_indices_ || event.index > last_index_);
             // Events must be in index order or, without indices, in time order.
-            require(has_indices_ || event.time >= time_);
-            index_ = event.index, time_ = event.time;
+            require(has_indices_ || event.time >= last_time_);
+            last_index_ = event.index, last_time_ = event.time;
         }
         if (event.type == Type::invoke) {
-            const char* input = is_ours ? event.input : event.output;
+            const char* input = is_splitbrain ? event.input : event.output;
             require(input && *input == '[');
-            requested_.push_back(event.steps >= 0 ? event.steps : steps_at(input));
-            const int64_t place = input - data_.data();
-            const int32_t t = assembly.begin(event.process, position_of_event(), {place, place});
-            if (is_ours) require(event.operation == t);
-            int32_t& open = open_of(event.process);
-            require(open == free_);
-            open = t;
+            request_steps_.push_back(event.steps >= 0 ? event.steps : count_steps_at(input));
+            const int64_t offset = input - data_.data();
+            const int32_t t = builder.add_transaction(event.process, next_position(), {offset, offset});
+            if (is_splitbrain) require(event.operation == t);
+            int32_t& pending = pending_of(event.process);
+            require(pending == idle);
+            pending = t;
             invoked.push_back(time_of(event));
-            completed.push_back(no_time_);
-            node.push_back(texts_.number(event.node));
+            completed.push_back(no_time);
+            node.push_back(texts_.intern(event.node));
             error.push_back(0);
-            texts_.number(event.error);
-            inputs.push_back(span_of(is_ours ? event.asked : event.answered));
+            texts_.intern(event.error);  // only so that Python validates it
+            inputs.push_back(span_of(is_splitbrain ? event.input_text : event.output_text));
             outputs.emplace_back();
             return;
         }
-        if (begun < 0) {
-            begun = complete(event);
+        if (transaction < 0) {
+            transaction = complete(event);
             // Without an output, use the request's steps, which must then all be writes.
             if (event.outcome == ok) {
                 if (event.output && *event.output == '[') {
-                    read_later(begun, event.output);
+                    read_steps_at(transaction, event.output);
                 } else {
-                    require(!event.output || event.answered == (is_edn ? "nil" : "null"));
-                    read_later(begun, data_.data() + assembly.steps[begun].begin);
-                    for (int32_t step = assembly.first[begun]; step < assembly.last[begun]; ++step) require(assembly.kind[step] == write);
+                    require(!event.output || event.output_text == (is_edn ? "nil" : "null"));
+                    read_steps_at(transaction, data_.data() + builder.steps[transaction].begin);
+                    for (int32_t step = builder.steps_begin[transaction]; step < builder.steps_end[transaction]; ++step)
+                        require(builder.kind[step] == write);
                 }
             }
         }
-        if (is_ours) require(event.operation == begun);
-        completed[begun] = time_of(event);
-        require(completed[begun] >= invoked[begun]);
+        if (is_splitbrain) require(event.operation == transaction);
+        completed[transaction] = time_of(event);
+        require(completed[transaction] >= invoked[transaction]);
         if (event.outcome == ok) {
-            outputs[begun] = span_of(event.answered);
+            outputs[transaction] = span_of(event.output_text);
             // The response must have as many steps as the request.
-            require(requested_[begun] == assembly.last[begun] - assembly.first[begun]);
+            require(request_steps_[transaction] == builder.steps_end[transaction] - builder.steps_begin[transaction]);
         }
         // Jepsen's value repeats the request, or is an error keyword.
-        Text why = event.error;
-        if (event.outcome != ok && event.output && event.answered != (is_edn ? "nil" : "null")) {
+        Text error_text = event.error;
+        if (event.outcome != ok && event.output && event.output_text != (is_edn ? "nil" : "null")) {
             if (*event.output == '[') {
-                steps_at(event.output);
+                count_steps_at(event.output);
             } else {
-                require(is_edn && *event.output == ':' && why.empty());
-                why = event.answered;
+                require(is_edn && *event.output == ':' && error_text.empty());
+                error_text = event.output_text;
             }
         }
-        error[begun] = texts_.number(why);
-        texts_.number(event.node);
+        error[transaction] = texts_.intern(error_text);
+        texts_.intern(event.node);  // only so that Python validates it
     }
 
     // Without timestamps, event positions are used. Either all events have one, or none does.
-    int64_t time_of(const Event& event) const { return has_times ? event.time : position_; }
+    int64_t time_of(const Event& event) const { return has_times ? event.time : event_count_; }
 
-    int32_t position_of_event() { return position_of_events_++; }
+    int32_t next_position() { return next_position_++; }
 
     // Completes the pending transaction of the event's process, and returns its number.
     int32_t complete(const Event& event) {
-        int32_t& open = open_of(event.process);
-        require(open >= 0);
-        const int32_t t = open;
-        assembly.outcome[t] = event.outcome;
-        const int32_t position = position_of_event();
-        if (event.outcome != info) assembly.ret[t] = position;
-        open = event.outcome == info ? gone_ : free_;
+        int32_t& pending = pending_of(event.process);
+        require(pending >= 0);
+        const int32_t t = pending;
+        builder.outcome[t] = event.outcome;
+        const int32_t position = next_position();
+        if (event.outcome != info) builder.ret[t] = position;
+        pending = event.outcome == info ? retired : idle;
         return t;
     }
 
-    int32_t& open_of(int64_t process) {
+    int32_t& pending_of(int64_t process) {
         if (process >= 0 && process < 1 << 22) {
-            const auto place = static_cast<size_t>(process);
-            if (place >= open_.size()) open_.resize(2 * place + 64, free_);
-            return open_[place];
+            const auto index = static_cast<size_t>(process);
+            if (index >= pending_.size()) pending_.resize(2 * index + 64, idle);
+            return pending_[index];
         }
-        return others_.try_emplace(process, free_).first->second;
+        return sparse_pending_.try_emplace(process, idle).first->second;
     }
 
-    void read_later(int32_t t, const char* steps) {
-        const char* here = at_;
+    void read_steps_at(int32_t t, const char* steps) {
+        const char* saved = cursor_;
         read_steps(t, steps - data_.data());
-        at_ = here;
+        cursor_ = saved;
     }
 
     // Adds the steps at the offset `begin`. Unless the transaction is ok, only its writes are added.
     void read_steps(int32_t t, int64_t begin) {
-        at_ = data_.data() + begin;
-        assembly.open(t);
-        const bool answered = assembly.outcome[t] == ok;
-        take('[');
-        for (bool first = true; more(']', first);) {
-            take('[');
-            const Text f = name();
-            if (!is_edn) take(',');
-            const Text key = atom();
-            if (!is_edn) take(',');
+        cursor_ = data_.data() + begin;
+        builder.open(t);
+        const bool is_ok = builder.outcome[t] == ok;
+        expect('[');
+        for (bool first = true; has_next(']', first);) {
+            expect('[');
+            const Text f = read_name();
+            if (!is_edn) expect(',');
+            const Text key = read_atom();
+            if (!is_edn) expect(',');
             if (f == "append") {
-                assembly.append(assembly.key_of(key), atom());
+                builder.append(builder.key_of(key), read_atom());
             } else if (f == "w" || f == "write") {
-                assembly.write_value(assembly.key_of(key), atom());
+                builder.write_value(builder.key_of(key), read_atom());
             } else {
                 require(f == "r" || f == "read");
-                answered ? read_found(assembly.key_of(key)) : skip();
+                is_ok ? read_result(builder.key_of(key)) : skip_value();
             }
-            take(']');
+            expect(']');
         }
-        assembly.close();
-        assembly.steps[t] = {begin, at_ - data_.data()};
+        builder.close();
+        builder.steps[t] = {begin, cursor_ - data_.data()};
     }
 
-    void read_found(int32_t k) {
+    void read_result(int32_t k) {
         if (peek() == '[') {
-            at_ = assembly.read_list(k, at_ + 1, end_, [this](const char* from, bool longer, std::vector<Text>& found) {
-                at_ = from;
-                for (bool first = !longer; more(']', first);) found.push_back(atom());
-                return at_ - 1;
-            });
-            ++at_;
-        } else if (is_nothing()) {
-            assembly.read_value(k, {});
+            cursor_ = builder.read_list(k, cursor_ + 1, end_,
+                                        [this](const char* from, bool is_continued, std::vector<Text>& result) {
+                                            cursor_ = from;
+                                            for (bool first = !is_continued; has_next(']', first);)
+                                                result.push_back(read_atom());
+                                            return cursor_ - 1;
+                                        });
+            ++cursor_;
+        } else if (consume_null()) {
+            builder.read_value(k, {});
         } else {
-            assembly.read_value(k, atom());
+            builder.read_value(k, read_atom());
         }
     }
 
-    static constexpr int64_t no_time_ = INT64_MIN;
-    Interned texts_;
+    static constexpr int64_t no_time = INT64_MIN;
+    InternTable texts_;
 
-    // The pending transaction of each process, or free_, or gone_ after an unknown outcome.
-    static constexpr int32_t free_ = -1, gone_ = -2;
-    std::vector<int32_t> open_;
-    std::unordered_map<int64_t, int32_t> others_;
+    // The pending transaction of each process, or `idle`, or `retired` after an unknown outcome.
+    static constexpr int32_t idle = -1, retired = -2;
+    std::vector<int32_t> pending_;
+    std::unordered_map<int64_t, int32_t> sparse_pending_;
 
     // The number of steps in the request of each transaction.
-    std::vector<int32_t> requested_;
+    std::vector<int32_t> request_steps_;
 
     Text data_;
-    bool listed_ = false;
-    const char *at_, *end_;
-    int64_t position_ = 0, index_ = -1, time_ = no_time_;
-    int32_t position_of_events_ = 0, has_indices_ = -1;
+    bool is_list_ = false;
+    const char *cursor_, *end_;
+    int64_t event_count_ = 0, last_index_ = -1, last_time_ = no_time;
+    int32_t next_position_ = 0, has_indices_ = -1;
 };
 
 }  // namespace splitbrain

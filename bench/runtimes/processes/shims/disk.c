@@ -17,23 +17,24 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#define VARIABLE "SPLITBRAIN_DISK"
+#define CONTROL_PATH_VARIABLE "SPLITBRAIN_DISK"
 
-/* As in disk.py. */
-enum { WELL, FAILS, LIES, FULL, SHORT };
+/* The fault codes of disk.py. A skipped sync lies: it reports success. */
+enum { NO_FAULT, IO_ERROR, SKIPPED_SYNC, DISK_FULL, SHORT_WRITE };
 
 struct control {
-    uint32_t syncs, writes; /* the fault for each: a value of the enum above */
-    uint64_t syncs_often, writes_often; /* probabilities, scaled by 2^32 */
+    uint32_t sync_fault, write_fault; /* the fault for each: a value of the enum above */
+    uint64_t sync_rate, write_rate; /* probabilities, scaled by 2^32 */
     uint64_t seed;
     uint64_t draws; /* the number of calls that were eligible to fail */
     uint64_t attached; /* how many processes have opened this file */
     uint64_t syncs_failed, syncs_lied, writes_failed, writes_full, writes_short;
-    char below[4096]; /* the directory, ending with a slash */
+    char directory[4096]; /* ends with a slash */
 };
 
 static struct control *control;
 
+/* These are null until `attach` has run, and other libraries' constructors may write before that. */
 static ssize_t (*real_write)(int, const void *, size_t);
 static ssize_t (*real_pwrite)(int, const void *, size_t, off_t);
 static ssize_t (*real_writev)(int, const struct iovec *, int);
@@ -44,26 +45,26 @@ static int (*real_fdatasync)(int);
 static int (*real_fallocate)(int, int, off_t, off_t);
 static int (*real_posix_fallocate)(int, off_t, off_t);
 
-#define FIND(name) real_##name = (__typeof__(real_##name))dlsym(RTLD_NEXT, #name)
+#define RESOLVE_REAL(name) real_##name = (__typeof__(real_##name))dlsym(RTLD_NEXT, #name)
 
 __attribute__((constructor)) static void attach(void) {
-    FIND(write);
-    FIND(pwrite);
-    FIND(writev);
-    FIND(pwritev);
-    FIND(pwritev2);
-    FIND(fsync);
-    FIND(fdatasync);
-    FIND(fallocate);
-    FIND(posix_fallocate);
-    const char *path = getenv(VARIABLE);
+    RESOLVE_REAL(write);
+    RESOLVE_REAL(pwrite);
+    RESOLVE_REAL(writev);
+    RESOLVE_REAL(pwritev);
+    RESOLVE_REAL(pwritev2);
+    RESOLVE_REAL(fsync);
+    RESOLVE_REAL(fdatasync);
+    RESOLVE_REAL(fallocate);
+    RESOLVE_REAL(posix_fallocate);
+    const char *path = getenv(CONTROL_PATH_VARIABLE);
     if (!path)
         return;
-    int file = open(path, O_RDWR | O_CLOEXEC);
+    int fd = open(path, O_RDWR | O_CLOEXEC);
     void *page = MAP_FAILED;
-    if (file >= 0) {
-        page = mmap(NULL, sizeof *control, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
-        close(file);
+    if (fd >= 0) {
+        page = mmap(NULL, sizeof *control, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+        close(fd);
     }
     if (page == MAP_FAILED) {
         dprintf(2, "splitbrain's disk shim cannot open its control file, so disk faults are disabled: %s\n", path);
@@ -73,51 +74,54 @@ __attribute__((constructor)) static void attach(void) {
     __atomic_store_n(&control, page, __ATOMIC_RELEASE);
 }
 
-static void count(uint64_t *counter) { __atomic_add_fetch(counter, 1, __ATOMIC_RELAXED); }
+static void increment(uint64_t *counter) { __atomic_add_fetch(counter, 1, __ATOMIC_RELAXED); }
 
-/* Whether the n-th call is one of those that fail: a hash of its number (splitmix64; Steele, Lea, Flood 2014). */
-static int drawn(uint64_t often) {
+/* Return whether this call fails, by a hash of its number (splitmix64; Steele, Lea, Flood 2014). */
+static int draw_fault(uint64_t rate) {
     uint64_t z = control->seed + __atomic_fetch_add(&control->draws, 1, __ATOMIC_RELAXED) * 0x9e3779b97f4a7c15u;
     z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
     z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-    return ((z ^ (z >> 31)) >> 32) < often;
+    return ((z ^ (z >> 31)) >> 32) < rate;
 }
 
-static int is_below(int file) {
-    char link[32] = "/proc/self/fd/", path[sizeof control->below], digits[12];
-    struct stat found;
-    int error = errno, length = 0;
-    if (file < 0 || fstat(file, &found) || !S_ISREG(found.st_mode)) {
-        errno = error;
+/* Return whether this is a regular file below the directory. It avoids snprintf, which is not async-signal-safe. */
+static int is_in_directory(int fd) {
+    char link[32] = "/proc/self/fd/", path[sizeof control->directory], digits[12];
+    struct stat status;
+    int saved_errno = errno, length = 0;
+    if (fd < 0 || fstat(fd, &status) || !S_ISREG(status.st_mode)) {
+        errno = saved_errno;
         return 0;
     }
-    for (int rest = file; rest || !length; rest /= 10)
+    for (int rest = fd; rest || !length; rest /= 10)
         digits[length++] = (char)('0' + rest % 10);
-    for (int at = 0; at < length; at++)
-        link[14 + at] = digits[length - 1 - at];
+    for (int i = 0; i < length; i++)
+        link[14 + i] = digits[length - 1 - i];
     ssize_t size = readlink(link, path, sizeof path);
-    errno = error;
-    size_t wanted = strnlen(control->below, sizeof control->below);
-    return size >= (ssize_t)wanted && !memcmp(path, control->below, wanted);
+    errno = saved_errno;
+    size_t prefix_length = strnlen(control->directory, sizeof control->directory);
+    return size >= (ssize_t)prefix_length && !memcmp(path, control->directory, prefix_length);
 }
 
-/* Return the fault to apply to this call: `*what`, or WELL for none. */
-static unsigned fate(const uint32_t *what, const uint64_t *often, int file) {
-    unsigned now = __atomic_load_n(what, __ATOMIC_ACQUIRE);
-    return now != WELL && is_below(file) && drawn(__atomic_load_n(often, __ATOMIC_RELAXED)) ? now : WELL;
+/* Return the fault to apply to this call: `*setting` or NO_FAULT. */
+static unsigned choose_fault(const uint32_t *setting, const uint64_t *rate, int fd) {
+    unsigned fault = __atomic_load_n(setting, __ATOMIC_ACQUIRE);
+    return fault != NO_FAULT && is_in_directory(fd) && draw_fault(__atomic_load_n(rate, __ATOMIC_RELAXED)) ? fault
+                                                                                                           : NO_FAULT;
 }
 
-static int sync_fails(int file, int *result) {
+/* Return whether a fault replaces the sync. If so, set `*result`. */
+static int intercept_sync(int fd, int *result) {
     if (!control)
         return 0;
-    switch (fate(&control->syncs, &control->syncs_often, file)) {
-    case FAILS:
-        count(&control->syncs_failed);
+    switch (choose_fault(&control->sync_fault, &control->sync_rate, fd)) {
+    case IO_ERROR:
+        increment(&control->syncs_failed);
         errno = EIO;
         *result = -1;
         return 1;
-    case LIES:
-        count(&control->syncs_lied);
+    case SKIPPED_SYNC:
+        increment(&control->syncs_lied);
         *result = 0;
         return 1;
     default:
@@ -126,21 +130,21 @@ static int sync_fails(int file, int *result) {
 }
 
 /* Return whether a write fails. For a short write, halve `*size` unless it is a single byte. */
-static int write_fails(int file, size_t *size) {
+static int write_fails(int fd, size_t *size) {
     if (!control)
         return 0;
-    switch (fate(&control->writes, &control->writes_often, file)) {
-    case FAILS:
-        count(&control->writes_failed);
+    switch (choose_fault(&control->write_fault, &control->write_rate, fd)) {
+    case IO_ERROR:
+        increment(&control->writes_failed);
         errno = EIO;
         return 1;
-    case FULL:
-        count(&control->writes_full);
+    case DISK_FULL:
+        increment(&control->writes_full);
         errno = ENOSPC;
         return 1;
-    case SHORT:
+    case SHORT_WRITE:
         if (*size > 1) {
-            count(&control->writes_short);
+            increment(&control->writes_short);
             *size /= 2;
         }
         return 0;
@@ -149,121 +153,124 @@ static int write_fails(int file, size_t *size) {
     }
 }
 
-ssize_t write(int file, const void *from, size_t size) {
-    if (write_fails(file, &size))
+ssize_t write(int fd, const void *buffer, size_t size) {
+    if (write_fails(fd, &size))
         return -1;
-    return real_write ? real_write(file, from, size) : syscall(SYS_write, file, from, size);
+    return real_write ? real_write(fd, buffer, size) : syscall(SYS_write, fd, buffer, size);
 }
 
-ssize_t pwrite(int file, const void *from, size_t size, off_t at) {
-    if (write_fails(file, &size))
+ssize_t pwrite(int fd, const void *buffer, size_t size, off_t offset) {
+    if (write_fails(fd, &size))
         return -1;
-    return real_pwrite ? real_pwrite(file, from, size, at) : syscall(SYS_pwrite64, file, from, size, at);
+    return real_pwrite ? real_pwrite(fd, buffer, size, offset) : syscall(SYS_pwrite64, fd, buffer, size, offset);
 }
 
-ssize_t pwrite64(int file, const void *from, size_t size, off_t at) { return pwrite(file, from, size, at); }
+ssize_t pwrite64(int fd, const void *buffer, size_t size, off_t offset) { return pwrite(fd, buffer, size, offset); }
 
 /* The data of a short vectored write: the first nonempty buffer, or half of it if it is the only one. */
-static struct iovec first_of(const struct iovec *pieces, int many, size_t all) {
+static struct iovec short_write_buffer(const struct iovec *iov, int iovcnt, size_t total) {
     struct iovec first = {NULL, 0};
-    for (int at = 0; at < many && !first.iov_len; at++)
-        first = pieces[at];
-    if (first.iov_len == all)
+    for (int i = 0; i < iovcnt && !first.iov_len; i++)
+        first = iov[i];
+    if (first.iov_len == total)
         first.iov_len /= 2;
     return first;
 }
 
-static size_t sum_of(const struct iovec *pieces, int many) {
-    size_t all = 0;
-    for (int at = 0; at < many; at++)
-        all += pieces[at].iov_len;
-    return all;
+static size_t total_size(const struct iovec *iov, int iovcnt) {
+    size_t total = 0;
+    for (int i = 0; i < iovcnt; i++)
+        total += iov[i].iov_len;
+    return total;
 }
 
-ssize_t writev(int file, const struct iovec *pieces, int many) {
-    size_t all = sum_of(pieces, many), size = all;
-    if (write_fails(file, &size))
+ssize_t writev(int fd, const struct iovec *iov, int iovcnt) {
+    size_t total = total_size(iov, iovcnt), size = total;
+    if (write_fails(fd, &size))
         return -1;
-    if (size < all) {
-        struct iovec first = first_of(pieces, many, all);
-        return syscall(SYS_write, file, first.iov_base, first.iov_len);
+    if (size < total) {
+        struct iovec first = short_write_buffer(iov, iovcnt, total);
+        return syscall(SYS_write, fd, first.iov_base, first.iov_len);
     }
-    return real_writev ? real_writev(file, pieces, many) : syscall(SYS_writev, file, pieces, many);
+    return real_writev ? real_writev(fd, iov, iovcnt) : syscall(SYS_writev, fd, iov, iovcnt);
 }
 
 /* An offset of -1 means the current file position. */
-ssize_t pwritev2(int file, const struct iovec *pieces, int many, off_t at, int flags) {
-    size_t all = sum_of(pieces, many), size = all;
-    if (write_fails(file, &size))
+ssize_t pwritev2(int fd, const struct iovec *iov, int iovcnt, off_t offset, int flags) {
+    size_t total = total_size(iov, iovcnt), size = total;
+    if (write_fails(fd, &size))
         return -1;
-    if (size < all) {
-        struct iovec first = first_of(pieces, many, all);
-        return at == -1 ? syscall(SYS_write, file, first.iov_base, first.iov_len)
-                        : syscall(SYS_pwrite64, file, first.iov_base, first.iov_len, at);
+    if (size < total) {
+        struct iovec first = short_write_buffer(iov, iovcnt, total);
+        return offset == -1 ? syscall(SYS_write, fd, first.iov_base, first.iov_len)
+                            : syscall(SYS_pwrite64, fd, first.iov_base, first.iov_len, offset);
     }
-    if (flags || at == -1) {
+    if (flags || offset == -1) {
         if (real_pwritev2)
-            return real_pwritev2(file, pieces, many, at, flags);
+            return real_pwritev2(fd, iov, iovcnt, offset, flags);
         errno = ENOSYS;
         return -1;
     }
     if (real_pwritev)
-        return real_pwritev(file, pieces, many, at);
+        return real_pwritev(fd, iov, iovcnt, offset);
     errno = ENOSYS;
     return -1;
 }
 
-ssize_t pwritev64v2(int file, const struct iovec *pieces, int many, off_t at, int flags) {
-    return pwritev2(file, pieces, many, at, flags);
+ssize_t pwritev64v2(int fd, const struct iovec *iov, int iovcnt, off_t offset, int flags) {
+    return pwritev2(fd, iov, iovcnt, offset, flags);
 }
 
-ssize_t pwritev(int file, const struct iovec *pieces, int many, off_t at) {
-    if (at < 0) {
+ssize_t pwritev(int fd, const struct iovec *iov, int iovcnt, off_t offset) {
+    if (offset < 0) {
         errno = EINVAL;
         return -1;
     }
-    return pwritev2(file, pieces, many, at, 0);
+    return pwritev2(fd, iov, iovcnt, offset, 0);
 }
 
-ssize_t pwritev64(int file, const struct iovec *pieces, int many, off_t at) { return pwritev(file, pieces, many, at); }
-
-int fsync(int file) {
-    int result;
-    if (sync_fails(file, &result))
-        return result;
-    return real_fsync ? real_fsync(file) : (int)syscall(SYS_fsync, file);
+ssize_t pwritev64(int fd, const struct iovec *iov, int iovcnt, off_t offset) {
+    return pwritev(fd, iov, iovcnt, offset);
 }
 
-int fdatasync(int file) {
+int fsync(int fd) {
     int result;
-    if (sync_fails(file, &result))
+    if (intercept_sync(fd, &result))
         return result;
-    return real_fdatasync ? real_fdatasync(file) : (int)syscall(SYS_fdatasync, file);
+    return real_fsync ? real_fsync(fd) : (int)syscall(SYS_fsync, fd);
+}
+
+int fdatasync(int fd) {
+    int result;
+    if (intercept_sync(fd, &result))
+        return result;
+    return real_fdatasync ? real_fdatasync(fd) : (int)syscall(SYS_fdatasync, fd);
 }
 
 /* Reserving space writes nothing, so only a full disk makes it fail. */
-static int no_space(int file) {
-    if (!control || fate(&control->writes, &control->writes_often, file) != FULL)
+static int is_disk_full(int fd) {
+    if (!control || choose_fault(&control->write_fault, &control->write_rate, fd) != DISK_FULL)
         return 0;
-    count(&control->writes_full);
+    increment(&control->writes_full);
     return 1;
 }
 
-int fallocate(int file, int mode, off_t at, off_t size) {
-    if (!(mode & ~FALLOC_FL_KEEP_SIZE) && no_space(file)) {
+int fallocate(int fd, int mode, off_t offset, off_t size) {
+    /* Other modes, such as punching a hole, are passed through. */
+    if (!(mode & ~FALLOC_FL_KEEP_SIZE) && is_disk_full(fd)) {
         errno = ENOSPC;
         return -1;
     }
-    return real_fallocate ? real_fallocate(file, mode, at, size)
-                          : (int)syscall(SYS_fallocate, file, mode, at, size);
+    return real_fallocate ? real_fallocate(fd, mode, offset, size)
+                          : (int)syscall(SYS_fallocate, fd, mode, offset, size);
 }
 
-int fallocate64(int file, int mode, off_t at, off_t size) { return fallocate(file, mode, at, size); }
+int fallocate64(int fd, int mode, off_t offset, off_t size) { return fallocate(fd, mode, offset, size); }
 
-int posix_fallocate(int file, off_t at, off_t size) {
-    if (no_space(file))
+int posix_fallocate(int fd, off_t offset, off_t size) {
+    if (is_disk_full(fd))
         return ENOSPC;
-    return real_posix_fallocate ? real_posix_fallocate(file, at, size) : ENOSYS;
+    return real_posix_fallocate ? real_posix_fallocate(fd, offset, size) : ENOSYS;
 }
 
-int posix_fallocate64(int file, off_t at, off_t size) { return posix_fallocate(file, at, size); }
+int posix_fallocate64(int fd, off_t offset, off_t size) { return posix_fallocate(fd, offset, size); }

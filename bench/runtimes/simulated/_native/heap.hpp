@@ -12,7 +12,7 @@ public:
     // Creates the Python class, which supports len(), indexing and clear().
     static PyObject* make_class() {
         static PyMethodDef methods[] = {
-            {"clear", empty, METH_NOARGS, nullptr},
+            {"clear", clear_method, METH_NOARGS, nullptr},
             {nullptr, nullptr, 0, nullptr},
         };
         static PyType_Slot slots[] = {
@@ -22,25 +22,27 @@ public:
             {Py_tp_clear, reinterpret_cast<void*>(clear)},
             {Py_tp_methods, methods},
             {Py_sq_length, reinterpret_cast<void*>(length)},
-            {Py_sq_item, reinterpret_cast<void*>(at)},
+            {Py_sq_item, reinterpret_cast<void*>(get_item)},
             {0, nullptr},
         };
         static PyType_Spec spec = {"_loop.Heap", sizeof(Heap), 0, Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC, slots};
         return class_ = PyType_FromSpec(&spec);
     }
 
-    static Heap& of(PyObject* object) {
+    static Heap& from_python(PyObject* object) {
         if (reinterpret_cast<PyObject*>(Py_TYPE(object)) == class_) return self(object);
         PyErr_SetString(PyExc_TypeError, "the native loop needs its own heap");
         throw PythonError{};
     }
 
     // Whether the first event is due at or before this time.
-    bool has_by(long long time) const { return !events_.empty() && events_[0].time <= time && events_[0].time != never; }
+    bool has_event_due(long long time) const {
+        return !events_.empty() && events_[0].time <= time && events_[0].time != never;
+    }
 
     void push(Ref event) {
-        events_.push_back({moment(item(event, 0)), number(item(event, 1)), event});
-        event.release();
+        events_.push_back({as_time(tuple_item(event, 0)), as_integer(tuple_item(event, 1)), event});
+        event.release();  // The heap now owns the reference.
         std::push_heap(events_.begin(), events_.end(), Later());
     }
 
@@ -53,13 +55,13 @@ public:
 
 private:
     struct Event {
-        long long time, number;
+        long long time, sequence;
         PyObject* tuple;
     };
 
     struct Later {
         bool operator()(const Event& one, const Event& other) const {
-            return one.time == other.time ? one.number > other.number : one.time > other.time;
+            return one.time == other.time ? one.sequence > other.sequence : one.time > other.time;
         }
     };
 
@@ -90,21 +92,21 @@ private:
         return 0;
     }
 
-    static PyObject* empty(PyObject* object, PyObject*) {
+    static PyObject* clear_method(PyObject* object, PyObject*) {
         clear(object);
         Py_RETURN_NONE;
     }
 
     static Py_ssize_t length(PyObject* object) { return self(object).events_.size(); }
 
-    static PyObject* at(PyObject* object, Py_ssize_t place) {
-        if (0 <= place && place < length(object)) return Ref::to(self(object).events_[place].tuple).release();
+    static PyObject* get_item(PyObject* object, Py_ssize_t index) {
+        if (0 <= index && index < length(object)) return Ref::to(self(object).events_[index].tuple).release();
         PyErr_SetNone(PyExc_IndexError);
         return nullptr;
     }
 
     static inline PyObject* class_ = nullptr;
 
-    PyObject head_;
+    PyObject head_;  // the Python object header, which must be the first member
     std::vector<Event> events_;
 };

@@ -18,14 +18,14 @@ public:
 
     operator PyObject*() const { return text_; }
 
-    Ref of(PyObject* object) {
-        look(reinterpret_cast<PyObject*>(Py_TYPE(object)));
+    Ref get(PyObject* object) {
+        cache_offset(reinterpret_cast<PyObject*>(Py_TYPE(object)));
         if (offset_ && slot_in(object)) return Ref::to(slot_in(object));
         return Ref(PyObject_GetAttr(object, text_));
     }
 
     void set(PyObject* object, PyObject* value) {
-        look(reinterpret_cast<PyObject*>(Py_TYPE(object)));
+        cache_offset(reinterpret_cast<PyObject*>(Py_TYPE(object)));
         if (offset_)
             Py_XDECREF(std::exchange(slot_in(object), Ref::to(value).release()));
         else if (PyObject_SetAttr(object, text_, value) < 0)
@@ -37,7 +37,7 @@ private:
         return *reinterpret_cast<PyObject**>(reinterpret_cast<char*>(object) + offset_);
     }
 
-    void look(PyObject* type) {
+    void cache_offset(PyObject* type) {
         if (type == type_) return;
         const Py_ssize_t offset = offset_in(type);
         Py_INCREF(type);
@@ -54,11 +54,12 @@ private:
         }
         const Ref slot(attribute);
         if (Py_TYPE(attribute) != &PyMemberDescr_Type) return 0;
-        static PyObject* const defined_by = PyUnicode_InternFromString("__objclass__");
-        const Ref owner(PyObject_GetAttr(slot, defined_by));
+        static PyObject* const objclass_name = PyUnicode_InternFromString("__objclass__");
+        const Ref owner(PyObject_GetAttr(slot, objclass_name));
         PyTypeObject* const base = reinterpret_cast<PyTypeObject*>(static_cast<PyObject*>(owner));
         if (!PyType_IsSubtype(reinterpret_cast<PyTypeObject*>(type), base)) return 0;
-        for (auto* member = static_cast<PyMemberDef*>(PyType_GetSlot(base, Py_tp_members)); member && member->name; ++member)
+        for (auto* member = static_cast<PyMemberDef*>(PyType_GetSlot(base, Py_tp_members)); member && member->name;
+             ++member)
             if (member->type == T_OBJECT_EX && !member->flags && !PyUnicode_CompareWithASCIIString(text_, member->name))
                 return member->offset;
         return 0;
@@ -69,9 +70,9 @@ private:
     Py_ssize_t offset_ = 0;
 };
 
-inline Ref get(PyObject* object, Name& name) { return name.of(object); }
+inline Ref get_attr(PyObject* object, Name& name) { return name.get(object); }
 
-inline void set(PyObject* object, Name& name, PyObject* value) { name.set(object, value); }
+inline void set_attr(PyObject* object, Name& name, PyObject* value) { name.set(object, value); }
 
 inline bool is_true(PyObject* object) {
     if (object == Py_True) return true;
@@ -81,33 +82,33 @@ inline bool is_true(PyObject* object) {
     return truth;
 }
 
-inline bool has(PyObject* object, Name& name) { return is_true(get(object, name)); }
+inline bool is_attr_true(PyObject* object, Name& name) { return is_true(get_attr(object, name)); }
 
-inline long long number(PyObject* object) {
+inline long long as_integer(PyObject* object) {
     const long long value = PyLong_AsLongLong(object);
     if (value == -1 && PyErr_Occurred()) throw PythonError{};
     return value;
 }
 
-// Replaces a time that overflows 64 bits of nanoseconds (about 300 years).
+// Times that overflow 64 bits of nanoseconds (about 300 years) saturate at `never`.
 inline constexpr long long never = std::numeric_limits<long long>::max();
-inline long long moment(PyObject* object) {
+inline long long as_time(PyObject* object) {
     int overflow;
     const long long value = PyLong_AsLongLongAndOverflow(object, &overflow);
     if (value == -1 && PyErr_Occurred()) throw PythonError{};
     return overflow ? never : value;
 }
 
-inline PyObject* item(PyObject* tuple, Py_ssize_t place) {
-    PyObject* const found = PyTuple_GetItem(tuple, place);
-    if (!found) throw PythonError{};
-    return found;
+inline PyObject* tuple_item(PyObject* tuple, Py_ssize_t index) {
+    PyObject* const element = PyTuple_GetItem(tuple, index);
+    if (!element) throw PythonError{};
+    return element;
 }
 
-inline Ref integer(long long value) { return Ref(PyLong_FromLongLong(value)); }
+inline Ref py_int(long long value) { return Ref(PyLong_FromLongLong(value)); }
 
 // Returns a borrowed reference to dict[key], or null.
-inline PyObject* found(PyObject* dict, PyObject* key) {
+inline PyObject* dict_get(PyObject* dict, PyObject* key) {
     PyObject* const value = PyDict_GetItemWithError(dict, key);
     if (!value && PyErr_Occurred()) throw PythonError{};
     return value;
@@ -119,6 +120,6 @@ inline Ref tuple(const Items&... items) {
 }
 
 template <class... Arguments>
-inline Ref call(PyObject* object, const Name& method, const Arguments&... arguments) {
+inline Ref call_method(PyObject* object, const Name& method, const Arguments&... arguments) {
     return Ref(PyObject_CallMethodObjArgs(object, method, static_cast<PyObject*>(arguments)..., nullptr));
 }
