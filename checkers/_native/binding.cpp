@@ -1,4 +1,5 @@
 // The native kernel as a Python module, using the limited API. See _kernel.pyi and kernel.py for the arguments.
+//
 // Each function borrows its columns from Python, validates them, and runs an engine without the GIL. Its last three
 // arguments are the budget: seconds, bytes and a cancellation flag. A `Meter` throws when the budget is exhausted.
 #include "python.hpp"
@@ -230,7 +231,7 @@ PyObject* search_cells(PyObject*, PyObject* arguments) {
             require_positions(times, meter);
             Programs programs(bytecode, meter);
             const auto make_model = [&](const Events&) {
-                return Cells<false>(programs, bytecode.code, programs.row, meter);
+                return Cells</*partial=*/false>(programs, bytecode.code, programs.row, meter);
             };
             search_events(times, make_model, options, meter, result);
         });
@@ -477,16 +478,15 @@ PyMethodDef methods[] = {
     {"decide_registers", decide_registers, METH_VARARGS, "Decide the registers of many keys."},
     {"decide_strings", decide_strings, METH_VARARGS, "Find linearizations for the strings of many keys."},
     {"verify_cells", verify_cells, METH_VARARGS, "Whether an order of operations with programs is a linearization."},
-    {"reference_search", reference_search, METH_VARARGS,
-     "Whether a few operations with programs have a linearization."},
+    {"reference_search", reference_search, METH_VARARGS, "Check up to 64 operations with the reference search."},
     {"registers", registers, METH_VARARGS, "The registers in a history, one for each key."},
     {"sweep", sweep, METH_VARARGS, "Run a breadth-first search of bounded width on a register."},
     {"search_register", search_register, METH_VARARGS, "Search for a linearization of operations on a register."},
     {"search_table", search_table, METH_VARARGS, "Search for a linearization, with a function that gives the steps."},
     {"search_cells", search_cells, METH_VARARGS, "Search for a linearization, with a program for each operation."},
     {"zones", zones, METH_VARARGS, "Decide registers whose values are written once."},
-    {"tighten", tighten, METH_VARARGS, "Leave out what cannot matter, and shrink intervals."},
-    {"rank", rank, METH_VARARGS, "Put operations in the order of their calls, with positions for their times."},
+    {"tighten", tighten, METH_VARARGS, "Drop unobserved pending operations, and narrow intervals."},
+    {"rank", rank, METH_VARARGS, "Sort operations by call, and convert timestamps to event positions."},
     {"verify", verify, METH_VARARGS, "Whether an order of operations on a register is a linearization."},
     {nullptr, nullptr, 0, nullptr},
 };

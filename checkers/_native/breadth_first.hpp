@@ -10,6 +10,7 @@
 namespace splitbrain {
 
 // Advances all configurations together, event by event. Fast on violations, and finds the event that fails.
+//
 // A configuration is a model state, a mask of the linearized open operations, and the number of pending (indeterminate)
 // operations used from each class of identical ones. `window_` holds one configuration at a time, and lists its moves.
 // An event is `n` for the call of operation n, or `~n` for its return.
@@ -19,7 +20,8 @@ public:
     // `starts` are the possible initial states.
     BreadthFirst(Model& model, const Events& events, const Layout& layout, const std::vector<int32_t>& starts,
                  unsigned rules, Meter& meter)
-        : window_(model, events, layout, rules), seen_(window_.words(), window_.classes(), rules & dominance, false),
+        : window_(model, events, layout, rules),
+          seen_(window_.words(), window_.classes(), rules & dominance, /*never_cleared=*/false),
           level_(window_.words(), window_.classes()), next_(level_), work_(level_), meter_(meter) {
         for (int32_t start : starts) {
             window_.state = start;
@@ -42,7 +44,7 @@ public:
                 std::swap(level_, next_);
             }
             window_.leave(~event);
-            if (trail_.size() > 2 * trail_kept_ + (1 << 20)) compact_trail();
+            if (trail_.size() > 2 * trail_kept_ + min_steps_to_compact) compact_trail();
         }
         return Outcome::valid;
     }
@@ -72,6 +74,8 @@ public:
     }
 
 private:
+    static constexpr int min_steps_to_compact = 1 << 20;
+
     // A node of `trail_`, the tree of partial linearizations. A first step has -1 as `previous`.
     struct Step {
         int32_t previous, operation;
@@ -84,13 +88,22 @@ private:
 
         size_t size() const { return state.size(); }
         size_t bytes() const {
-            return state.capacity() * 12 + masks.capacity() * sizeof(uint64_t) + used.capacity() * sizeof(uint16_t);
+            return state.capacity() * (3 * sizeof(int32_t)) + masks.capacity() * sizeof(uint64_t) +
+                   used.capacity() * sizeof(uint16_t);
         }
 
-        void clear() { state.clear(), trail.clear(), pending_count.clear(), masks.clear(), used.clear(); }
+        void clear() {
+            state.clear();
+            trail.clear();
+            pending_count.clear();
+            masks.clear();
+            used.clear();
+        }
 
         void push(const Window<Model>& window, int32_t last_step, int32_t pending) {
-            state.push_back(window.state), trail.push_back(last_step), pending_count.push_back(pending);
+            state.push_back(window.state);
+            trail.push_back(last_step);
+            pending_count.push_back(pending);
             masks.insert(masks.end(), window.mask.begin(), window.mask.end());
             used.insert(used.end(), window.used.begin(), window.used.end());
         }

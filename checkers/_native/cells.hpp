@@ -1,4 +1,5 @@
 // Interprets the bundled models. A state is a row of cells, and an operation is a program that tests and updates them.
+//
 // Identical operations share a code, the index of their program. A cell holds an integer, or the list with id n as
 // `empty_list - n`. The opcodes up to `at_most` only test a cell; a false `only_if` ends the program successfully.
 //
@@ -61,7 +62,7 @@ public:
     const Instruction* begin(int32_t code) const { return instructions_.data() + (code ? ends_[code - 1] : 0); }
     const Instruction* end(int32_t code) const { return instructions_.data() + ends_[code]; }
 
-    // Returns `list` extended by the elements of the list constant `constant`.
+    // Returns `list` extended by the elements of a list constant.
     int32_t extended(int32_t list, int32_t constant) {
         for (int32_t i = constant ? list_ends_[constant - 1] : 0; i < list_ends_[constant]; ++i)
             list = lists.appended(list, elements_[i]);
@@ -179,7 +180,8 @@ private:
             case read_amount:
                 if (other > 0) return value == instruction.value;
                 if (instruction.value - value + other < 0) return false;
-                value = instruction.value, other = 1;
+                value = instruction.value;
+                other = 1;
                 return true;
             default: return false;
         }
@@ -190,7 +192,10 @@ private:
         int64_t &value = row_[instruction.cell], &other = row_[instruction.other];
         if (instruction.opcode == is_equal || instruction.opcode == put) value = instruction.value;
         if (instruction.opcode == swap) std::swap(value, other);
-        if (instruction.opcode == read_amount) value = instruction.value, other = 1;
+        if (instruction.opcode == read_amount) {
+            value = instruction.value;
+            other = 1;
+        }
         return instruction.opcode != fail;
     }
 

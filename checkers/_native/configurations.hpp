@@ -31,7 +31,7 @@ public:
         : mask_words_(mask_words), shares_counts_(never_cleared && classes > SharedCounts::block_size),
           count_words_(shares_counts_ ? block_count(classes) : (classes + 3) / 4),
           stride_(1 + mask_words + (count_words_ ? 1 + count_words_ : 0)), dominance_(dominance), candidate_(stride_),
-          shard_mask_(is_small ? 0 : 63) {}
+          shard_mask_(is_small ? 0 : shard_count - 1) {}
 
     // Returns whether the configuration was added.
     bool add(uint32_t position, int32_t state, const uint64_t* mask, const std::vector<uint16_t>& used) {
@@ -45,7 +45,7 @@ public:
             std::memcpy(candidate_.data() + 2 + mask_words_, used.data(), used.size() * sizeof(uint16_t));
         }
         const uint64_t hash = hash_of(candidate_.data());
-        Shard& shard = shards_[hash >> 58 & shard_mask_];
+        Shard& shard = shards_[hash >> (64 - shard_bits) & shard_mask_];
         if (shard.slots.size() * 3 <= shard.count * 4 + 4) grow(shard);  // at a load factor of 3/4
         const size_t slot_mask = shard.slots.size() - 1;
         size_t slot = hash & slot_mask;
@@ -73,8 +73,8 @@ public:
             if (shard.entries.empty()) continue;
             // Shrink a large, sparse table, so that later calls need not zero all of it.
             if (shard.slots.size() > 64 && shard.count * 8 < shard.slots.size()) {
-                bytes_ -= (shard.slots.size() - 16) * sizeof(uint32_t);
-                shard.slots = std::vector<uint32_t>(16);
+                bytes_ -= (shard.slots.size() - min_slots) * sizeof(uint32_t);
+                shard.slots = std::vector<uint32_t>(min_slots);
             } else {
                 std::fill(shard.slots.begin(), shard.slots.end(), 0);
             }
@@ -89,6 +89,8 @@ public:
     uint64_t bytes() const { return bytes_ + counts_.bytes(); }
 
 private:
+    static constexpr int shard_bits = 6, shard_count = 1 << shard_bits, min_slots = 16;
+
     struct Shard {
         std::vector<uint32_t> slots;  // for each (position, state, mask), the 1-based index of its first entry
         std::vector<uint64_t> entries;
@@ -134,7 +136,7 @@ private:
     }
 
     void grow(Shard& shard) {
-        std::vector<uint32_t> slots(std::max<size_t>(16, shard.slots.size() * 2));
+        std::vector<uint32_t> slots(std::max(size_t{min_slots}, shard.slots.size() * 2));
         const size_t slot_mask = slots.size() - 1;
         for (uint32_t number : shard.slots) {
             if (!number) continue;
@@ -153,7 +155,7 @@ private:
     bool dominance_;
     std::vector<uint64_t> candidate_;
     size_t shard_mask_;
-    std::array<Shard, 64> shards_;
+    std::array<Shard, shard_count> shards_;
     SharedCounts counts_;
     uint64_t size_ = 0, bytes_ = 0;
 };

@@ -39,10 +39,11 @@ public:
         return std::equal(x.begin(), x.end(), y.begin(), std::less_equal<>());
     }
 
-    uint64_t bytes() const { return blocks_.size() * (sizeof(Block) + 6 * sizeof(uint64_t)); }
+    uint64_t bytes() const { return blocks_.size() * (sizeof(Block) + map_entry_bytes); }
 
 private:
     using Block = std::array<uint16_t, block_size>;
+    static constexpr size_t map_entry_bytes = 6 * sizeof(uint64_t);  // an estimate
 
     uint32_t intern(const Block& counts) {
         const uint64_t hash = hash_of(counts);

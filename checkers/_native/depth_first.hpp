@@ -12,6 +12,7 @@ namespace splitbrain {
 enum class Outcome : int { valid = 0, invalid = 1, unknown = 2 };
 
 // Extends one linearization at a time, and backtracks at a dead end. Fast on linearizable histories.
+//
 // `window_` holds the current configuration: a model state, a mask of the linearized open operations, and the number of
 // pending (indeterminate) operations used from each class of identical ones. An event is `n` for the call of operation
 // n, or `~n` for its return. A choice is an open operation, or `~c` for one from the pending class c.
@@ -20,8 +21,9 @@ class DepthFirst {
 public:
     DepthFirst(Model& model, const Events& events, const Layout& layout, unsigned rules, Meter& meter)
         : window_(model, events, layout, rules),
-          seen_(window_.words(), window_.classes(), rules & dominance, true,
-                Model::is_register && events.size() < 10'000 && layout.slots + window_.classes() <= 6),
+          seen_(window_.words(), window_.classes(), rules & dominance, /*never_cleared=*/true,
+                Model::is_register && events.size() < small_event_count &&
+                    layout.slots + window_.classes() <= small_concurrency),
           meter_(meter) {
         // Reserved memory costs nothing until it is touched, while reallocating would be slow.
         window_.order.reserve(layout.slot.size());
@@ -73,6 +75,9 @@ public:
 private:
     using Choice = typename Window<Model>::Choice;
     static constexpr Choice no_choice = std::numeric_limits<Choice>::max();
+
+    // A register within these bounds has few configurations, so `seen_` needs no sharding.
+    static constexpr int small_event_count = 10'000, small_concurrency = 6;
 
     // A branch point: a configuration at the return of an unlinearized operation. Untried choices are on `choices_`.
     struct Frame {

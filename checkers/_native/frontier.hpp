@@ -1,4 +1,5 @@
 // A breadth-first search of bounded width, for registers with few values and many timeouts.
+//
 // A restricted search keeps the `width` cheapest configurations, so it can find a linearization. A relaxed search
 // merges configurations instead. That only adds possibilities, so an empty frontier refutes the history.
 //
@@ -50,7 +51,10 @@ public:
         for (position_ = 0; position_ < static_cast<int32_t>(events_.size()); ++position_) {
             meter_.tick();
             const int32_t event = events_[position_];
-            event >= 0 ? invoke(event) : complete(~event);
+            if (event >= 0)
+                invoke(event);
+            else
+                complete(~event);
             if (frontier_.empty()) {
                 result_.stuck_at = ~event;
                 return;
@@ -123,8 +127,10 @@ private:
             return (is_update(operation) ? configuration.applied : configuration.satisfied) & bit;
         };
         if (std::all_of(frontier_.begin(), frontier_.end(), is_done)) {
-            for (Configuration& configuration : frontier_)
-                configuration.satisfied &= ~bit, configuration.applied &= ~bit;
+            for (Configuration& configuration : frontier_) {
+                configuration.satisfied &= ~bit;
+                configuration.applied &= ~bit;
+            }
         } else {
             advance(bit, is_done);
         }
@@ -160,7 +166,8 @@ private:
             // Keep a finished configuration. If the write is only satisfied, also go on to try applying it.
             if (is_finished || (candidate.operation < 0 && next.satisfied & bit)) {
                 Configuration survivor = next;
-                survivor.satisfied &= ~bit, survivor.applied &= ~bit;
+                survivor.satisfied &= ~bit;
+                survivor.applied &= ~bit;
                 add(survivor, candidate.operation, kept_[next.value], frontier_);
             }
             if (is_finished) continue;
@@ -249,7 +256,10 @@ private:
             if (entry_excess == 0) return -1;
             if (entry.satisfied != next.satisfied || entry.applied != next.applied) continue;
             ++equal_masks;
-            if (entry_excess < least_excess) least_excess = entry_excess, nearest = entry.index;
+            if (entry_excess < least_excess) {
+                least_excess = entry_excess;
+                nearest = entry.index;
+            }
         }
         // A long scan counts as several configurations, so that the limit also bounds the time.
         result_.configurations =
@@ -290,7 +300,7 @@ private:
 
     int32_t position_ = 0;
     std::vector<uint64_t> reads_by_value_;  // for each value, the open reads that it satisfies
-    uint64_t open_writes_ = 0;              // the open writes
+    uint64_t open_writes_ = 0;
     std::vector<int32_t> updates_;  // the open updates by their returns, then one of each class of timed-out updates
     Counts available_{};            // per counter: the timed-out updates invoked so far
 

@@ -37,7 +37,10 @@ public:
         if (history.read(begin, size, columns, meter)) {
             StringChecker engine(columns, meter);
             needs_search = !engine.applies();
-            if (!needs_search && engine.run()) result.outcome = Outcome::valid, result.order = std::move(engine.order);
+            if (!needs_search && engine.run()) {
+                result.outcome = Outcome::valid;
+                result.order = std::move(engine.order);
+            }
         }
         record(result, needs_search, history.rows + begin);
     }

@@ -23,7 +23,7 @@ public:
 
     // Call once per step. A step should take no more than a few tens of microseconds.
     void tick() {
-        if (++ticks_ % 1024 == 0) check_limits();
+        if (++ticks_ % ticks_per_check == 0) check_limits();
     }
 
     void check_limits() {
@@ -41,6 +41,8 @@ public:
     void track_memory(std::function<uint64_t()> memory_use) { memory_use_ = std::move(memory_use); }
 
 private:
+    static constexpr uint64_t ticks_per_check = 1024;
+
     std::function<StopReason()> poll_;
     std::function<uint64_t()> memory_use_;
     uint64_t max_bytes_, ticks_ = 0;

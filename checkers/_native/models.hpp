@@ -16,7 +16,13 @@
 namespace splitbrain {
 
 // The pruning rules of engines/python/configurations.py. Each can be disabled for comparison; none changes a verdict.
-enum Rule : unsigned { greedy = 1, symmetry = 2, dead = 4, live = 8, dominance = 16 };
+enum Rule : unsigned {
+    greedy = 1,      // Linearize a read as soon as it is legal.
+    symmetry = 2,    // Try only one of several identical operations.
+    dead = 4,        // Do not permute writes that no later operation observes.
+    live = 8,        // Do not overwrite a value that is still needed.
+    dominance = 16,  // Skip a configuration that only uses more pending operations than a visited one.
+};
 
 // Lookahead tables: for each register value, the position of the last event that uses it in each role, or -1.
 struct Lookahead {

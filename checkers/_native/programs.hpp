@@ -8,20 +8,25 @@ namespace splitbrain {
 
 // `Opcode` in models/bytecode.py has the same numbers, and the full definitions.
 enum Opcode : int64_t {
+    // Tests, which compare the cell with the value. A false `only_if` ends the program, and the others fail it.
     is_equal,
     is_unequal,
     only_if,
     at_least,
     at_most,
+    // Updates of a cell.
     put,
     add,
     swap,
+    // Updates of a list. Elements are popped from the front.
     append,
     pop_expected,
     pop_any,
+    // Operations on a nonnegative amount whose initial value is unknown.
     change_amount,
     read_amount,
-    fail
+    // Always fails.
+    fail,
 };
 
 struct Instruction {
@@ -54,15 +59,17 @@ struct Bytecode {
         };
         if (!are_valid_ends(ends, codes, instruction_count) || !are_valid_ends(list_ends, lists, element_count))
             return false;
-        return std::all_of(code, code + operation_count,
-                           [&](int32_t program) { return program >= 0 && program < codes; }) &&
+        const auto is_valid_code = [&](int32_t program) { return program >= 0 && program < codes; };
+        const auto is_valid_instruction = [&](const Instruction& instruction) {
+            if (instruction.opcode < is_equal || instruction.opcode > fail) return false;
+            if (instruction.cell < 0 || instruction.cell >= width) return false;
+            if (instruction.other < 0 || instruction.other >= width) return false;
+            const bool is_list = instruction.value <= empty_list;
+            return is_valid_value(instruction.value) && (instruction.opcode != append || is_list);
+        };
+        return std::all_of(code, code + operation_count, is_valid_code) &&
                std::all_of(row, row + width, is_valid_value) &&
-               std::all_of(instructions, instructions + instruction_count, [&](const Instruction& instruction) {
-                   return instruction.opcode >= is_equal && instruction.opcode <= fail && instruction.cell >= 0 &&
-                          instruction.cell < width && instruction.other >= 0 && instruction.other < width &&
-                          is_valid_value(instruction.value) &&
-                          (instruction.opcode != append || instruction.value <= empty_list);
-               });
+               std::all_of(instructions, instructions + instruction_count, is_valid_instruction);
     }
 };
 

@@ -110,7 +110,7 @@ struct Budget {
     PyObject* stop = nullptr;  // a one-byte buffer: the cancellation flag
 };
 
-// Runs the body without the GIL and within the budget. Returns why it was stopped, or Reason::none.
+// Runs the body without the GIL and within the budget. Returns why it was stopped, or StopReason::none.
 template <class Body>
 StopReason run_with_limits(const Budget& budget, Body body) {
     Buffer stop;

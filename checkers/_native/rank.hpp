@@ -22,7 +22,8 @@ public:
     std::vector<int32_t> order, call, ret;
 
     RankedOperations(const int64_t* calls, const int64_t* returns, int32_t size, Meter& meter) : meter_(meter) {
-        meter.check_memory(uint64_t{48} * static_cast<uint64_t>(size));
+        constexpr uint64_t bytes_per_operation = 3 * sizeof(Entry);  // two lists, and the sort buffer
+        meter.check_memory(bytes_per_operation * static_cast<uint64_t>(size));
         std::vector<Entry> by_call, by_return;
         by_call.reserve(size);
         for (int32_t i = 0; i < size; ++i) {
@@ -31,7 +32,8 @@ public:
             by_call.push_back({calls[i], i});
         }
         sort(by_call);
-        order.reserve(size), call.reserve(size);
+        order.reserve(size);
+        call.reserve(size);
         ret = filled_vector<int32_t>(size, never, meter);
         by_return.reserve(size);
         for (int32_t i = 0; i < size; ++i) {

@@ -147,7 +147,8 @@ private:
         for (const uint64_t earlier : visits)
             if (!(earlier & ~linearized)) return false;
         if (!budget_--) throw LimitReached{StopReason::configurations};
-        meter_.check_memory(bytes_ += key_.size() + 128);
+        constexpr size_t map_entry_bytes = 128;  // an estimate
+        meter_.check_memory(bytes_ += key_.size() + map_entry_bytes);
         visits.push_back(linearized);
         return true;
     }

@@ -47,7 +47,8 @@ public:
         : history_(history), local_number_(static_cast<size_t>(canonical_count), -1),
           numbered_in_(static_cast<size_t>(canonical_count), -1) {
         const auto size = static_cast<size_t>(history.size);
-        meter.check_memory(uint64_t{64} * size + uint64_t{12} * static_cast<uint64_t>(canonical_count));
+        constexpr uint64_t bytes_per_row = 64, bytes_per_value = 12;  // estimates of the peak
+        meter.check_memory(bytes_per_row * size + bytes_per_value * static_cast<uint64_t>(canonical_count));
         // First distribute the rows to their registers in one pass, so that reads and writes of memory stay sequential.
         const std::vector<int32_t> register_of_key = assign_registers(meter);
         std::vector<int32_t> begin{0};
@@ -56,21 +57,28 @@ public:
         std::vector<int32_t> end(begin);
         for (int32_t row = 0; row < history.size; ++row) {
             meter.tick();
-            int32_t& next =
-                end[static_cast<size_t>(register_of_key[static_cast<size_t>(history.canonical[history.key[row]])])];
+            const auto key = static_cast<size_t>(history.canonical[history.key[row]]);
+            int32_t& next = end[static_cast<size_t>(register_of_key[key])];
             if (decode(row, accesses[static_cast<size_t>(next)])) ++next;
         }
-        rows.reserve(size), expected.reserve(size), written.reserve(size), call.reserve(size), ret.reserve(size),
-            kind.reserve(size);
+        rows.reserve(size);
+        expected.reserve(size);
+        written.reserve(size);
+        call.reserve(size);
+        ret.reserve(size);
+        kind.reserve(size);
         for (size_t register_index = 0; register_index < sizes.size(); ++register_index) {
             values.push_back(0);
             local_value(0, register_index);  // The initial value gets number 0 in every register.
             for (int32_t i = begin[register_index]; i < end[register_index]; ++i) {
                 meter.tick();
                 const Access& access = accesses[static_cast<size_t>(i)];
-                rows.push_back(access.row), call.push_back(access.call), ret.push_back(access.ret);
-                kind.push_back(access.kind), expected.push_back(local_value(access.expected, register_index)),
-                    written.push_back(local_value(access.written, register_index));
+                rows.push_back(access.row);
+                call.push_back(access.call);
+                ret.push_back(access.ret);
+                kind.push_back(access.kind);
+                expected.push_back(local_value(access.expected, register_index));
+                written.push_back(local_value(access.written, register_index));
             }
             ends.push_back(static_cast<int32_t>(rows.size()));
         }
@@ -93,7 +101,8 @@ private:
             int32_t& register_index = register_of_key[static_cast<size_t>(history_.canonical[history_.key[row]])];
             if (register_index < 0) {
                 register_index = static_cast<int32_t>(sizes.size());
-                sizes.push_back(0), first_rows.push_back(row);
+                sizes.push_back(0);
+                first_rows.push_back(row);
             }
             ++sizes[static_cast<size_t>(register_index)];
         }

@@ -72,11 +72,15 @@ public:
     }
 
 private:
+    // Tuning choices, which cannot change a verdict. Odds of n mean a probability of 1/n.
+    static constexpr unsigned random_plan_odds = 5, hurry_odds = 5, wait_odds = 4;
+    static constexpr unsigned rewind_scales = 7, max_wait_events = 50;
+
     struct Plan {
-        int32_t call_position = 0, return_position = never;  // the positions of its events
-        int32_t wait_until = 0;                              // the earliest position at which it may help a target
-        bool hurries = false;                                // whether it is taken at the first harmless opportunity
-        size_t step = 0;                                     // its index in `taken_`, if it is taken
+        int32_t call_position = 0, return_position = never;
+        int32_t wait_until = 0;  // the earliest position at which it may help a target
+        bool hurries = false;    // whether it is taken at the first harmless opportunity
+        size_t step = 0;         // its index in `taken_`, if it is taken
     };
 
     struct Step {
@@ -207,7 +211,7 @@ private:
             if (events_[position] < 0) propose_delay(~events_[position], call_position);
         }
         if (columns_.kind[target] != failed_cas) propose_earlier_value(target);
-        if (changes_.empty() || random_() % 5 == 0) {
+        if (changes_.empty() || random_() % random_plan_odds == 0) {
             plan_at_random();
             return;
         }
@@ -262,13 +266,13 @@ private:
 
     // Rewinds by a random, usually short distance, and randomizes the plans of the operations open there.
     void plan_at_random() {
-        const uint32_t max_distance = 1u << random_() % 7;
+        const uint32_t max_distance = 1u << random_() % rewind_scales;
         rewind(std::max<int32_t>(0, position_ - 1 - static_cast<int32_t>(random_() % max_distance)));
         for_each_open([this](int32_t operation) {
             Plan& plan = plans_[operation];
-            plan.hurries = random_() % 5 == 0;
-            const int32_t later = position_ + static_cast<int32_t>(random_() % 50);
-            plan.wait_until = random_() % 4 == 0 ? std::min(plan.return_position, later) : 0;
+            plan.hurries = random_() % hurry_odds == 0;
+            const int32_t later = position_ + static_cast<int32_t>(random_() % max_wait_events);
+            plan.wait_until = random_() % wait_odds == 0 ? std::min(plan.return_position, later) : 0;
         });
     }
 

@@ -1,5 +1,6 @@
 // The WGL search. Depth-first, repair and breadth-first strategies take turns, so it is never much slower than the best
 // of them. engines/python/wgl.py is the Python equivalent, and defines the terms.
+//
 // Work is measured in visited configurations. When the depth-first search stalls, two cheaper methods run: a check of
 // the segment around the stall may refute the history, and a local search (repair) may find a linearization.
 #pragma once
@@ -37,7 +38,7 @@ public:
     Search(Model& model, const Events& events, const Layout& layout, unsigned rules, Method method, uint64_t patience,
            Meter& meter)
         : model_(model), events_(events), layout_(layout), rules_(rules), method_(method),
-          first_budget_(10'000 + events.size()), patience_(std::max<uint64_t>(1, patience)), meter_(meter),
+          first_budget_(min_round_budget + events.size()), patience_(std::max<uint64_t>(1, patience)), meter_(meter),
           depth_first_(model, events, layout, rules, meter),
           breadth_first_(model, events, layout, {model.initial()}, rules, meter) {
         meter.track_memory([this] { return bytes(); });
@@ -62,6 +63,7 @@ public:
 
 private:
     static constexpr int32_t min_segment_width = 16;  // the width of the first segment, in events
+    static constexpr uint64_t min_round_budget = 10'000, min_segment_budget = 500;  // tuning choices
 
     // Each strategy's budget doubles every round, within the overall limit.
     // A strategy resumes where it stopped, so its limit includes its earlier work. It returns true if it has a verdict.
@@ -137,7 +139,7 @@ private:
     // search.
     bool is_refuted_by_segment() {
         if constexpr (Model::supports_segments) {
-            const uint64_t limit = std::min(segment_configurations_ + 500 + patience_,
+            const uint64_t limit = std::min(segment_configurations_ + min_segment_budget + patience_,
                                             segment_configurations_ + limit_ - total_configurations());
             for (int64_t width = min_segment_width; segment_configurations_ < limit; width *= 2) {
                 const Outcome outcome = check_segment(static_cast<int32_t>(width), limit - segment_configurations_);

@@ -11,6 +11,7 @@ namespace splitbrain {
 // The events around the point where a search is stuck. If the history is linearizable, so is the segment from some
 // state: take the part of the linearization between the segment's boundaries. Operations that are open at a boundary
 // may fall outside that part. They are therefore pending in the segment if they are mutators, and omitted otherwise.
+//
 // An event is `n` for the call of operation n, or `~n` for its return. A pending operation returns at `never`.
 class Segment {
 public:
@@ -25,10 +26,14 @@ public:
         int32_t open_mutators = 0, fewest_open = never;
         for (int32_t i = 0, latest_begin = std::max(0, stuck - width / 2); i <= latest_begin; ++i) {
             meter.tick();
-            if (i >= stuck - width && open_mutators <= fewest_open) begin = i, fewest_open = open_mutators;
-            const int32_t operation = events[i] < 0 ? ~events[i] : events[i];
+            if (i >= stuck - width && open_mutators <= fewest_open) {
+                begin = i;
+                fewest_open = open_mutators;
+            }
+            const bool is_return = events[i] < 0;
+            const int32_t operation = is_return ? ~events[i] : events[i];
             if (is_mutator(operation) && layout.return_position[operation] != never)
-                open_mutators += events[i] < 0 ? -1 : 1;
+                open_mutators += is_return ? -1 : 1;
         }
         // Add the mutators that are open at `begin`.
         for (int32_t i = 0; i < begin; ++i) {
@@ -58,7 +63,8 @@ private:
 
     void add(int32_t operation, int32_t call, int32_t ret) {
         operations.push_back(operation);
-        call_.push_back(call), ret_.push_back(ret);
+        call_.push_back(call);
+        ret_.push_back(ret);
     }
 
     std::vector<int32_t> call_, ret_;

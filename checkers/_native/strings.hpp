@@ -1,4 +1,5 @@
 // Finds the linearization of a string whose texts are written once. The method is that of specialized/strings.py.
+//
 // For example, a read of "abc" after put "a", append "b" and append "c" shows the order of these three writes.
 //
 // The responses force one order. This code builds it without looking for contradictions, and the verifier accepts or
@@ -23,12 +24,15 @@ struct StringHistory {
     // Reads the operations of one key. Returns false if a relevant response is not a string.
     bool read(int32_t begin, int32_t size, StringColumns& columns, Meter& meter) const {
         columns.times = {size, call + begin, ret + begin};
-        columns.kind.resize(size), columns.written.resize(size), columns.observed.resize(size);
+        columns.kind.resize(size);
+        columns.written.resize(size);
+        columns.observed.resize(size);
         for (int32_t i = 0, row = begin; i < size; ++i, ++row) {
             meter.tick();
             const std::string_view name = texts.at(f[row]);
             const auto kind = name == "get" ? columns.get : name == "put" ? columns.put : columns.append;
-            columns.kind[i] = kind, columns.written[i] = texts.at(input[row]);
+            columns.kind[i] = kind;
+            columns.written[i] = texts.at(input[row]);
             // Only an ok (0) get, or an ok append with an output, shows the string.
             if (outcome[row] != 0 || kind == columns.put || (kind == columns.append && !output[row])) continue;
             columns.observed[i] = texts.at(output[row]);
@@ -46,7 +50,8 @@ public:
 
     // Must be called before `run`.
     bool applies() {
-        meter_.check_memory(uint64_t{96} * static_cast<uint64_t>(times_.size));
+        constexpr uint64_t bytes_per_operation = 96;  // an estimate of the peak
+        meter_.check_memory(bytes_per_operation * static_cast<uint64_t>(times_.size));
         return index_texts();
     }
 
@@ -67,7 +72,7 @@ private:
     // A put, with the appends to its text and the reads of these strings. The last block has no put.
     struct Block {
         Text longest;
-        int32_t first_return = never, last_call = -1;  // the earliest return and the latest call
+        int32_t first_return = never, last_call = -1;
     };
 
     // The block of an operation, and the length of the string after it.
@@ -152,7 +157,7 @@ private:
                 versions[i].block = i;
             }
             Block& block = blocks[versions[i].block];
-            block.first_return = std::min(block.first_return, times_.ret[i]),
+            block.first_return = std::min(block.first_return, times_.ret[i]);
             block.last_call = std::max(block.last_call, times_.call[i]);
             order.push_back(i);
         }

@@ -19,19 +19,24 @@ public:
     std::vector<int32_t> call, ret;  // their narrowed intervals
 
     Tightened(const Register& columns, Meter& meter) : columns_(columns), times_(columns.times), meter_(meter) {
-        meter.check_memory(32 * static_cast<uint64_t>(times_.size) + 16 * static_cast<uint64_t>(columns.values));
+        constexpr uint64_t bytes_per_operation = 32, bytes_per_value = 16;  // estimates of the peak
+        meter.check_memory(bytes_per_operation * static_cast<uint64_t>(times_.size) +
+                           bytes_per_value * static_cast<uint64_t>(columns.values));
         keep_observed();
-        call_.reserve(times_.size), ret_.reserve(times_.size);
+        call_.reserve(times_.size);
+        ret_.reserve(times_.size);
         for (int32_t i = 0; i < times_.size; ++i) {
             meter.tick();
-            call_.push_back(times_.call[i]), ret_.push_back(times_.ret[i]);
+            call_.push_back(times_.call[i]);
+            ret_.push_back(times_.ret[i]);
         }
         find_sources();
         lower_returns();
         // Inconsistent intervals prove a violation. Keep the original ones then, so that the engine reports it.
-        const bool is_consistent =
-            raise_calls() && are_intervals_valid();  // If not, the engine will report the violation.
-        kept.reserve(times_.size), call.reserve(times_.size), ret.reserve(times_.size);
+        const bool is_consistent = raise_calls() && are_intervals_valid();
+        kept.reserve(times_.size);
+        call.reserve(times_.size);
+        ret.reserve(times_.size);
         for (int32_t i = 0; i < times_.size; ++i) {
             meter.tick();
             if (!keep_[i]) continue;
@@ -52,10 +57,8 @@ private:
     void keep_observed() {
         keep_ = filled_vector<bool>(times_.size, true, meter_);
         // Per value: the latest return of a reader, and a linked list of its pending writers.
-        std::vector<int32_t> last_read_return =
-            filled_vector<int32_t>(columns_.values, -1, meter_);  // latest reader return
-        std::vector<int32_t> first_writer =
-            filled_vector<int32_t>(columns_.values, no_operation, meter_);  // list of pending writers
+        std::vector<int32_t> last_read_return = filled_vector<int32_t>(columns_.values, -1, meter_);
+        std::vector<int32_t> first_writer = filled_vector<int32_t>(columns_.values, no_operation, meter_);
         std::vector<int32_t> next_writer = filled_vector<int32_t>(times_.size, no_operation, meter_);
         int32_t last_failed_cas_return = -1;
         for (int32_t i = 0; i < times_.size; ++i) {

@@ -61,7 +61,9 @@ inline Events events_of(const Times& times, Meter& meter) {
     for_each_event([&keyed](int64_t key, int32_t event) { keyed.emplace_back(key, event); });
     std::sort(keyed.begin(), keyed.end(), [&meter](const Keyed& x, const Keyed& y) {
         meter.tick();
-        return x.first != y.first ? x.first < y.first : std::max(x.second, ~x.second) < std::max(y.second, ~y.second);
+        if (x.first != y.first) return x.first < y.first;
+        const auto operation_of = [](int32_t event) { return event < 0 ? ~event : event; };
+        return operation_of(x.second) < operation_of(y.second);
     });
     Events events(event_count);
     std::transform(keyed.begin(), keyed.end(), events.begin(), [](auto& pair) { return pair.second; });

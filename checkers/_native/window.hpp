@@ -12,6 +12,7 @@ namespace splitbrain {
 // Just-in-time linearization (Lowe, "Testing for linearizability", 2017). A configuration consists of a state, a mask
 // of the linearized open operations, and the number of pending operations used from each class. An operation owns its
 // mask slot only from its call to its return, so the mask is as wide as the concurrency.
+//
 // A pending operation has an unknown outcome, and identical ones form a class. `layout.slot` is `~c` for a member of
 // class c. The target is the operation that returns next. `model.step` returns the next state, or -1 if illegal.
 template <class Model>
@@ -95,7 +96,9 @@ public:
             if (!(rules & symmetry) || is_first_of_identical(i)) result.push_back(candidates_[i].operation);
         // A pending operation that helps the target comes before an open one that does not.
         const bool has_open_enabler = candidates_.empty() || candidates_.back().enables_target;
-        return first_open - first - (first_open > first && !has_open_enabler && promote(target, result, first));
+        const size_t pending_choices = first_open - first;
+        const bool is_promoted = first_open > first && !has_open_enabler && promote(target, result, first);
+        return pending_choices - is_promoted;
     }
 
     // Applies the choice, and appends the linearized operations to `order`.

@@ -29,7 +29,9 @@ public:
     // Checks the register, and fills `order` if it is valid. Inapplicable if a value is written twice, a
     // compare-and-set keeps its value, or one that returned false fits nowhere in the order.
     ZonesOutcome run() {
-        meter_.check_memory(36 * static_cast<uint64_t>(times_.size) + 20 * static_cast<uint64_t>(columns_.values));
+        constexpr uint64_t bytes_per_operation = 36, bytes_per_value = 20;  // estimates of the peak
+        meter_.check_memory(bytes_per_operation * static_cast<uint64_t>(times_.size) +
+                            bytes_per_value * static_cast<uint64_t>(columns_.values));
         if (!find_writers()) return ZonesOutcome::inapplicable;
         group_readers();
         include_pending();
@@ -203,8 +205,7 @@ private:
             meter_.tick();
             const auto key = [](const Block& block, int32_t number) {
                 // At equal positions, calls come before returns.
-                return std::tuple(block.start(), block.is_forward(), block.first_return,
-                                  number);  // calls before returns
+                return std::tuple(block.start(), block.is_forward(), block.first_return, number);
             };
             return key(blocks_[x], x) < key(blocks_[y], y);
         });

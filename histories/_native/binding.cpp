@@ -18,7 +18,7 @@ namespace {
 
 using namespace splitbrain;
 
-// Runs `body(pause)` without the GIL. The body calls `check_signals` periodically, so that Python can handle Ctrl-C.
+// Runs `body(check_signals)` without the GIL. The body calls it periodically, so that Python can handle Ctrl-C.
 template <class Body>
 void without_gil(Body body) {
     PyThreadState* state = PyEval_SaveThread();
@@ -430,8 +430,8 @@ PyMethodDef methods[] = {
     {"grouped", py_sort_by_group, METH_VARARGS, "The rows in the order of their numbers."},
     {"times_rise", py_are_times_monotonic, METH_VARARGS, "Whether times agree with the order of events."},
     {"distinct", py_distinct, METH_O, "The numbers in a column."},
-    {"pairs", py_count_pairs, METH_VARARGS, "How often numbers of two columns stand beside each other."},
-    {"first_overlap", py_first_overlap, METH_VARARGS, "The first row that overlaps the one before of its process."},
+    {"pairs", py_count_pairs, METH_VARARGS, "Count the distinct pairs in two columns."},
+    {"first_overlap", py_first_overlap, METH_VARARGS, "The first row that overlaps its process's previous one."},
     {"read_ours", read<SplitbrainReader>, METH_VARARGS, "The columns of a history in our own format."},
     {"read_events", read<EventsReader>, METH_VARARGS, "The columns of a history in the format events."},
     {"read_paired", read<PairedReader>, METH_VARARGS, "The columns of a history in the format paired."},

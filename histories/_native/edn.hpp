@@ -43,9 +43,11 @@ public:
             } else if (first == '#' && !begins_set()) {
                 skip_tag();
             } else if (first == '#') {
-                ++depth, cursor_ += 2;
+                ++depth;
+                cursor_ += 2;
             } else if (first == '[' || first == '(' || first == '{') {
-                ++depth, ++cursor_;
+                ++depth;
+                ++cursor_;
             } else if (first == ']' || first == ')' || first == '}') {
                 require(--depth >= 0);
                 ++cursor_;
@@ -115,6 +117,7 @@ public:
 
 private:
     static constexpr int max_depth = 50;
+    static constexpr size_t max_integer_digits = 18, decimal_length_limit = 30;
 
     EdnToJson(Text form, std::string& json) : cursor_(form.data()), end_(form.data() + form.size()), json_(json) {}
 
@@ -181,11 +184,11 @@ private:
         };
         const size_t integer_digits = skip_digits();
         // Leading zeros and -0 are left to Python.
-        if (integer_digits == 0 || integer_digits > 18 ||
+        if (integer_digits == 0 || integer_digits > max_integer_digits ||
             (text[begin] == '0' && (integer_digits > 1 || text.size() == 2)))
             return false;
         if (at == text.size()) return true;
-        return text[at++] == '.' && skip_digits() > 0 && at == text.size() && text.size() < 30;
+        return text[at++] == '.' && skip_digits() > 0 && at == text.size() && text.size() < decimal_length_limit;
     }
 
     // Whether the character can occur in a simple name or number.

@@ -22,7 +22,7 @@ public:
             read_record(forms);
             record_end = forms.offset();
             if (columns_.is_full()) return columns_.finish(record_end);
-            if (columns_.lines.size() % 20000 == 0) check_signals();
+            if (columns_.lines.size() % signal_check_interval == 0) check_signals();
         }
         if (closing) forms.advance();
         forms.peek();  // Skip trailing whitespace.
@@ -70,7 +70,7 @@ private:
             require(value != "null" && (is_nemesis || !has_namespace(value)));  // `null` is a symbol.
             const bool is_single_value = parent == top_level && key == ":value" && has_numbered_keys(value);
             if (value[0] != '{' || is_single_value) {
-                columns_.set(field, value == "nil" ? "null" : value, true);
+                columns_.set(field, value == "nil" ? "null" : value, /*is_json=*/true);
                 continue;
             }
             columns_.set_object(field);
@@ -110,7 +110,7 @@ private:
     const Text data_;
     RecordColumns& columns_;
     int64_t line_ = 1;
-    size_t lines_counted_to_ = 0;  // The offset up to which lines have been counted.
+    size_t lines_counted_to_ = 0;  // an offset
     std::array<std::vector<Child>, top_level + 1> children_;
     std::array<std::vector<Entry>, RecordColumns::max_depth> entries_;  // One reusable buffer per depth.
 };

@@ -86,7 +86,8 @@ private:
         }
         const int64_t event_index = values[index].empty() ? last_index_ + 1 : parse_integer(values[index]);
         require(timestamp >= last_time_ && event_index > last_index_);  // Out-of-order events are sorted in Python.
-        last_time_ = timestamp, last_index_ = event_index;
+        last_time_ = timestamp;
+        last_index_ = event_index;
         std::vector<int64_t>& pending = pending_[client];
         if (values[type] == "\"invoke\"") {
             require(f_id != 0 && pending.size() < max_pending);
@@ -129,7 +130,8 @@ private:
 class PairedReader : public ThirdPartyReader {
 public:
     void read(Text data, size_t begin, const std::function<void()>& check_signals) {
-        records_.reserve(data.size() / 80);  // Few lines are shorter.
+        constexpr size_t short_line_bytes = 80;
+        records_.reserve(data.size() / short_line_bytes);
         for_each_line(data, begin, 1, check_signals,
                       [&](Text line, size_t, int64_t number) { read_row(line, number); });
         rows.reserve(records_.size());
@@ -137,7 +139,7 @@ public:
         is_order_ambiguous = order.is_order_ambiguous;
         int64_t done = 0;
         for (const TimedEvent& event : order.events) {
-            if (++done % 20000 == 0) check_signals();
+            if (++done % signal_check_interval == 0) check_signals();
             add_event(event);
         }
         records_ = std::vector<Record>();
@@ -158,11 +160,16 @@ private:
         // Without a return time, an unknown field may hold the duration.
         require(read_fields(line, field_names, values) || !values[ret].empty());
         Record row{};
-        row.client = parse_integer(values[client]), row.call = parse_integer(values[call]), row.line = number;
+        row.client = parse_integer(values[client]);
+        row.call = parse_integer(values[call]);
+        row.line = number;
         row.ret = return_time(values[ret], row.call);
-        require(!values[op].empty() && (row.ret == no_time || row.ret >= row.call) && records_.size() < 1u << 30);
-        row.f = intern(values[op], as_name), row.key = intern(values[key]), row.node = intern(values[node], as_node);
-        row.input = intern(values[in]), row.output = intern(values[out]);
+        require(!values[op].empty() && (row.ret == no_time || row.ret >= row.call) && records_.size() < max_rows);
+        row.f = intern(values[op], as_name);
+        row.key = intern(values[key]);
+        row.node = intern(values[node], as_node);
+        row.input = intern(values[in]);
+        row.output = intern(values[out]);
         processes.register_client(row.client);
         records_.push_back(row);
     }

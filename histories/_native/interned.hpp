@@ -16,7 +16,10 @@ public:
     // Returns the text's id, which is 0 for `null` and for an empty text. The text must outlive this object.
     int32_t intern(Text text) {
         if (text.empty() || text == "null") return 0;
-        if (int32_t* const entry = integer_entry(text)) return *entry == no_id ? *entry = add(text) : *entry;
+        if (int32_t* const entry = integer_entry(text)) {
+            if (*entry == no_id) *entry = add(text);
+            return *entry;
+        }
         const Slot wanted = slot_of(text, static_cast<int32_t>(texts_.size()));
         size_t at = wanted.home_index(slots_.size());
         for (int probes = 0; slots_[at].id != no_id; at = (at + 1) & (slots_.size() - 1)) {
@@ -58,7 +61,7 @@ private:
     // Most values are integers, often consecutive, so their ids are stored in cache-friendly pages. Returns the
     // integer's entry, or null for other texts and for integers without a page.
     int32_t* integer_entry(Text text) {
-        if (text.size() > 18 || (text[0] == '0' && text.size() > 1)) return nullptr;
+        if (text.size() > max_integer_digits || (text[0] == '0' && text.size() > 1)) return nullptr;
         uint64_t value = 0;
         for (const char digit : text) {
             if (digit < '0' || digit > '9') return nullptr;
@@ -68,7 +71,7 @@ private:
         if (page.index == Page::none) {
             page.index = value / page_size;
             // Limit the pages, because scattered integers would each allocate one.
-            if (++page_count_ <= 256 + texts_.size() / 256) page.ids.assign(page_size, no_id);
+            if (++page_count_ <= free_pages + texts_.size() / texts_per_extra_page) page.ids.assign(page_size, no_id);
         }
         return page.index == value / page_size && !page.ids.empty() ? &page.ids[value % page_size] : nullptr;
     }
@@ -80,6 +83,8 @@ private:
     };
 
     static constexpr size_t page_size = 2048, page_slots = 4096;
+    static constexpr size_t free_pages = 256, texts_per_extra_page = 256;
+    static constexpr size_t max_integer_digits = 18;  // These always fit into 64 bits.
     static constexpr int32_t no_id = -1;
     static constexpr size_t max_texts = size_t{1} << 30;
     // The probe limit. Only deliberately colliding texts reach it.

@@ -62,7 +62,7 @@ public:
             if (forms.peek() == '#') forms.skip_tag();
             require(forms.peek() == '{');
             read_op(data, forms);
-            if (++position_ % 20000 == 0) check_signals();
+            if (++position_ % signal_check_interval == 0) check_signals();
         }
         if (closing) {
             require(forms.peek() == closing);
@@ -76,6 +76,9 @@ public:
     }
 
 private:
+    static constexpr size_t max_extra_fields = 16, max_unknown_fields = 100;  // per operation; per file
+    static constexpr size_t max_trivial_length = 18;
+
     enum Field { process, type, f, value, time, index, error, key, node, output, outcome, what, field_count };
     static constexpr Text field_names[field_count] = {"process", "type", "f",    "value",  "time",    "index",
                                                       "error",   "key",  "node", "output", "outcome", "what"};
@@ -89,7 +92,7 @@ private:
 
     void read_op(Text data, FormReader& forms) {
         const size_t begin = forms.offset();
-        Text values[field_count], extra_names[16];
+        Text values[field_count], extra_names[max_extra_fields];
         size_t extra_count = 0;
         for_each_field(forms, [&](Text name, Text content) {
             const auto found =
@@ -99,12 +102,12 @@ private:
                 values[found] = content;
                 return;
             }
-            require(extra_count < 16);
+            require(extra_count < max_extra_fields);
             require(std::find(extra_names, extra_names + extra_count, name) == extra_names + extra_count);
             extra_names[extra_count++] = name;
             // Intern any nontrivial value, so that Python validates it.
             scratch_.clear();
-            if (content.size() > 18 || !EdnToJson::append(content, scratch_)) intern(content);
+            if (content.size() > max_trivial_length || !EdnToJson::append(content, scratch_)) intern(content);
         });
         if (!values[process].empty() && bare_name(values[process]) == "nemesis") {
             for (const auto each : {begin, forms.offset(), static_cast<size_t>(position_)})
@@ -114,7 +117,7 @@ private:
         for (size_t i = 0; i < extra_count; ++i) {
             if (std::find(unknown_fields.begin(), unknown_fields.end(), extra_names[i]) != unknown_fields.end())
                 continue;
-            require(unknown_fields.size() < 100 && is_unescaped_ascii(extra_names[i]) &&
+            require(unknown_fields.size() < max_unknown_fields && is_unescaped_ascii(extra_names[i]) &&
                     extra_names[i].find(' ') == Text::npos);
             unknown_fields.push_back(extra_names[i]);
         }
@@ -188,11 +191,9 @@ private:
         const int32_t value_id = intern(values[value]), error_id = intern(values[value_is_error ? value : error]);
         completion_lines[row] = static_cast<int32_t>(line_);
         has_output_field[row] = !values[output].empty();
-        rows.complete(pending->second, timestamp, result,
-                      has_output_field[row] ? intern(values[output])
-                      : result == ok        ? value_id
-                                            : 0,
-                      error_id);
+        int32_t output_id = result == ok ? value_id : 0;
+        if (has_output_field[row]) output_id = intern(values[output]);
+        rows.complete(pending->second, timestamp, result, output_id, error_id);
         if (result == info)
             processes.retire(client);
         else
@@ -205,7 +206,10 @@ private:
     // likewise indices, which must increase.
     int64_t time_of(const Text (&values)[field_count]) {
         const bool timed = !values[time].empty(), indexed = !values[index].empty();
-        if (rows.size() == 0) has_times = timed, has_indices_ = indexed;
+        if (rows.size() == 0) {
+            has_times = timed;
+            has_indices_ = indexed;
+        }
         require(timed == has_times && indexed == has_indices_);
         if (indexed) {
             const int64_t event_index = parse_integer(values[index]);
@@ -214,7 +218,8 @@ private:
         }
         const int64_t timestamp = timed ? parse_integer(values[time]) : position_;
         require(timestamp > -(INT64_MAX / 4) && timestamp < INT64_MAX / 4);  // so that differences cannot overflow
-        earliest_ = std::min(earliest_, timestamp), latest_ = std::max(latest_, timestamp);
+        earliest_ = std::min(earliest_, timestamp);
+        latest_ = std::max(latest_, timestamp);
         if (!indexed) max_time_regression_ = std::max(max_time_regression_, latest_ - timestamp);
         return timestamp;
     }

@@ -51,7 +51,8 @@ private:
     }
 
     uint8_t& busy_flag(int64_t process) {
-        require(process >= 0 && process < 1 << 24);
+        constexpr int64_t max_processes = 1 << 24;  // bounds the size of `busy_`
+        require(process >= 0 && process < max_processes);
         const auto index = static_cast<size_t>(process);
         if (index >= busy_.size()) busy_.resize(2 * index + 1);
         return busy_[index];

@@ -89,11 +89,13 @@ std::vector<int32_t> split_groups(std::vector<int32_t>& groups, const Element* c
         group_count = std::max(group_count, static_cast<uint64_t>(groups[row]) + 1);
     }
     // Index a table of all (value, group) pairs if it is small enough. Otherwise, hash the pairs.
-    if (value_count * group_count <= 8 * groups.size()) {  // There is room for every pair, so none needs a hash.
+    constexpr size_t max_entries_per_row = 8;
+    if (value_count * group_count <= max_entries_per_row * groups.size()) {
         std::vector<int32_t> numbers(value_count * group_count, -1);
         split([&](int32_t group, uint32_t cell) {
             int32_t& number = numbers[cell * group_count + group];
-            return number < 0 ? number = static_cast<int32_t>(first_rows.size()) : number;
+            if (number < 0) number = static_cast<int32_t>(first_rows.size());
+            return number;
         });
     } else {
         PairNumbering numbering;

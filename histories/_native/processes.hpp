@@ -38,7 +38,10 @@ public:
             state.idle_processes.pop_back();
             return number;
         }
-        if (!split.count++) split.line = line, split.client = client;
+        if (!split.count++) {
+            split.line = line;
+            split.client = client;
+        }
         owners_.push_back(client);
         return next_fresh_++;
     }

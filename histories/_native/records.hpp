@@ -41,9 +41,11 @@ public:
     }
 
     void add_record(size_t offset, int64_t line, size_t file_size) {
-        require(line < 1 << 30 && lines.size() < 1 << 30);
+        require(line < max_rows && lines.size() < max_rows);
         // Estimate the number of records from a sample, with a 10% margin.
-        if (lines.size() == 1000) reserve(std::min(file_size / 16, file_size / offset * 1100));
+        constexpr size_t sample = 1000, min_record_bytes = 16;
+        if (lines.size() == sample)
+            reserve(std::min(file_size / min_record_bytes, file_size / offset * (sample * 11 / 10)));
         offsets.push_back(static_cast<int64_t>(offset));
         lines.push_back(static_cast<int32_t>(line));
     }
@@ -114,7 +116,7 @@ public:
                 require((!is_array || consume(']')) && cursor_ == end_);
                 return columns_.finish(record_end);
             }
-            if (columns_.lines.size() % 20000 == 0) check_signals();
+            if (columns_.lines.size() % signal_check_interval == 0) check_signals();
         }
     }
 
@@ -145,7 +147,7 @@ private:
                 read_object(node, depth + 1);
             } else {
                 const Text value = read_value();
-                columns_.set(node - 1, value, true);
+                columns_.set(node - 1, value, /*is_json=*/true);
                 is_nemesis |= value == "\"nemesis\"" && !depth && nodes_[node].quoted_name == "\"process\"";
             }
             skip_space();
@@ -228,14 +230,14 @@ public:
         do columns_.add_field(std::string(take_cell(header)));
         while (take_prefix(header, delimiter_));
         for (int64_t number = 2; cursor_ < data_.size() && !columns_.is_full(); ++number) {
-            if (number % 20000 == 0) check_signals();
+            if (number % signal_check_interval == 0) check_signals();
             const size_t offset = cursor_;
             Text line = take_line();
             if (line.empty()) continue;
             columns_.add_record(offset, number, data_.size());
             for (size_t index = 0; index < columns_.fields.size(); ++index) {
                 require(!index || take_prefix(line, delimiter_));
-                columns_.set(index, take_cell(line), false);
+                columns_.set(index, take_cell(line), /*is_json=*/false);
             }
             require(line.empty());
         }
@@ -313,13 +315,14 @@ inline bool may_be_literal(Text text) {
 
 // A regular number is short, and has no leading or trailing zeros. 0 and 1 are irregular, as they may mean booleans.
 inline CellType type_of(Text text, bool is_json) {
+    constexpr size_t max_int64_digits = 19, max_json_decimal = 24, max_csv_decimal = 16;
     Text rest = text;
     const Text whole = take_digits(rest);
-    if (!whole.empty() && whole.size() <= 19 && (whole[0] != '0' || whole.size() == 1)) {
+    if (!whole.empty() && whole.size() <= max_int64_digits && (whole[0] != '0' || whole.size() == 1)) {
         if (rest.empty()) return text == "0" || text == "1" ? CellType::irregular : CellType::integer;
         const bool has_fraction =
             take_prefix(rest, '.') && !take_digits(rest).empty() && rest.empty() && text.back() != '0';
-        if (has_fraction && text.size() <= (is_json ? 24 : 16)) return CellType::decimal;
+        if (has_fraction && text.size() <= (is_json ? max_json_decimal : max_csv_decimal)) return CellType::decimal;
     }
     const bool is_string = is_json ? text[0] == '"' : !may_be_literal(text);
     const bool is_regular = is_string && is_regular_string(is_json ? text.substr(1, text.size() - 2) : text);

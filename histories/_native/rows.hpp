@@ -21,6 +21,9 @@ inline Outcome outcome_of(Text type) {
 constexpr int32_t never = INT32_MAX;
 constexpr int64_t no_time = INT64_MIN;
 
+// Each row has two events, whose positions must fit into 32 bits.
+constexpr int32_t max_rows = 1 << 30;
+
 // `f` (the operation name), `key`, `input`, `output`, `node` and `error` are ids of interned texts, with 0 for null.
 // `call` and `ret` are positions in the event order. `invoked` and `completed` are times in nanoseconds.
 class Rows {
@@ -37,7 +40,7 @@ public:
     }
 
     void invoke(int64_t process_id, int64_t time, int32_t f_id, int32_t key_id, int32_t input_id, int32_t node_id) {
-        require(size() < 1 << 30);
+        require(size() < max_rows);
         process.push_back(process_id);
         invoked.push_back(time);
         completed.push_back(no_time);

@@ -17,6 +17,9 @@ inline void require(bool is_supported) {
     if (!is_supported) throw UnsupportedInput{};
 }
 
+// The number of lines or records between two checks for Ctrl-C.
+constexpr int signal_check_interval = 20000;
+
 // Calls `body(line, offset, line_number)` for each non-blank line, starting at the offset `begin` with line `number`.
 // Calls `check_signals` periodically.
 template <class Body>
@@ -27,7 +30,7 @@ void for_each_line(Text data, size_t begin, int64_t number, const std::function<
         const Text line = data.substr(begin, end - begin);
         if (data[begin] == '{' || line.find_first_not_of(" \t\r") != Text::npos) body(line, begin, number);
         begin = end + 1;
-        if (number % 20000 == 0) check_signals();
+        if (number % signal_check_interval == 0) check_signals();
     }
 }
 

@@ -40,8 +40,10 @@ struct EventPairs {
         if (!is_sorted) std::stable_sort(pairs.begin(), pairs.end(), is_earlier);
         invocations.reserve(pairs.size());
         completions.reserve(pairs.size());
-        for (const auto& [invocation, completion] : pairs)
-            invocations.push_back(invocation), completions.push_back(completion);
+        for (const auto& [invocation, completion] : pairs) {
+            invocations.push_back(invocation);
+            completions.push_back(completion);
+        }
     }
 };
 
@@ -80,7 +82,8 @@ struct OrderedOperations {
         int32_t position = 0, next_operation = 0;
         for (const auto& [time, is_return, row] : order.events) {
             const int64_t client = intervals.clients[row];
-            const int32_t operation = is_return ? operation_of[row] : operation_of[row] = next_operation++;
+            if (!is_return) operation_of[row] = next_operation++;
+            const int32_t operation = operation_of[row];
             if (!is_return) {
                 rows[operation] = row;
                 call[operation] = position;

@@ -51,7 +51,8 @@ private:
             for (; at && event < events[at - 1]; --at) events[at] = events[at - 1];
             events[at] = event;
             // Fall back if the input turns out to be far from sorted.
-            if ((moves += next - at) > 64 * next) return std::sort(events.begin(), events.end());
+            constexpr size_t max_average_moves = 64;
+            if ((moves += next - at) > max_average_moves * next) return std::sort(events.begin(), events.end());
         }
     }
 

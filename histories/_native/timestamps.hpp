@@ -47,7 +47,7 @@ inline int64_t power_of_ten(size_t exponent) {
     return power;
 }
 
-// Consumes a number with exactly `digits` digits, which must be in the range [least, most].
+// Consumes a number with exactly `digits` digits, which must be in the range [min, max].
 inline int64_t take_number(Text& text, size_t digits, int64_t min, int64_t max) {
     Text part = text.substr(0, digits);
     const int64_t value = value_of_digits(take_digits(part));

@@ -64,10 +64,12 @@ public:
 
     std::size_t bytes() const {
         return transitions_.bytes() + steps_.bytes() + killable_.bytes() + reached_.bytes() +
-               160 * transition_lists_.size();
+               transition_list_bytes * transition_lists_.size();
     }
 
 private:
+    static constexpr std::size_t transition_list_bytes = 160;  // an estimate of the average
+
     Ref attribute(const char* name) const { return Ref(PyObject_GetAttrString(space_, name)); }
     Number number_attribute(const char* name) const { return static_cast<Number>(as_integer(attribute(name))); }
     bool bool_attribute(const char* name) const { return is_true(attribute(name)); }
@@ -115,7 +117,7 @@ PyObject* search_from(PyObject*, PyObject* arguments) {
 }
 
 PyMethodDef methods[] = {
-    {"search", search_from, METH_VARARGS, "Visit all states of a space by their distance from the first."},
+    {"search", search_from, METH_VARARGS, "Search a state space breadth first."},
     {nullptr, nullptr, 0, nullptr},
 };
 

@@ -1,4 +1,5 @@
 // Breadth-first search over states encoded as integer rows. ../breadth_first.py is equivalent and explains the rules.
+//
 // A row holds the counters below; then the state id of each node; then that of each automaton (a checked property);
 // then the sorted ids of the messages in flight. A message id is `serial * nodes^2 + source * nodes + destination`.
 #pragma once
@@ -211,11 +212,14 @@ public:
         return false;
     }
 
-    std::size_t bytes() const { return bytes_ + list_by_nodes_.bytes() + lists_.size() * (sizeof(List) + 16); }
+    std::size_t bytes() const {
+        return bytes_ + list_by_nodes_.bytes() + lists_.size() * (sizeof(List) + malloc_overhead);
+    }
 
 private:
     using List = std::vector<std::uint8_t>;
     using Cursor = List::const_iterator;
+    static constexpr std::size_t malloc_overhead = 16;
 
     // Sets `resources_` (timers, kills, serials), `mask_` and `entries_` for the state, and returns its list.
     List& encode_and_find_list(const Row& row) {

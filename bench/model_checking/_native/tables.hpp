@@ -27,13 +27,13 @@ inline Hash hash_of(const Number* numbers, std::size_t count) {
 class Visited {
 public:
     void prefetch(Hash hash) const {
-        const auto& slots = shards_[hash >> 56].slots;
+        const auto& slots = shards_[hash >> shard_shift].slots;
         __builtin_prefetch(&slots[hash & (slots.size() - 1)]);
     }
 
     // Returns whether the hash is new.
     bool add(Hash hash) {
-        Shard& shard = shards_[hash >> 56];
+        Shard& shard = shards_[hash >> shard_shift];
         Hash& slot = probe(shard.slots, hash);
         if (slot) return false;
         slot = hash;
@@ -50,6 +50,8 @@ public:
     std::size_t bytes() const { return bytes_; }
 
 private:
+    static constexpr int shard_shift = 56;  // The top byte of a hash selects its shard.
+
     struct Shard {
         std::vector<Hash> slots = std::vector<Hash>(4);
         std::size_t count = 0;

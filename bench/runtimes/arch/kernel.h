@@ -2,6 +2,9 @@
 
 #include <errno.h>
 
+/* Linux returns an error as a value from -MAX_ERRNO to -1. */
+#define MAX_ERRNO 4095
+
 /* The symbol version from which timer_t is a pointer instead of an integer. */
 #ifdef __x86_64__
 #define TIMER_SYMBOL_VERSION "GLIBC_2.3.3"
@@ -52,7 +55,7 @@ static long raw_syscall(long number, long arg1, long arg2, long arg3, long arg4,
 
 /* Convert a raw result to libc's convention: -1 with `errno` on an error. */
 static long libc_result(long result) {
-    if (result >= 0 || result < -4095)
+    if (result >= 0 || result < -MAX_ERRNO)
         return result;
     errno = (int)-result;
     return -1;

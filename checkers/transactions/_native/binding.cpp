@@ -197,13 +197,12 @@ PyObject* find_missed(PyObject*, PyObject* arguments) {
 }
 
 PyMethodDef methods[] = {
-    {"dependencies", find_dependencies, METH_O, "What must come before what."},
+    {"dependencies", find_dependencies, METH_O, "The dependency edges and anomalies."},
     {"schedule", find_schedule, METH_VARARGS, "The nodes that come too late, or None if there is a cycle."},
     {"cycle", find_cycle, METH_VARARGS, "A short cycle."},
-    {"overtaking", find_real_time_violation, METH_VARARGS, "A short path against real time."},
+    {"overtaking", find_real_time_violation, METH_VARARGS, "A short path that contradicts real time."},
     {"chronological", find_order, METH_VARARGS, "All transactions in an order near real time."},
-    {"missed", find_missed, METH_VARARGS,
-     "Transactions that see each other, while the last misses a write of the first."},
+    {"missed", find_missed, METH_VARARGS, "A visibility path whose last transaction misses a write of the first."},
     {nullptr, nullptr, 0, nullptr},
 };
 

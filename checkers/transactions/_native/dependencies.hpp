@@ -59,10 +59,11 @@ private:
             has_indeterminate = has_indeterminate || history_.outcome[t] == info;
         }
         if (!has_indeterminate) return;
-        for (int32_t k = 0; k < history_.keys(); ++k)
-            for (int32_t i = history_.version_offsets[k];
-                 history_.key_type[k] == list_key && i < history_.version_offsets[k + 1]; ++i)
+        for (int32_t k = 0; k < history_.keys(); ++k) {
+            if (history_.key_type[k] != list_key) continue;  // A list has only versions that were read.
+            for (int32_t i = history_.version_offsets[k]; i < history_.version_offsets[k + 1]; ++i)
                 mark_observed(history_.writers[i]);
+        }
         for (size_t step = 0; step < history_.kind.size; ++step) {
             const int32_t k = history_.key[step], version = history_.version[step];
             if (history_.kind[step] == read && version > 0 && history_.key_type[k] != list_key)
@@ -83,8 +84,10 @@ private:
             for (int32_t i = history_.version_offsets[k]; i < history_.version_offsets[k + 1]; ++i) {
                 const int32_t writer = history_.writers[i];
                 if (writer < 0 || !committed[writer]) {
-                    if (writer != ambiguous_writer && !found_dirty)
-                        clean_versions_[k] = i - history_.version_offsets[k], found_dirty = true;
+                    if (writer != ambiguous_writer && !found_dirty) {
+                        clean_versions_[k] = i - history_.version_offsets[k];
+                        found_dirty = true;
+                    }
                     continue;
                 }
                 if (previous != writer && previous >= 0) ww_edges.add(previous, writer);
@@ -103,23 +106,29 @@ private:
                 if (writer[k] == t) {
                     const int32_t previous = latest[k];
                     if (previous > 0 && committed[t]) is_intermediate_[history_.version_offsets[k] + previous - 1] = 1;
-                    if (version && (!previous || version <= previous) && committed[t] &&
-                        history_.key_type[k] != register_key)
+                    const bool is_out_of_order = version && (!previous || version <= previous);
+                    if (is_out_of_order && committed[t] && history_.key_type[k] != register_key)
                         add_problem(misplaced, t, step);
                 }
-                writer[k] = t, latest[k] = version;
+                writer[k] = t;
+                latest[k] = version;
                 if (!version && committed[t]) {
-                    if (unread_of_[k] < 0)
-                        unread_of_[k] = static_cast<int32_t>(unread.size()), unread.push_back({k, {}, {}});
+                    if (unread_of_[k] < 0) {
+                        unread_of_[k] = static_cast<int32_t>(unread.size());
+                        unread.push_back({k, {}, {}});
+                    }
                     std::vector<int32_t>& writers = unread[unread_of_[k]].writers;
                     if (writers.empty() || writers.back() != t) writers.push_back(t);
                 }
             }
         for (const UnreadAppends& appends : unread) {
             int32_t last_writer = -1;
-            for (int32_t i = history_.version_offsets[appends.key + 1];
-                 last_writer < 0 && i-- > history_.version_offsets[appends.key];)
-                if (history_.writers[i] >= 0 && committed[history_.writers[i]]) last_writer = history_.writers[i];
+            for (int32_t i = history_.version_offsets[appends.key + 1] - 1; i >= history_.version_offsets[appends.key];
+                 --i) {
+                if (history_.writers[i] < 0 || !committed[history_.writers[i]]) continue;
+                last_writer = history_.writers[i];
+                break;
+            }
             for (const int32_t t : appends.writers)
                 if (last_writer >= 0 && t != last_writer) ww_edges.add(last_writer, t);
         }
@@ -165,9 +174,8 @@ private:
         if (version) {
             const int32_t writer = history_.writers[next_index - 1];
             // A read of a list shows all versions up to its own, and a read of a register only one.
-            if (version > clean_versions_[k] ||
-                (!is_list && (writer == no_writer || (writer >= 0 && !committed[writer]))))
-                report_dirty_read(t, step);
+            const bool is_dirty = writer == no_writer || (writer >= 0 && !committed[writer]);
+            if (version > clean_versions_[k] || (!is_list && is_dirty)) report_dirty_read(t, step);
             if (writer == t) {
                 if (access.last_written != version && !wrote_before(t, step)) add_problem(future, t, step);
             } else if (writer >= 0 && committed[writer]) {
@@ -208,7 +216,8 @@ private:
     // Adds rw edges from all readers to all writers. To avoid a quadratic number, they go through a hub: a reader that
     // is also a writer, or else a new node.
     void link_unread(UnreadAppends& appends) {
-        const std::vector<int32_t>&readers = appends.readers, &writers = appends.writers;
+        const std::vector<int32_t>& readers = appends.readers;
+        const std::vector<int32_t>& writers = appends.writers;
         if (writers.size() == 1 || readers.size() <= 1) {
             for (const int32_t reader : readers)
                 for (const int32_t writer : writers)

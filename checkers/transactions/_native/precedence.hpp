@@ -53,6 +53,8 @@ struct EdgesView {
 // For snapshot isolation the graph is `split`: transaction t starts at node t and commits at node `nodes + t`. A
 // dependency then leads from a commit to a start, and an rw edge from a reader's start to the commit that it missed.
 struct Graph {
+    static constexpr int32_t max_nodes = 1 << 29;  // so that node numbers fit into 32 bits after splitting
+
     int32_t transactions = 0, nodes = 0;
     bool split = false;
     std::vector<EdgesView> dependencies;  // write-write, write-read and session edges
@@ -62,7 +64,7 @@ struct Graph {
     int32_t size() const { return nodes + (split ? transactions : 0); }
 
     bool is_valid() const {
-        if (transactions < 0 || nodes < transactions || nodes > (1 << 29)) return false;
+        if (transactions < 0 || nodes < transactions || nodes > max_nodes) return false;
         for (const ArrayView<int32_t>* times : {&call, &ret})
             if (times->size && times->size != static_cast<size_t>(transactions)) return false;
         const auto are_in_range = [](const EdgesView& edges, int32_t limit) {
@@ -187,7 +189,8 @@ inline std::vector<int32_t> short_cycle(const Graph& graph, int64_t max_steps) {
                         break;
                     }
                     if (seen[other] != start && component[other] == component[start]) {
-                        seen[other] = start, parent[other] = layer[i];
+                        seen[other] = start;
+                        parent[other] = layer[i];
                         next_layer.push_back(other);
                     }
                 }
@@ -215,7 +218,8 @@ inline std::vector<int32_t> real_time_violation(const Graph& graph, const ArrayV
                 for (const int32_t other : predecessors.of(layer[i])) {
                     ++steps;
                     if (seen[other] == end) continue;
-                    seen[other] = end, next_on_path[other] = layer[i];
+                    seen[other] = end;
+                    next_on_path[other] = layer[i];
                     if (other < graph.transactions && graph.call[other] > limit) {
                         best.assign(1, other);
                         while (best.back() != end) best.push_back(next_on_path[best.back()]);
@@ -232,7 +236,7 @@ inline std::vector<int32_t> real_time_violation(const Graph& graph, const ArrayV
     return best;
 }
 
-// Sorts the transactions topologically by the acyclic `dependencies` edges, staying close to return order.
+// Sorts the transactions topologically by the acyclic `dependencies`, staying close to return order.
 inline std::vector<int32_t> topological_order(const Graph& graph, const ArrayView<int32_t>& ret) {
     const Adjacency predecessors(graph.transactions, [&](auto add) {
         for (const EdgesView& edges : graph.dependencies)
@@ -241,6 +245,7 @@ inline std::vector<int32_t> topological_order(const Graph& graph, const ArrayVie
     std::vector<int32_t> roots(graph.transactions), order, stack;
     std::iota(roots.begin(), roots.end(), 0);
     std::stable_sort(roots.begin(), roots.end(), [&](int32_t a, int32_t b) { return ret[a] < ret[b]; });
+    enum : uint8_t { unvisited, expanded, emitted };
     std::vector<uint8_t> seen(graph.transactions);
     order.reserve(roots.size());
     for (const int32_t root : roots) {
@@ -248,13 +253,16 @@ inline std::vector<int32_t> topological_order(const Graph& graph, const ArrayVie
         while (!stack.empty()) {
             const int32_t node = stack.back();
             if (!seen[node]) {
-                seen[node] = 1;
+                seen[node] = expanded;
                 for (const int32_t other : predecessors.of(node))
                     if (!seen[other]) stack.push_back(other);
                 continue;
             }
             stack.pop_back();
-            if (seen[node] == 1) seen[node] = 2, order.push_back(node);
+            if (seen[node] == expanded) {
+                seen[node] = emitted;
+                order.push_back(node);
+            }
         }
     }
     return order;

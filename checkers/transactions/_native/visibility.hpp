@@ -53,7 +53,10 @@ private:
     void find_later_writers(int32_t t) {
         suspects_.clear();
         const auto add_suspect = [&](int32_t writer) {
-            if (!suspected_[writer]) suspected_[writer] = 1, suspects_.push_back(writer);
+            if (!suspected_[writer]) {
+                suspected_[writer] = 1;
+                suspects_.push_back(writer);
+            }
         };
         for (int32_t step = history_.steps_begin[t]; step < history_.steps_end[t]; ++step) {
             const int32_t k = history_.key[step], version = history_.version[step];
@@ -104,9 +107,10 @@ private:
         seen_.clear();
         // A transitive search reaches the rest of the session through the direct predecessor.
         int32_t predecessor = session_predecessor_.size ? session_predecessor_[t] : -1;
-        for (; predecessor >= 0 && rank_[predecessor] >= min_rank;
-             predecessor = is_transitive_ ? -1 : session_predecessor_[predecessor])
+        while (predecessor >= 0 && rank_[predecessor] >= min_rank) {
             seen_.push_back(predecessor);
+            predecessor = is_transitive_ ? -1 : session_predecessor_[predecessor];
+        }
         for (int32_t step = history_.steps_begin[t]; history_.outcome[t] == ok && step < history_.steps_end[t];
              ++step) {
             const int32_t k = history_.key[step], version = history_.version[step], base = history_.version_offsets[k];

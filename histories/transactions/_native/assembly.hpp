@@ -1,4 +1,5 @@
 // Builds the transaction columns while a file is read. This is the native equivalent of assembly.py.
+//
 // `t` is a transaction and `k` a key; columns.hpp describes the columns. A step's version counts from 1, with 0 for the
 // initial state. For a list, it is the length that a read saw, or the position of an append in the longest read. Until
 // `finish`, the `version` column holds the value's id instead, except for reads of lists.
@@ -46,7 +47,7 @@ public:
     std::vector<Span> steps, names, elements, values;
 
     int32_t add_transaction(int64_t process_id, int32_t position, Span input) {
-        require(process.size() < 1 << 29);
+        require(process.size() < max_transactions);
         process.push_back(process_id);
         outcome.push_back(info);
         call.push_back(position);
@@ -123,7 +124,10 @@ public:
             return closing_bracket;
         }
         if (element_ids_.size() + skipped > longest.elements.size()) {
-            if (!extends_longest) longest.ends.clear(), longest.elements.clear();
+            if (!extends_longest) {
+                longest.ends.clear();
+                longest.elements.clear();
+            }
             longest.elements.insert(longest.elements.end(), element_ids_.begin(), element_ids_.end());
             for (const Text each : element_texts_)
                 longest.ends.push_back(static_cast<uint32_t>(each.data() + each.size() - at));
@@ -168,6 +172,8 @@ public:
     }
 
 private:
+    static constexpr size_t max_transactions = 1 << 29, max_steps = 1 << 30;  // Indices have 32 bits.
+
     // The longest list read from a key so far, with each element's interned id and end offset.
     struct KeyState {
         const char* text = nullptr;
@@ -190,7 +196,7 @@ private:
     }
 
     void add_step(Kind step_kind, int32_t k, int32_t version_or_value) {
-        require(kind.size() < 1 << 30);
+        require(kind.size() < max_steps);
         kind.push_back(step_kind);
         key.push_back(k);
         version.push_back(version_or_value);

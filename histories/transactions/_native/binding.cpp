@@ -50,8 +50,8 @@ PyObject* read(PyObject*, PyObject* arguments) {
 
 PyMethodDef methods[] = {
     {"read_ours", read<Notation::splitbrain>, METH_VARARGS, "The transactions in our own format, in columns."},
-    {"read_edn", read<Notation::edn>, METH_VARARGS, "Those in Jepsen's EDN."},
-    {"read_json", read<Notation::json>, METH_VARARGS, "Those in the JSON of elle-cli."},
+    {"read_edn", read<Notation::edn>, METH_VARARGS, "The transactions in Jepsen's EDN, in columns."},
+    {"read_json", read<Notation::json>, METH_VARARGS, "The transactions in elle-cli's JSON, in columns."},
     {nullptr, nullptr, 0, nullptr},
 };
 

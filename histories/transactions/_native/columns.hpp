@@ -11,16 +11,18 @@ namespace splitbrain {
 enum Outcome : uint8_t { ok = 0, fail = 1, info = 2 };
 enum Kind : uint8_t { read = 0, write = 1 };
 enum KeyType : uint8_t { register_key = 0, list_key = 1 };
+
+// The anomalies of single steps. problems.py has the same numbers.
 enum Problem : int32_t {
-    ambiguous,
-    unwritten,
-    aborted,
-    intermediate,
-    incompatible,
-    duplicate,
-    future,
-    internal,
-    misplaced
+    ambiguous,     // a value that was written twice, which is no violation
+    unwritten,     // a read of a value that was never written
+    aborted,       // G1a: a read of an aborted write
+    intermediate,  // G1b: a read of a write that its transaction overwrote
+    incompatible,  // two reads of a list, neither of which is a prefix of the other
+    duplicate,     // an element that was appended once, but occurs twice
+    future,        // a read of the transaction's own later write
+    internal,      // a read that contradicts the transaction's earlier steps
+    misplaced,     // a transaction's appends that were read in a different order
 };
 
 // The return position of a transaction with an unknown outcome (info).
@@ -46,7 +48,9 @@ struct Transactions {
     ArrayView<int32_t> call, ret, steps_begin, steps_end;
     // Per step. A version counts from 1. It is 0 for the initial state or an unread append, and -1 if unknown.
     ArrayView<uint8_t> kind;
-    ArrayView<int32_t> key, version, version_offsets, writers;
+    ArrayView<int32_t> key, version;
+    // Version v of key k was written by the transaction `writers[version_offsets[k] + v - 1]`.
+    ArrayView<int32_t> version_offsets, writers;
     ArrayView<uint8_t> key_type;   // per key
     ArrayView<int32_t> anomalies;  // found while reading: flat (Problem, transaction, step or key) triples
 

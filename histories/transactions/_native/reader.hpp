@@ -50,7 +50,7 @@ public:
                 while (cursor_ < end_ && is_name_char(*cursor_)) ++cursor_;
             }
             read_event();
-            if (++event_count_ % 100000 == 0) check_signals();
+            if (++event_count_ % events_per_signal_check == 0) check_signals();
             if (is_edn) continue;
             // JSON events are separated by a comma in a list, and otherwise by a newline.
             while (cursor_ < end_ && (*cursor_ == ' ' || *cursor_ == '\r')) ++cursor_;
@@ -83,6 +83,8 @@ public:
 
 private:
     static constexpr bool is_edn = notation == Notation::edn, is_splitbrain = notation == Notation::splitbrain;
+    static constexpr int events_per_signal_check = 100000;
+    static constexpr int max_dense_process = 1 << 22;  // Higher process numbers go into a hash map.
 
     enum class Type { none, invoke, completed };
 
@@ -241,7 +243,8 @@ private:
                 require(cursor_ < end_);
                 ++cursor_;
             } else if (first == '[' || first == '{' || (is_edn && first == '(')) {
-                ++depth, ++cursor_;
+                ++depth;
+                ++cursor_;
             } else if (first == ']' || first == '}' || (is_edn && first == ')')) {
                 require(--depth >= 0);
                 ++cursor_;
@@ -265,7 +268,10 @@ private:
             ++cursor_;
             return false;
         }
-        if (!is_edn && !first) expect(','), require(peek() != closing);
+        if (!is_edn && !first) {
+            expect(',');
+            require(peek() != closing);
+        }
         first = false;
         return true;
     }
@@ -290,38 +296,50 @@ private:
                 require(event.type == Type::invoke || event.outcome != info || type == "info" || event.by_nemesis);
             } else if (field == "process") {
                 event.add(process_field);
-                if (peek() == '-' || (*cursor_ >= '0' && *cursor_ <= '9'))
+                if (peek() == '-' || (*cursor_ >= '0' && *cursor_ <= '9')) {
                     event.process = read_integer();
-                else
-                    require(!is_splitbrain && is_at_keyword() && read_name() == "nemesis"), event.by_nemesis = true;
+                } else {
+                    require(!is_splitbrain && is_at_keyword() && read_name() == "nemesis");
+                    event.by_nemesis = true;
+                }
             } else if (field == "operation" && is_splitbrain) {
-                event.add(id_field), event.operation = read_integer();
+                event.add(id_field);
+                event.operation = read_integer();
             } else if (field == "index" && !is_splitbrain) {
-                event.add(id_field), event.index = read_integer();
+                event.add(id_field);
+                event.index = read_integer();
                 require(event.index >= 0);
             } else if (field == "time") {
-                event.add(time_field), event.time = read_integer();
+                event.add(time_field);
+                event.time = read_integer();
             } else if (field == (is_splitbrain ? "output" : "value")) {
-                event.add(output_field), peek();
+                event.add(output_field);
+                peek();
                 event.output = cursor_;
                 // Parse the value now if it is known to be a response. Otherwise, skip it.
-                if (event.type == Type::completed && event.outcome == ok && event.has(process_field) &&
-                    *cursor_ == '[' && !event.by_nemesis && transaction < 0)
-                    transaction = complete(event), read_steps(transaction, cursor_ - data_.data());
-                else if (!is_splitbrain && event.type == Type::invoke && event.has(process_field) && !event.by_nemesis)
+                const bool by_client = event.has(process_field) && !event.by_nemesis;
+                const bool is_ok = event.type == Type::completed && event.outcome == ok;
+                if (by_client && is_ok && *cursor_ == '[' && transaction < 0) {
+                    transaction = complete(event);
+                    read_steps(transaction, cursor_ - data_.data());
+                } else if (by_client && !is_splitbrain && event.type == Type::invoke) {
                     event.steps = skip_steps();
-                else
+                } else {
                     skip_value();
+                }
                 event.output_text = Text(event.output, static_cast<size_t>(cursor_ - event.output));
             } else if (field == "input" && is_splitbrain) {
-                event.add(input_field), peek();
+                event.add(input_field);
+                peek();
                 event.input = cursor_;
                 event.steps = skip_steps();
                 event.input_text = Text(event.input, static_cast<size_t>(cursor_ - event.input));
             } else if (field == "error") {
-                event.add(error_field), event.error = read_any();
+                event.add(error_field);
+                event.error = read_any();
             } else if (field == "node") {
-                event.add(node_field), event.node = read_any();
+                event.add(node_field);
+                event.node = read_any();
             } else if (field == "f") {
                 event.add(read_any() == (is_edn ? ":txn" : "\"txn\"") ? f_field : unsupported_field);
             } else {
@@ -344,11 +362,11 @@ private:
 
     static bool has_valid_fields(const Event& event) {
         const bool invokes = event.type == Type::invoke;
-        const int required =
-            type_field | process_field | (is_splitbrain ? id_field | time_field | (invokes ? f_field : 0) : 0);
-        const int forbidden = unsupported_field | (!is_splitbrain ? 0
-                                                   : invokes      ? output_field | error_field
-                                                                  : f_field | key_field | input_field | node_field);
+        int required = type_field | process_field, forbidden = unsupported_field;
+        if (is_splitbrain) {
+            required |= id_field | time_field | (invokes ? f_field : 0);
+            forbidden |= invokes ? output_field | error_field : f_field | key_field | input_field | node_field;
+        }
         return (event.fields & required) == required && !event.has(forbidden);
     }
 
@@ -369,7 +387,8 @@ private:
             require(!has_indices_ || event.index > last_index_);
             // Events must be in index order or, without indices, in time order.
             require(has_indices_ || event.time >= last_time_);
-            last_index_ = event.index, last_time_ = event.time;
+            last_index_ = event.index;
+            last_time_ = event.time;
         }
         if (event.type == Type::invoke) {
             const char* input = is_splitbrain ? event.input : event.output;
@@ -444,7 +463,7 @@ private:
     }
 
     int32_t& pending_of(int64_t process) {
-        if (process >= 0 && process < 1 << 22) {
+        if (process >= 0 && process < max_dense_process) {
             const auto index = static_cast<size_t>(process);
             if (index >= pending_.size()) pending_.resize(2 * index + 64, idle);
             return pending_[index];
@@ -486,13 +505,12 @@ private:
 
     void read_result(int32_t k) {
         if (peek() == '[') {
-            cursor_ = builder.read_list(k, cursor_ + 1, end_,
-                                        [this](const char* from, bool is_continued, std::vector<Text>& result) {
-                                            cursor_ = from;
-                                            for (bool first = !is_continued; has_next(']', first);)
-                                                result.push_back(read_atom());
-                                            return cursor_ - 1;
-                                        });
+            const auto parse_elements = [this](const char* from, bool is_continued, std::vector<Text>& elements) {
+                cursor_ = from;
+                for (bool first = !is_continued; has_next(']', first);) elements.push_back(read_atom());
+                return cursor_ - 1;
+            };
+            cursor_ = builder.read_list(k, cursor_ + 1, end_, parse_elements);
             ++cursor_;
         } else if (consume_null()) {
             builder.read_value(k, {});

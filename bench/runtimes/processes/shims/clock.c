@@ -61,7 +61,8 @@ struct reading {
 };
 
 static struct control *control;
-static int attach_state; /* 0 not attached yet, 1 being attached, 2 attached, or it cannot be */
+enum { NOT_ATTACHED, ATTACHING, ATTACH_FINISHED }; /* If attaching failed, `control` stays null. */
+static int attach_state;
 
 static int64_t real_time_ns(clockid_t clock) {
     struct timespec now;
@@ -75,15 +76,16 @@ static void warn_cannot_attach(const char *path) {
     size_t length = 0;
     while (path[length])
         length++;
-    raw_syscall(SYS_write, 2, (long)message, sizeof message - 1, 0, 0, 0);
-    raw_syscall(SYS_write, 2, (long)path, (long)length, 0, 0, 0);
-    raw_syscall(SYS_write, 2, (long)"\n", 1, 0, 0, 0);
+    raw_syscall(SYS_write, STDERR_FILENO, (long)message, sizeof message - 1, 0, 0, 0);
+    raw_syscall(SYS_write, STDERR_FILENO, (long)path, (long)length, 0, 0, 0);
+    raw_syscall(SYS_write, STDERR_FILENO, (long)"\n", 1, 0, 0, 0);
 }
 
 /* Map the control file, once. A call before libc has set `environ` leaves this to a later call. */
 static void attach(void) {
-    int expected = 0;
-    if (!environ || !__atomic_compare_exchange_n(&attach_state, &expected, 1, 0, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST))
+    int expected = NOT_ATTACHED;
+    if (!environ ||
+        !__atomic_compare_exchange_n(&attach_state, &expected, ATTACHING, 0, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST))
         return;
     const char *path = getenv(CONTROL_PATH_VARIABLE);
     if (path) {
@@ -93,14 +95,14 @@ static void attach(void) {
             page = raw_syscall(SYS_mmap, 0, sizeof *control, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
             raw_syscall(SYS_close, fd, 0, 0, 0, 0, 0);
         }
-        if (page < 0 && page >= -4095) {
+        if (page < 0 && page >= -MAX_ERRNO) {
             warn_cannot_attach(path);
         } else {
             control = (struct control *)page;
             __atomic_add_fetch(&control->attached, 1, __ATOMIC_RELAXED);
         }
     }
-    __atomic_store_n(&attach_state, 2, __ATOMIC_SEQ_CST);
+    __atomic_store_n(&attach_state, ATTACH_FINISHED, __ATOMIC_SEQ_CST);
 }
 
 __attribute__((constructor)) static void attach_on_load(void) { attach(); }
@@ -161,9 +163,9 @@ static int clock_index(clockid_t clock) {
 }
 
 static int ensure_attached(void) {
-    if (__atomic_load_n(&attach_state, __ATOMIC_ACQUIRE) != 2)
+    if (__atomic_load_n(&attach_state, __ATOMIC_ACQUIRE) != ATTACH_FINISHED)
         attach();
-    return control && __atomic_load_n(&attach_state, __ATOMIC_ACQUIRE) == 2;
+    return control && __atomic_load_n(&attach_state, __ATOMIC_ACQUIRE) == ATTACH_FINISHED;
 }
 
 static int64_t skewed_time_ns(int clock) {
@@ -221,8 +223,8 @@ static struct timespec to_real_deadline(clockid_t clock, const struct timespec *
     if (index < 0 || !ensure_attached() || deadline->tv_sec > INT64_MAX / SECOND - 1 || deadline->tv_sec < 0)
         return *deadline;
     struct reading reading = read_clock(index);
-    int64_t real_deadline,
-        remaining = deadline->tv_sec * SECOND + deadline->tv_nsec - reading.real_ns - reading.skew_ns;
+    int64_t real_deadline;
+    int64_t remaining = deadline->tv_sec * SECOND + deadline->tv_nsec - reading.real_ns - reading.skew_ns;
     if (reading.rate && remaining > 0) {
         __int128 scaled = (__int128)remaining * SECOND / (SECOND + reading.rate);
         remaining = scaled > INT64_MAX ? INT64_MAX : (int64_t)scaled;

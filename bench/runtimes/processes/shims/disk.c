@@ -84,9 +84,11 @@ static int draw_fault(uint64_t rate) {
     return ((z ^ (z >> 31)) >> 32) < rate;
 }
 
+#define PROC_FD "/proc/self/fd/"
+
 /* Return whether this is a regular file below the directory. It avoids snprintf, which is not async-signal-safe. */
 static int is_in_directory(int fd) {
-    char link[32] = "/proc/self/fd/", path[sizeof control->directory], digits[12];
+    char link[32] = PROC_FD, path[sizeof control->directory], digits[12];
     struct stat status;
     int saved_errno = errno, length = 0;
     if (fd < 0 || fstat(fd, &status) || !S_ISREG(status.st_mode)) {
@@ -96,7 +98,7 @@ static int is_in_directory(int fd) {
     for (int rest = fd; rest || !length; rest /= 10)
         digits[length++] = (char)('0' + rest % 10);
     for (int i = 0; i < length; i++)
-        link[14 + i] = digits[length - 1 - i];
+        link[(int)sizeof PROC_FD - 1 + i] = digits[length - 1 - i];
     ssize_t size = readlink(link, path, sizeof path);
     errno = saved_errno;
     size_t prefix_length = strnlen(control->directory, sizeof control->directory);

@@ -1,5 +1,6 @@
 // The simulator's hot paths as an extension module. Its functions mirror the methods of the same names in loop.py, and
 // fall back on them for uncommon cases.
+//
 // A host runs one node, whose parts (the node and its nested nodes) are addressed by path. A handler only queues
 // outputs. They are emitted when it returns, or held until its disk sync is done. A trigger starts a fault at an event
 // such as a send, so a host may be blocked (paused or down) after any call of `fire`.
@@ -569,8 +570,8 @@ PyObject* add_methods(PyObject*, PyObject* type) {
 
 PyMethodDef methods[] = {
     {"run", run, METH_VARARGS, "Handle the events of a simulator in order, up to a time."},
-    {"emit", emit, METH_VARARGS, "Send the messages and set the timers that a handler has asked for."},
-    {"settle", settle, METH_VARARGS, "Let the outputs of a handler go, or hold them."},
+    {"emit", emit, METH_VARARGS, "Send a handler's messages and set its timers."},
+    {"settle", settle, METH_VARARGS, "Release or hold a handler's outputs."},
     {"heappush", heappush, METH_VARARGS, "Put an event into a Heap."},
     {"add_methods", add_methods, METH_O, "Give a subclass of NodeContext native methods."},
     {nullptr, nullptr, 0, nullptr},
