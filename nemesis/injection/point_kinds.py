@@ -3,7 +3,7 @@
 A *site* names a location in a server's execution, and a *point* is one visit to it, just before the server's next step.
 A site's name starts with its kind, as in `stall: …`. Only file sites have no such prefix.
 
-A new kind needs a call of `stops_at_site` in the tracer (points.hpp), a module with a `Namer`, and a row in `KINDS`.
+A new kind needs a `stops_at_fault_point` call in the tracer, a module with a `Namer`, and a row in `KINDS`.
 """
 
 from collections.abc import Callable, Mapping

@@ -46,7 +46,7 @@ class SuspensionPoint:
 
 
 class SuspensionDecision(NamedTuple):
-    """The decision for a thread at a point (`StallAnswer` in the tracer). Times are nanoseconds on the server's clock.
+    """The decision for a thread at a point (`SuspensionReply` in C++). Times are nanoseconds on the server's clock.
 
     Attributes:
         duration: How long the thread is suspended. With 0 it continues.

@@ -3,7 +3,7 @@ from collections.abc import Callable
 from typing import NoReturn, Protocol, TypeAlias, final, type_check_only
 
 Reply: TypeAlias = tuple[int, int, int, int, bool, bool, bool, bytes, bytes]
-"""The fields of `Reply` in server.hpp: time, next, status, moment, three flags, the output and the remarks."""
+"""The fields of `Reply` in server.hpp: time, next, status, slice end, three flags, output and warnings."""
 End: TypeAlias = tuple[int, int, int, int, int, int | None]
 """A connection end: its number, host, port, descriptor (which the loop takes over), wire and machine."""
 

@@ -22,44 +22,44 @@ public:
 
     void close() { flush(); }
 
-    // `data` is a hash of the bytes that the call writes.
-    void add_call(const Thread& thread, uint32_t data) {
-        Time step = now() - std::exchange(last_, now());
+    // `data_hash` is a hash of the bytes that the call writes.
+    void add_call(const Thread& thread, uint32_t data_hash) {
+        Time time_delta = now() - std::exchange(last_time_, now());
         pid_t id = isolation->virtual_id(thread.id);
-        unwritten_.push_back({step, data, uint16_t(thread.node().number), uint16_t(thread.call()), id});
+        buffer_.push_back({time_delta, data_hash, uint16_t(thread.node().number), uint16_t(thread.call()), id});
         count_++;
-        if (unwritten_.size() == batch) flush();
+        if (buffer_.size() == batch_size) flush();
     }
 
     // The paths of servers start with a plus sign.
-    void add_path(const Thread& thread, const std::string& seen) {
-        std::string path = outer_path(isolation->virtual_path(seen));
+    void add_path(const Thread& thread, const std::string& real_path) {
+        std::string path = path_outside_container(isolation->virtual_path(real_path));
         if (path[0] != '/') return;
-        if (thread.node().stalls.is_server) path.insert(0, "+");
-        if (known_.insert(path).second) write_all(*paths_, {path.c_str(), path.size() + 1});
+        if (thread.node().suspension.is_server) path.insert(0, "+");
+        if (logged_paths_.insert(path).second) write_all(*paths_, {path.c_str(), path.size() + 1});
     }
 
-    bool is_full() const { return count_ >= most_calls; }
+    bool is_full() const { return count_ >= max_calls; }
 
 private:
-    static constexpr size_t batch = 4096, most_calls = 5'000'000;
+    static constexpr size_t batch_size = 4096, max_calls = 5'000'000;
 
     struct __attribute__((packed)) Entry {
-        Time step;  // the time since the previous entry; deltas compress well
-        uint32_t data;
+        Time time_delta;  // the time since the previous entry; deltas compress well
+        uint32_t data_hash;
         uint16_t node, call;
         pid_t thread;
     };
 
     Descriptor calls_, paths_;
-    std::vector<Entry> unwritten_;
-    std::set<std::string> known_;
+    std::vector<Entry> buffer_;
+    std::set<std::string> logged_paths_;
     size_t count_ = 0;
-    Time last_ = 0;
+    Time last_time_ = 0;
 
     void flush() {
-        write_all(*calls_, {reinterpret_cast<char*>(unwritten_.data()), unwritten_.size() * sizeof(Entry)});
-        unwritten_.clear();
+        write_all(*calls_, {reinterpret_cast<char*>(buffer_.data()), buffer_.size() * sizeof(Entry)});
+        buffer_.clear();
     }
 };
 
@@ -67,7 +67,7 @@ inline CallLog call_log;
 
 // Hash the first bytes that a call writes; 0 for other calls. Log output is skipped, because it may contain host paths.
 inline uint32_t hash_of_written(const Thread& thread) {
-    constexpr size_t most = 4096;
+    constexpr size_t max_size = 4096;
     Word call = thread.call(), descriptor = thread.argument(0);
     if (descriptor == STDERR_FILENO || (descriptor == STDOUT_FILENO && thread.node().is_on_network)) return 0;
     try {
@@ -76,16 +76,16 @@ inline uint32_t hash_of_written(const Thread& thread) {
             first = load<iovec>(thread, thread.argument(1));
         else if (call != SYS_write && call != SYS_sendto)
             return 0;
-        auto bytes = load_array<char>(thread, Word(first.iov_base), std::min(first.iov_len, most));
+        auto bytes = load_array<char>(thread, Word(first.iov_base), std::min(first.iov_len, max_size));
         return hash_of({bytes.data(), bytes.size()}) + first.iov_len;
-    } catch (Refusal) {
+    } catch (SyscallError) {
         return 0;
     }
 }
 
 // Calls that take no time are skipped: they depend on search paths, and so differ between otherwise identical runs.
-inline void log_call(const Thread& thread, Time takes) {
-    if (takes && !call_log.is_full()) call_log.add_call(thread, hash_of_written(thread));
+inline void log_call(const Thread& thread, Time duration) {
+    if (duration && !call_log.is_full()) call_log.add_call(thread, hash_of_written(thread));
 }
 
 }  // namespace tracer

@@ -22,27 +22,27 @@ struct SignalAction {
 };
 
 // A "look" is a clock read. The assembly code in arch/ depends on the offsets of the first seven fields.
-struct Page {
+struct SharedPage {
     Time now;                   // the running node's time
-    int64_t looks_left;         // clock reads until the thread yields
-    Time look_takes;            // the duration of a clock read
-    Time look_in_loop;          // the duration after 16 reads without a system call
-    int64_t looks;              // reads since the last system call
-    Word depth;                 // the stack pointer at the latest read
+    int64_t clock_reads_left;   // clock reads until the thread yields
+    Time clock_read_cost;       // the duration of a clock read
+    Time looped_read_cost;      // the duration after 16 reads without a system call
+    int64_t clock_reads;        // reads since the last system call
+    Word stack_pointer;         // the stack pointer at the latest read
     Time origins[clock_count];  // the value of each clock at time 0
     int64_t locks_left;         // lock calls until the thread yields (spinning/counters.hpp)
-    timespec no_time;           // zeros, for calls that must not wait
+    timespec zero_timeout;      // zeros, for calls that must not wait
     Word signals;               // an argument for injected calls
     SignalAction action;        // the same
     char path[64];              // a substitute path for a call
 };
 
-inline Page* page;
+inline SharedPage* shared_page;
 
 // Whether the machine behaves as in earlier releases, for their stored runs (`CompatFlags.has_faithful_machine`).
-inline const bool is_former = getenv("SPLITBRAIN_FORMER_MACHINE");
+inline const bool is_legacy = getenv("SPLITBRAIN_FORMER_MACHINE");
 
-inline Time now() { return page->now; }
+inline Time now() { return shared_page->now; }
 
 inline bool is_wall_clock(clockid_t clock) {
     return clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE || clock == CLOCK_REALTIME_ALARM ||
@@ -50,22 +50,22 @@ inline bool is_wall_clock(clockid_t clock) {
 }
 
 // Clock ids outside the table are CPU-time clocks.
-inline Time origin(clockid_t clock) {
-    return page->origins[Word(clock) < clock_count ? clock : CLOCK_THREAD_CPUTIME_ID];
+inline Time clock_origin(clockid_t clock) {
+    return shared_page->origins[Word(clock) < clock_count ? clock : CLOCK_THREAD_CPUTIME_ID];
 }
 
-inline Time shown_by(clockid_t clock) { return now() + origin(clock); }
+inline Time virtual_time_ns(clockid_t clock) { return now() + clock_origin(clock); }
 
 inline void set_clocks(Time time, Time wall_origin) {
-    page->now = time;
+    shared_page->now = time;
     for (clockid_t clock = 0; clock < clockid_t(clock_count); clock++)
-        page->origins[clock] = is_wall_clock(clock) ? wall_origin : uptime;
+        shared_page->origins[clock] = is_wall_clock(clock) ? wall_origin : uptime;
 }
 
 // Resume the CPU-time clocks from these values.
-inline void set_processor_clocks(Time of_process, Time of_thread) {
-    page->origins[CLOCK_PROCESS_CPUTIME_ID] = of_process - now();
-    page->origins[CLOCK_THREAD_CPUTIME_ID] = of_thread - now();
+inline void set_cpu_clocks(Time process_time, Time thread_time) {
+    shared_page->origins[CLOCK_PROCESS_CPUTIME_ID] = process_time - now();
+    shared_page->origins[CLOCK_THREAD_CPUTIME_ID] = thread_time - now();
 }
 
 // A point in node time. A deadline set on the wall clock moves when that clock jumps.
@@ -73,13 +73,13 @@ struct Deadline {
     Time time = never;
     bool by_wall_clock = false;
 
-    Time left() const { return std::max<Time>(0, time - now()); }
+    Time remaining() const { return std::max<Time>(0, time - now()); }
 };
 
-inline Deadline after(Time span) { return {span == never ? never : now() + span}; }
+inline Deadline deadline_after(Time duration) { return {duration == never ? never : now() + duration}; }
 
-inline Deadline when(clockid_t clock, Time shown) {
-    return shown == never ? Deadline{} : Deadline{shown - origin(clock), is_wall_clock(clock)};
+inline Deadline deadline_at(clockid_t clock, Time clock_value) {
+    return clock_value == never ? Deadline{} : Deadline{clock_value - clock_origin(clock), is_wall_clock(clock)};
 }
 
 // Negative for a value that the kernel refuses. Times after the year 2160 are never reached.

@@ -17,12 +17,12 @@ struct Container {
 };
 
 // The container that the tracer is currently in, if any (host.hpp).
-inline const Container* entered = nullptr;
+inline const Container* current_container = nullptr;
 
 // Translate a path inside the entered container to its path outside.
-inline std::string outer_path(const std::string& path) {
-    if (!entered || path[0] != '/') return path;
-    for (auto mount = entered->mounts.rbegin(); mount != entered->mounts.rend(); mount++) {
+inline std::string path_outside_container(const std::string& path) {
+    if (!current_container || path[0] != '/') return path;
+    for (auto mount = current_container->mounts.rbegin(); mount != current_container->mounts.rend(); mount++) {
         std::string target = mount->target == "/" ? "" : mount->target;
         if ((path + "/").rfind(target + "/", 0) == 0) return mount->source + path.substr(target.size());
     }

@@ -10,40 +10,40 @@
 
 namespace tracer {
 
-struct Copy {
+struct CachedFd {
     std::shared_ptr<Descriptor> descriptor;
     struct stat status;  // from the time of copying; its kind and inode never change
 };
 
-class Copies {
+class FdCache {
 public:
-    const Copy* find(pid_t process, int number) const {
-        auto found = kept_.find(key_of(number, process));
-        return found == kept_.end() ? nullptr : &found->second;
+    const CachedFd* find(pid_t process, int number) const {
+        auto found = entries_.find(key_of(number, process));
+        return found == entries_.end() ? nullptr : &found->second;
     }
 
-    const Copy& add(pid_t process, int number, Descriptor descriptor) {
-        if (kept_.size() == most) drop_all();
-        Copy copy{std::make_shared<Descriptor>(std::move(descriptor))};
+    const CachedFd& add(pid_t process, int number, Descriptor descriptor) {
+        if (entries_.size() == max_entries) drop_all();
+        CachedFd copy{std::make_shared<Descriptor>(std::move(descriptor))};
         check(fstat(**copy.descriptor, &copy.status), "a descriptor of the program cannot be examined");
-        return kept_[key_of(number, process)] = copy;
+        return entries_[key_of(number, process)] = copy;
     }
 
     // For all processes, because some may share their descriptors (CLONE_FILES).
     void drop(int number) {
-        kept_.erase(kept_.lower_bound(key_of(number, 0)), kept_.lower_bound(key_of(number, INT32_MAX)));
+        entries_.erase(entries_.lower_bound(key_of(number, 0)), entries_.lower_bound(key_of(number, INT32_MAX)));
     }
 
-    void drop_all() { kept_.clear(); }
+    void drop_all() { entries_.clear(); }
 
 private:
-    static constexpr size_t most = 256;
+    static constexpr size_t max_entries = 256;
 
-    std::map<uint64_t, Copy> kept_;
+    std::map<uint64_t, CachedFd> entries_;
 
     static uint64_t key_of(uint32_t number, pid_t process) { return uint64_t{number} << 32 | process; }
 };
 
-inline Copies copies;
+inline FdCache fd_cache;
 
 }  // namespace tracer

@@ -36,7 +36,7 @@ public:
     // Call before a write or a size change.
     void note_write(const Thread& thread, const Descriptor& file, const struct stat& status) {
         if (!status.st_size) contents_.erase(id_of(file));
-        if (!is_serving(thread) || !S_ISREG(status.st_mode) || logs.count({status.st_dev, status.st_ino})) return;
+        if (!is_serving(thread) || !S_ISREG(status.st_mode) || log_inodes.count({status.st_dev, status.st_ino})) return;
         add_writer(thread, file, status);
         note_update(thread, file);
         if (fcntl(*file, F_GETFL) & O_DSYNC) note_sync(thread, file);
@@ -115,17 +115,17 @@ private:
     void add_writer(const Thread& thread, const Descriptor& file, const struct stat& status) {
         Content& content = contents_[id_of(file)];
         content.writers.emplace(thread.node().number, servers_[thread.node().number].starts);
-        content.is_untracked |= !status.st_nlink || disk_with(file) != disk_of(thread.node());
+        content.is_untracked |= !status.st_nlink || disk_containing(file) != disk_of(thread.node());
     }
 
     // Returns a `Location` of ../../file_usage.py, or "" for a file that a reboot removes or that the tracer has made.
     std::string location_of(const Thread& thread, const Descriptor& file) {
-        if (disk_with(file) == disk_of(thread.node())) {
+        if (disk_containing(file) == disk_of(thread.node())) {
             Content* content = content_of(file);
             return content && content->is_untracked && !content->is_synced ? "untracked" : "disk";
         }
         std::string root = file_system_of(thread, file);
-        return root == "/run" || root == "/dev/shm" || root == own_files ? "" : "outside";
+        return root == "/run" || root == "/dev/shm" || root == tracer_folder ? "" : "outside";
     }
 
     void report(const Thread& thread, const std::string& use, const Descriptor& file, int64_t writer) {

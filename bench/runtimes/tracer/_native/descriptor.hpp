@@ -17,27 +17,27 @@
 namespace tracer {
 
 // A fatal tracer error. Its message is shown to the user.
-struct Failure : std::runtime_error {
+struct FatalError : std::runtime_error {
     using std::runtime_error::runtime_error;
 };
 
-// Return a system call's result. If the call failed, throw `problem` with the errno text.
+// Return a system call's result. If the call failed, throw `error_message` with the errno text.
 template <class Result>
-Result check(Result result, std::string_view problem) {
-    if (result < 0) throw Failure(std::string(problem) + " (" + std::strerror(errno) + ")");
+Result check(Result result, std::string_view error_message) {
+    if (result < 0) throw FatalError(std::string(error_message) + " (" + std::strerror(errno) + ")");
     return result;
 }
 
 // Retry a call that the watchdog's signal interrupted.
 template <class Call>
-auto uninterrupted(Call call) {
+auto retry_on_eintr(Call call) {
     for (;;)
         if (auto result = call(); result >= 0 || errno != EINTR) return result;
 }
 
 inline bool is_ready(int descriptor, short events) {
     pollfd one{descriptor, events, 0};
-    return uninterrupted([&] { return poll(&one, 1, 0); }) > 0;
+    return retry_on_eintr([&] { return poll(&one, 1, 0); }) > 0;
 }
 
 class Descriptor {
@@ -103,7 +103,7 @@ struct Pipe {
 
 inline bool write_all(int descriptor, std::string_view bytes) {
     while (!bytes.empty()) {
-        ssize_t count = uninterrupted([&] { return write(descriptor, bytes.data(), bytes.size()); });
+        ssize_t count = retry_on_eintr([&] { return write(descriptor, bytes.data(), bytes.size()); });
         if (count < 0) return false;
         bytes.remove_prefix(count);
     }
@@ -120,7 +120,7 @@ inline std::string read_file(const std::string& path) {
     Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
     std::string text;
     static char block[1 << 16];
-    for (ssize_t count; (count = uninterrupted([&] { return read(*file, block, sizeof block); })) > 0;)
+    for (ssize_t count; (count = retry_on_eintr([&] { return read(*file, block, sizeof block); })) > 0;)
         text.append(block, count);
     return text;
 }

@@ -14,12 +14,12 @@ inline std::string virtual_path_of(const Descriptor& file) { return isolation->v
 inline std::string file_system_of(const Thread& thread, const Descriptor& file) {
     std::string real = real_path(file), path = isolation->virtual_path(real) + "/";
     auto is_below = [&](const std::string& folder) { return path.rfind(folder + "/", 0) == 0; };
-    for (const std::string& root : {std::string(workspace), std::string(own_files), caller_folder + "/home"})
+    for (const std::string& root : {std::string(workspace), std::string(tracer_folder), caller_folder + "/home"})
         if (is_below(root)) return root;
     struct stat status;
     if (fstat(*file, &status) < 0) return "/";
     if (!thread.process.container && !isolation->is_private(thread.process.host, real, status.st_dev)) return "/";
-    for (auto [root, contents] : temporary_folders)
+    for (auto [root, kind] : temporary_folders)
         if (is_below(root)) return root;
     return "/";
 }

@@ -14,7 +14,8 @@ constexpr uint32_t go_poll_size = 128;
 constexpr bool filter_recognizes_go_polls = arch::libc_epoll_wait != SYS_epoll_pwait;
 
 inline bool is_go_poll_stop(Thread& thread, int status) {
-    if (filter_recognizes_go_polls || !thread.process.is_go || event_of(status) != PTRACE_EVENT_SECCOMP) return false;
+    if (filter_recognizes_go_polls || !thread.process.is_go || ptrace_event(status) != PTRACE_EVENT_SECCOMP)
+        return false;
     Registers registers = current_registers(thread);
     uint32_t events = registers.argument(2), timeout = registers.argument(3);
     return registers.call() == SYS_epoll_pwait && events == go_poll_size && timeout == 0;
@@ -22,11 +23,11 @@ inline bool is_go_poll_stop(Thread& thread, int status) {
 
 // Go's monitor thread (sysmon) repeatedly sleeps this long. It looks for a thread blocked in a system call, and moves
 // its goroutines to another thread, which takes two rounds. The monitor is left asleep while no thread is blocked.
-constexpr Time monitor_nap = 20 * microsecond;
-constexpr int monitor_looks = 3;
+constexpr Time sysmon_period = 20 * microsecond;
+constexpr int sysmon_rounds = 3;
 // The monitor also preempts goroutines that never wait. While all threads wait, it has only housekeeping to do, such as
 // a garbage collection every two minutes.
-constexpr Time monitor_rest = 500 * millisecond;
+constexpr Time sysmon_idle_sleep = 500 * millisecond;
 
 // Go's linker puts a note near the start of the file.
 inline bool is_written_in_go(const Process& process) {
@@ -37,42 +38,43 @@ inline bool is_written_in_go(const Process& process) {
 }
 
 // Whether a Go thread is suspended, or blocked in an application call rather than a runtime call.
-inline bool needs_monitor(const Thread& thread) {
-    static const std::set<Word> of_runtime = {SYS_futex, SYS_epoll_pwait, SYS_nanosleep, SYS_sched_yield};
-    return thread.process.is_go && thread.wait && (thread.wait->stall || !of_runtime.count(thread.call()));
+inline bool needs_sysmon(const Thread& thread) {
+    static const std::set<Word> runtime_calls = {SYS_futex, SYS_epoll_pwait, SYS_nanosleep, SYS_sched_yield};
+    return thread.process.is_go && thread.wait && (thread.wait->suspension_id || !runtime_calls.count(thread.call()));
 }
 
 // The longest monitor sleep that this thread allows when no blocked call needs attention.
-inline Time rest_beside(const Thread& thread) {
-    bool is_busy = thread.polling.spins > free_spins || thread.node().was_forced;
-    return is_busy ? longest_pause : monitor_rest;
+inline Time max_sysmon_sleep(const Thread& thread) {
+    bool is_busy = thread.polling.spins > max_undelayed_spins || thread.node().was_preempted;
+    return is_busy ? longest_pause : sysmon_idle_sleep;
 }
 
-inline bool is_monitor(const Thread& thread, Deadline deadline) {
-    return thread.process.is_go && thread.call() == SYS_nanosleep && deadline.left() == monitor_nap;
+inline bool is_sysmon_sleep(const Thread& thread, Deadline deadline) {
+    return thread.process.is_go && thread.call() == SYS_nanosleep && deadline.remaining() == sysmon_period;
 }
 
-inline Wait& rest_monitor(Thread& monitor) {
-    int looks = monitor.polling.naps + 1;
-    Time rest = monitor_rest;
-    for (const Thread& other : monitor.node().threads)
-        if (&other.process == &monitor.process)
-            rest = std::min(rest, looks <= monitor_looks && needs_monitor(other) ? monitor_nap : rest_beside(other));
-    Wait& wait = block(monitor, after(rest));
-    wait.is_of_monitor = true;
-    monitor.polling.naps = looks;
+inline Wait& park_sysmon(Thread& sysmon) {
+    int rounds = sysmon.polling.short_sleeps + 1;
+    Time sleep_time = sysmon_idle_sleep;
+    for (const Thread& other : sysmon.node().threads)
+        if (&other.process == &sysmon.process)
+            sleep_time = std::min(
+                sleep_time, rounds <= sysmon_rounds && needs_sysmon(other) ? sysmon_period : max_sysmon_sleep(other));
+    Wait& wait = block(sysmon, deadline_after(sleep_time));
+    wait.is_sysmon = true;
+    sysmon.polling.short_sleeps = rounds;
     return wait;
 }
 
 // Shorten the monitor's sleep, if necessary, after a thread has started to wait.
-inline void call_monitor(const Thread& thread) {
+inline void wake_sysmon(const Thread& thread) {
     if (!thread.process.is_go) return;
-    bool is_needed = needs_monitor(thread);
-    Time due = now() + (is_needed ? monitor_nap : rest_beside(thread)) + timer_slack;
+    bool is_needed = needs_sysmon(thread);
+    Time due = now() + (is_needed ? sysmon_period : max_sysmon_sleep(thread)) + timer_slack;
     for (Thread& other : thread.node().threads) {
-        if (&other.process != &thread.process || !other.wait || !other.wait->is_of_monitor) continue;
+        if (&other.process != &thread.process || !other.wait || !other.wait->is_sysmon) continue;
         other.wait->deadline.time = std::min(other.wait->deadline.time, due);
-        if (is_needed) other.polling.naps = 0;
+        if (is_needed) other.polling.short_sleeps = 0;
     }
 }
 

@@ -8,7 +8,7 @@
 namespace tracer {
 
 // An IPv4 address and port, in network byte order.
-struct [[gnu::packed]] Place {
+struct [[gnu::packed]] IpPort {
     uint32_t address = 0;
     uint16_t port = 0;
 };
@@ -18,20 +18,20 @@ struct [[gnu::packed]] Handover {
         connection = 'C',  // with the two sockets that the bench joins
         datagram = 'D',    // followed by an IP packet
         options = 'O',     // followed by changed socket options, per connection end
-        question = 'Q',    // asks whether a connection still uses `own_port`; with a pipe for the reply
+        port_query = 'Q',  // asks whether a connection still uses `source_port`; with a pipe for the reply
     } kind;
     uint32_t host = 0;  // the machine from which it comes
-    uint16_t own_port = 0;
-    Place to;
+    uint16_t source_port = 0;
+    IpPort to;
     uint32_t end = 0;   // the number of a connection's dialling end; the other end has the next number
     uint32_t size = 0;  // of a connection's filler, or of the bytes that follow
 };
 
 // The kernel's usual default, in bytes. It is set explicitly, because it varies by host and would change runs.
-constexpr int send_buffer = 208 << 10;
+constexpr int send_buffer_size = 208 << 10;
 
-inline void fix_send_buffer(int socket) {
-    int half = send_buffer / 2;  // the kernel doubles it
+inline void set_default_send_buffer(int socket) {
+    int half = send_buffer_size / 2;  // the kernel doubles it
     setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &half, sizeof half);
 }
 
@@ -40,15 +40,15 @@ inline void note_sent(Node& node, size_t bytes) { node.sent += bytes + 1024; }
 
 // Whether the node may have filled a socket since the last call. A Unix socket is unwritable once its buffer is a
 // quarter full. The bench drains the sockets after each slice, and the node must run again to notice.
-inline bool may_have_filled_socket(Node& node) { return std::exchange(node.sent, 0) > send_buffer / 8; }
+inline bool may_have_filled_socket(Node& node) { return std::exchange(node.sent, 0) > send_buffer_size / 8; }
 
 // If the socket to the bench is full, make the thread wait and retry its call, and return true.
-inline bool awaits_bench(Thread& thread) {
+inline bool wait_if_bench_socket_full(Thread& thread) {
     if (is_ready(STDIN_FILENO, POLLOUT)) return false;
     Wait& wait = block(thread);
     wait.watches.push_back({Descriptor(check(dup(STDIN_FILENO), "a descriptor cannot be copied")), POLLOUT});
-    wait.restart = Restart::not_interrupted;
-    wait.ready = [](Thread& thread, Wait&) { repeat(thread); };
+    wait.restart = Restart::uninterruptible;
+    wait.on_ready = [](Thread& thread, Wait&) { retry_call(thread); };
     return true;
 }
 

@@ -8,7 +8,7 @@ namespace tracer {
 
 // An overlay would hide such mounts.
 inline bool has_mounts_below(const Descriptor& folder) {
-    std::string path = target_of("/proc/self/fd/" + std::to_string(*folder));
+    std::string path = read_link("/proc/self/fd/" + std::to_string(*folder));
     if (path == "/") return true;
     std::istringstream lines(read_file("/proc/self/mounts"));
     for (std::string source, target, rest; lines >> source >> target && std::getline(lines, rest);)
@@ -18,7 +18,7 @@ inline bool has_mounts_below(const Descriptor& folder) {
 
 // Replaces the link to the user's home (caller.hpp) in the present mount namespace. Where no overlay can be mounted,
 // the link stays, and outside.hpp warns of changes.
-inline void make_own_home(OwnFolders& made) {
+inline void mount_home_overlay(PrivateMounts& mounts) {
     const std::string home = caller_folder + "/home";
     const std::string upper = caller_folder + "/changes", work = caller_folder + "/work";
     Descriptor real(open(home.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
@@ -32,7 +32,7 @@ inline void make_own_home(OwnFolders& made) {
                       mount("overlay", home.c_str(), "overlay", 0, options.c_str()) == 0;
     constexpr int with_mounts_below = 2;  // MNT_DETACH
     if (!is_mounted) return void(syscall(SYS_umount2, caller_folder.c_str(), with_mounts_below));
-    made.own_folders.emplace_back(open(upper.c_str(), O_PATH | O_CLOEXEC));
+    mounts.folders.emplace_back(open(upper.c_str(), O_PATH | O_CLOEXEC));
 }
 
 }  // namespace tracer

@@ -11,7 +11,7 @@ namespace tracer {
 struct Host {
     bool has_network = false;
     Word boots = 0;
-    Descriptor door, raw_socket;  // the tracer's sockets in this network (calls/connections.hpp, calls/datagrams.hpp)
+    Descriptor bench_listener, raw_socket;  // the tracer's sockets in this network (calls/connections.hpp, calls/datagrams.hpp)
 };
 
 inline std::map<uint32_t, Host> hosts;  // by their addresses
@@ -32,16 +32,16 @@ inline void enter_network(uint32_t host) {
     hosts[host].has_network = true;
 }
 
-inline uint32_t owner_of_folders(uint32_t host) { return client_hosts.count(host) ? no_host : host; }
+inline uint32_t mount_owner(uint32_t host) { return client_hosts.count(host) ? no_host : host; }
 
 // Make the tracer resolve paths as the programs on this machine, or in one of its containers, do.
-inline void enter_folders(uint32_t host, const Container* container = nullptr) {
-    isolation->enter_folders(owner_of_folders(host), container);
+inline void enter_mounts(uint32_t host, const Container* container = nullptr) {
+    isolation->enter_mounts(mount_owner(host), container);
 }
 
 inline void enter_host(uint32_t host) {
     enter_network(host);
-    enter_folders(host);
+    enter_mounts(host);
 }
 
 }  // namespace tracer

@@ -7,7 +7,7 @@
 
 namespace tracer {
 
-inline std::set<Inode> logs;
+inline std::set<Inode> log_inodes;
 
 // The largest file written so far, even if it is unlinked or outside the run.
 inline struct LargestFile {
@@ -15,34 +15,36 @@ inline struct LargestFile {
     std::string writer, path;
 } largest_written;
 
-// `did` is a verb phrase for the thread's action on the file, or on the entry `name` in this directory.
-inline void remark_if_outside(const Thread& thread, const char* did, const Descriptor& file, std::string name = "") {
-    constexpr size_t most_named = 3;
-    static std::map<std::string, std::set<std::string>> named;  // the reported paths for each action
+// `action` is a verb phrase for the thread's action on the file, or on the entry `name` in this directory.
+inline void warn_if_outside_run(const Thread& thread, const char* action, const Descriptor& file,
+                                std::string name = "") {
+    constexpr size_t max_reported = 3;
+    static std::map<std::string, std::set<std::string>> reported;  // the reported paths for each action
     bool is_server = thread.process.host && disk_of(thread.node()) && !thread.process.container;
     struct stat status;
     if (!is_server || fstat(*file, &status) < 0 || !status.st_nlink || S_ISCHR(status.st_mode)) return;
-    if (logs.count({status.st_dev, status.st_ino})) return;
+    if (log_inodes.count({status.st_dev, status.st_ino})) return;
     std::string real = real_path(file), path = isolation->virtual_path(real);
     if (!name.empty()) path += path == "/" ? name : "/" + name;
-    bool is_of_run = path[0] != '/' || path.rfind("/sys/", 0) == 0 || path.rfind("/proc/", 0) == 0;
-    if (is_of_run || isolation->is_private(thread.process.host, real, status.st_dev)) return;
+    bool is_inside_run = path[0] != '/' || path.rfind("/sys/", 0) == 0 || path.rfind("/proc/", 0) == 0;
+    if (is_inside_run || isolation->is_private(thread.process.host, real, status.st_dev)) return;
     std::replace(path.begin(), path.end(), '\n', ' ');
-    std::set<std::string>& paths = named[did];
-    if (paths.size() < most_named) paths.insert(path);
+    std::set<std::string>& paths = reported[action];
+    if (paths.size() < max_reported) paths.insert(path);
     if (paths.count(path))
-        thread.node().remarks.insert(did + (" " + path) + ", which is outside the run: the effect is real, no fault " +
-                                     "acts on it, and a replay may differ");
+        thread.node().warnings.insert(action + (" " + path) +
+                                      ", which is outside the run: the effect is real, no fault " +
+                                      "acts on it, and a replay may differ");
 }
 
 // Check the Unix socket address that the thread connects or sends to.
-inline void remark_if_socket_is_outside(const Thread& thread, Word address, socklen_t size) {
+inline void warn_if_socket_outside_run(const Thread& thread, Word address, socklen_t size) {
     constexpr size_t start = offsetof(sockaddr_un, sun_path);
     if (!address || size <= start || load<sa_family_t>(thread, address) != AF_UNIX) return;
-    std::string path = load_text(thread, address + start, size - start);
+    std::string path = load_string(thread, address + start, size - start);
     if (path.empty()) return;  // an abstract address belongs to the server's own network
     if (path[0] != '/') path = "/proc/" + std::to_string(thread.id) + "/cwd/" + path;
-    remark_if_outside(thread, "used the socket", Descriptor(open(path.c_str(), O_PATH | O_CLOEXEC)));
+    warn_if_outside_run(thread, "used the socket", Descriptor(open(path.c_str(), O_PATH | O_CLOEXEC)));
 }
 
 }  // namespace tracer

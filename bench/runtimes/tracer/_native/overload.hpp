@@ -8,20 +8,20 @@ namespace tracer {
 
 class Load {
 public:
-    void add_stop() { backlog_ += work_of_stop; }
-    void add_sent(size_t bytes) { backlog_ += bytes * work_of_byte; }
+    void add_stop() { backlog_ += stop_cost; }
+    void add_sent(size_t bytes) { backlog_ += bytes * byte_cost; }
 
     bool is_too_high(Time time) {
-        Time passed = std::min(time - time_, most_backlog);
+        Time elapsed = std::min(time - time_, max_backlog);
         time_ = time;
-        backlog_ = std::max<Time>(0, backlog_ - processors * passed);
-        return backlog_ > most_backlog && !is_former;
+        backlog_ = std::max<Time>(0, backlog_ - cpu_count * elapsed);
+        return backlog_ > max_backlog && !is_legacy;
     }
 
 private:
     // About the real time that each takes under the tracer.
-    static constexpr Time work_of_stop = 20 * microsecond, work_of_byte = 10;
-    static constexpr Time processors = 2, most_backlog = 30 * second;
+    static constexpr Time stop_cost = 20 * microsecond, byte_cost = 10;
+    static constexpr Time cpu_count = 2, max_backlog = 30 * second;
 
     Time backlog_ = 0, time_ = 0;
 };

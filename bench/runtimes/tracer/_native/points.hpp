@@ -7,7 +7,7 @@
 namespace tracer {
 
 // Long enough for the bench to begin the fault.
-constexpr Time wait_at_point = millisecond;
+constexpr Time fault_point_delay = millisecond;
 
 // A write's offset, size and leading bytes. For a truncation, `start` is the new size.
 struct Extent {
@@ -18,53 +18,53 @@ struct Extent {
 };
 
 // Each query costs a round trip, so the bench must enable additional kinds of points explicitly.
-inline std::set<std::string> wanted_kinds{"file"};
+inline std::set<std::string> enabled_queries{"file"};
 
 // Set by `Server`. A query consists of its kind, a NUL and the details. An empty reply means no.
 inline std::function<std::string(const std::string&)> ask_bench;
 
 // Return the path of a file, or of `name` in a directory, relative to the node's directory.
-inline std::string path_on(const Disk& disk, const Descriptor& file, const std::string& name = "") {
+inline std::string relative_path(const Disk& disk, const Descriptor& file, const std::string& name = "") {
     std::string path = real_path(file) + (name.empty() ? "" : "/" + name);
     return path.size() > disk.directory.size() ? path.substr(disk.directory.size()) : ".";
 }
 
 // Whether the thread stops before its call. Then the slice ends, and the thread repeats the call later.
-inline bool stops_at_site(Thread& thread, const std::string& kind, const std::string& details) {
-    if (!wanted_kinds.count(kind) || std::exchange(thread.is_past_point, false)) return false;
-    if (kind == "file") line_recording.add(Mark::file, thread.lines.task);
+inline bool stops_at_fault_point(Thread& thread, const std::string& kind, const std::string& details) {
+    if (!enabled_queries.count(kind) || std::exchange(thread.is_past_fault_point, false)) return false;
+    if (kind == "file") line_recording.add(LineEvent::file, thread.lines.task);
     if (ask_bench(kind + '\0' + details).empty()) return false;
-    thread.node().is_at_point = true;
+    thread.node().is_at_fault_point = true;
     Wait& wait = thread.wait.emplace();
-    wait.deadline = after(wait_at_point);
-    wait.restart = Restart::not_interrupted;
-    wait.expired = [](Thread& thread, Wait&) {
-        thread.is_past_point = true;
-        repeat(thread);
+    wait.deadline = deadline_after(fault_point_delay);
+    wait.restart = Restart::uninterruptible;
+    wait.on_timeout = [](Thread& thread, Wait&) {
+        thread.is_past_fault_point = true;
+        retry_call(thread);
     };
     return true;
 }
 
-// Like `stops_at_site`, for a file system call. All file changes are blocked until the call is retried. For a write,
+// Like `stops_at_fault_point`, for a file system call. All file changes are blocked until the call is retried. For a write,
 // `flag` means that the file is empty; for a sync, that other files have unsynced writes.
-inline bool stops_at_point(Thread& thread, Disk& disk, std::string call, const std::string& path, bool flag = false,
-                           const std::string& new_path = "", const Extent& extent = {}) {
+inline bool stops_at_file_point(Thread& thread, Disk& disk, std::string call, const std::string& path,
+                                bool flag = false, const std::string& new_path = "", const Extent& extent = {}) {
     if (&disk != disk_of(thread.node())) return false;
     std::string details = call + '\0' + (flag ? "1" : "") + '\0' + path + '\0' + new_path + '\0' + extent.encoded();
-    if (!stops_at_site(thread, "file", details)) return false;
-    disk.blocked_until = std::max(disk.blocked_until, now() + wait_at_point);
+    if (!stops_at_fault_point(thread, "file", details)) return false;
+    disk.blocked_until = std::max(disk.blocked_until, now() + fault_point_delay);
     return true;
 }
 
 inline bool stops_before_write(Thread& thread, Disk& disk, const Descriptor& file, const struct stat& status,
                                const Extent& extent = {}) {
     if (!status.st_nlink) return false;  // it is lost in any case
-    return stops_at_point(thread, disk, "write", path_on(disk, file), !status.st_size, "", extent);
+    return stops_at_file_point(thread, disk, "write", relative_path(disk, file), !status.st_size, "", extent);
 }
 
 inline bool stops_before_sync(Thread& thread, Disk& disk, const Descriptor& file, const struct stat& status) {
     if (!status.st_nlink) return false;
-    return stops_at_point(thread, disk, "sync", path_on(disk, file), disk.has_other_writes(status.st_ino));
+    return stops_at_file_point(thread, disk, "sync", relative_path(disk, file), disk.has_other_writes(status.st_ino));
 }
 
 }  // namespace tracer

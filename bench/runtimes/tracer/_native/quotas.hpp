@@ -13,16 +13,16 @@ struct Quota {
     std::string variable;
     Word bytes = std::stoull(getenv(variable.c_str()));
 
-    // `has` is a clause such as "n1 has used", and `what` follows the amount.
-    void require(Word used, const std::string& has, const std::string& what) const {
+    // `subject` is a clause such as "n1 has used", and `suffix` follows the amount.
+    void require(Word used, const std::string& subject, const std::string& suffix) const {
         if (used <= bytes) return;
-        throw Failure(has + " more than " + std::to_string(bytes / megabyte) + " MB " + what +
-                      ", which is the limit; if it needs more, set " + variable + " (in MB)");
+        throw FatalError(subject + " more than " + std::to_string(bytes / megabyte) + " MB " + suffix +
+                         ", which is the limit; if it needs more, set " + variable + " (in MB)");
     }
 };
 
 // The sum of these rows of a file in /proc, in bytes.
-inline Word memory_in(const Process& process, const char* file, std::initializer_list<std::string_view> rows) {
+inline Word sum_proc_fields(const Process& process, const char* file, std::initializer_list<std::string_view> rows) {
     std::string text = read_file("/proc/" + std::to_string(process.id) + "/" + file);
     Word sum = 0;
     for (std::string_view row : rows)
@@ -38,14 +38,15 @@ inline Word bytes_used_on(const Descriptor& folder) {
 
 // An empty file counts as a block, so that their number is bounded too. Hard links count once.
 inline Word bytes_below(const std::string& directory) {
-    constexpr int most_descriptors = 16;
+    constexpr int max_descriptors = 16;
     static Word sum;
     sum = 0;
     auto add = [](const char*, const struct stat* file, int kind, FTW*) {
-        if (kind != FTW_NS) sum += std::max<Word>(file->st_blocks * 512 / std::max<Word>(file->st_nlink, 1), file_page);
+        if (kind != FTW_NS)
+            sum += std::max<Word>(file->st_blocks * 512 / std::max<Word>(file->st_nlink, 1), file_page_size);
         return 0;
     };
-    nftw(directory.c_str(), add, most_descriptors, FTW_PHYS);
+    nftw(directory.c_str(), add, max_descriptors, FTW_PHYS);
     return sum;
 }
 
@@ -54,21 +55,21 @@ public:
     // Throws a Failure that names the node and its limit.
     void enforce(const std::map<int64_t, Node>& nodes) {
         for (auto& [number, node] : nodes) limit_log(node);
-        spare_real_disk();
-        if (read_clock(CLOCK_MONOTONIC) < next_count_) return;
-        Time began = read_clock(CLOCK_THREAD_CPUTIME_ID);
+        check_real_disk();
+        if (read_clock(CLOCK_MONOTONIC) < next_scan_) return;
+        Time start_time = read_clock(CLOCK_THREAD_CPUTIME_ID);
         limit_files();
         limit_memory(nodes);
-        Time cost = read_clock(CLOCK_THREAD_CPUTIME_ID) - began;
-        next_count_ = read_clock(CLOCK_MONOTONIC) + std::min(400 * cost, second / 2 + 10 * cost);
+        Time cost = read_clock(CLOCK_THREAD_CPUTIME_ID) - start_time;
+        next_scan_ = read_clock(CLOCK_MONOTONIC) + std::min(400 * cost, second / 2 + 10 * cost);
     }
 
 private:
-    static constexpr Word reserve = 50 * megabyte;  // of the real disk, for the report and for others
+    static constexpr Word min_free_bytes = 50 * megabyte;  // of the real disk, for the report and for others
 
     Quota log_{"SPLITBRAIN_MAX_LOG"}, files_{"SPLITBRAIN_MAX_FILES"}, memory_{"SPLITBRAIN_MAX_MEMORY"};
     Descriptor workspace_{open(isolation->real_path(no_host, workspace).c_str(), O_PATH | O_CLOEXEC)};
-    Time next_count_ = 0;  // in real time, of which a run on a busy machine gets only a part
+    Time next_scan_ = 0;  // in real time, of which a run on a busy machine gets only a part
 
     static Time read_clock(clockid_t clock) {
         timespec time;
@@ -76,7 +77,7 @@ private:
         return nanoseconds(time);
     }
 
-    static Word free_on(const Descriptor& file) {
+    static Word free_bytes(const Descriptor& file) {
         struct statvfs disk {};
         return fstatvfs(*file, &disk) == 0 && disk.f_blocks ? disk.f_bavail * disk.f_frsize : UINT64_MAX;
     }
@@ -92,18 +93,18 @@ private:
         Word size = node.log ? size_of_file(node.log) : 0;
         if (size > log_.bytes) std::ignore = ftruncate(*node.log, log_.bytes);
         log_.require(size, name(node) + " has printed", "to its log");
-        if (size < reserve / 5 || free_on(node.log) > reserve) return;
+        if (size < min_free_bytes / 5 || free_bytes(node.log) > min_free_bytes) return;
         std::ignore = ftruncate(*node.log, size / 2);  // makes room for the report
-        throw Failure("the log of " + name(node) + " has nearly filled the real disk: choose a larger --runs-dir");
+        throw FatalError("the log of " + name(node) + " has nearly filled the real disk: choose a larger --runs-dir");
     }
 
     // Ignore nodes with little data, because the run is not to blame if other programs have filled the disk.
-    void spare_real_disk() const {
-        if (free_on(workspace_) > reserve) return;
+    void check_real_disk() const {
+        if (free_bytes(workspace_) > min_free_bytes) return;
         for (auto& [number, disk] : disks)
-            if (Word bytes = bytes_below(disk.directory); bytes > reserve / 5)
-                throw Failure("the files of " + owner_of(disk) + " (" + std::to_string(bytes / megabyte) +
-                              " MB) have nearly filled the real disk: set TMPDIR to a larger one");
+            if (Word bytes = bytes_below(disk.directory); bytes > min_free_bytes / 5)
+                throw FatalError("the files of " + owner_of(disk) + " (" + std::to_string(bytes / megabyte) +
+                                 " MB) have nearly filled the real disk: set TMPDIR to a larger one");
     }
 
     void limit_files() const {
@@ -113,27 +114,27 @@ private:
         files_.require(largest_written.bytes, largest_written.writer + " has written", "to " + path);
     }
 
-    // First use a fast estimate that counts shared pages in every process. Measure exactly only above `harmless`.
-    static Word memory_of(const Node& node, Word harmless) {
-        Word files = 0, quick = 0, exact = 0;
+    // First use a fast estimate that counts shared pages in every process. Measure exactly only above `threshold`.
+    static Word memory_usage(const Node& node, Word threshold) {
+        Word files = 0, estimate = 0, exact = 0;
         if (!node.processes.empty()) files = isolation->private_bytes(node.processes.front().host);
         for (const Process& each : node.processes)
-            quick += memory_in(each, "status", {"RssAnon:", "RssShmem:", "VmSwap:"});
-        if (files + quick <= harmless) return files + quick;
+            estimate += sum_proc_fields(each, "status", {"RssAnon:", "RssShmem:", "VmSwap:"});
+        if (files + estimate <= threshold) return files + estimate;
         for (const Process& each : node.processes)
-            exact += memory_in(each, "smaps_rollup", {"Pss_Anon:", "Pss_Shmem:", "SwapPss:"});
+            exact += sum_proc_fields(each, "smaps_rollup", {"Pss_Anon:", "Pss_Shmem:", "SwapPss:"});
         return files + exact;
     }
 
     void limit_memory(const std::map<int64_t, Node>& nodes) const {
-        Word total = isolation->container_bytes(), most = sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE) / 4 * 3;
+        Word total = isolation->container_bytes(), host_limit = sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE) / 4 * 3;
         memory_.require(total, "a container has written", "outside its volumes");
         for (auto& [number, node] : nodes) {
-            Word used = memory_of(node, std::min(memory_.bytes, most / nodes.size()));
+            Word used = memory_usage(node, std::min(memory_.bytes, host_limit / nodes.size()));
             memory_.require(used, name(node) + " has used", "of memory and temporary files");
             total += used;
         }
-        if (total > most) throw Failure("its programs have used three quarters of this machine's memory");
+        if (total > host_limit) throw FatalError("its programs have used three quarters of this machine's memory");
     }
 };
 

@@ -7,13 +7,13 @@
 namespace tracer {
 
 // Return the patched bytes if the file is libstdc++.
-inline std::optional<std::string> seeded_library(const std::string& path) {
+inline std::optional<std::string> patched_libstdcxx(const std::string& path) {
     std::string_view code = arch::random_device_patch();
     if (code.empty() || path.find("/libstdc++.so", path.rfind('/')) == std::string::npos) return std::nullopt;
     std::string library = read_file(path);
-    std::optional<Export> draw = find_export(library, "_ZNSt13random_device9_M_getvalEv");
-    if (!draw || draw->size < code.size() || draw->offset >= library.size()) return std::nullopt;
-    return library.replace(draw->offset, code.size(), code);
+    std::optional<Export> getval = find_export(library, "_ZNSt13random_device9_M_getvalEv");
+    if (!getval || getval->size < code.size() || getval->offset >= library.size()) return std::nullopt;
+    return library.replace(getval->offset, code.size(), code);
 }
 
 }  // namespace tracer

@@ -28,10 +28,10 @@ inline std::string release(Node& node) {
     std::set<pid_t> prepared;
     Word all_signals = -1;
     for (Thread& thread : node.threads) {
-        trace(PTRACE_SETSIGMASK, thread.id, sizeof all_signals, &all_signals);
-        if (thread.is_entering) {
+        checked_ptrace(PTRACE_SETSIGMASK, thread.id, sizeof all_signals, &all_signals);
+        if (thread.is_at_entry) {
             execute(thread, SYS_getpid);
-            answer(thread, -EINTR);
+            set_result(thread, -EINTR);
         }
         read_registers(thread);
         if (!thread.wait || !prepared.insert(thread.process.id).second) continue;
@@ -40,7 +40,7 @@ inline std::string release(Node& node) {
     }
     for (Thread& thread : node.threads) {
         syscall(SYS_tgkill, thread.process.id, thread.id, SIGSTOP);
-        trace(PTRACE_DETACH, thread.id);
+        checked_ptrace(PTRACE_DETACH, thread.id);
     }
     std::ostringstream ids;
     for (const Thread& thread : node.threads)

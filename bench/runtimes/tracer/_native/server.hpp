@@ -27,37 +27,37 @@ struct Request {
 struct Reply {
     Time time = 0, next = never;
     int64_t status = -1;
-    Moment moment = Moment::none;
-    int16_t is_closed = false, was_forced = false;
+    SliceEnd slice_end = SliceEnd::none;
+    int16_t is_closed = false, was_preempted = false;
     int32_t has_written = false;
-    Word output_size = 0, remarks_size = 0, woken_size = 0;
+    Word output_size = 0, warnings_size = 0, woken_size = 0;
 };
 
 class Server {
 public:
     Server() {
-        at_tick = [this] { quotas_.enforce(nodes_); };
-        ask_bench = [](const std::string& step) {
+        on_watchdog_tick = [this] { quotas_.enforce(nodes_); };
+        ask_bench = [](const std::string& query) {
             Word size = 0;
-            std::string question = encoded({now(), never, -1, Moment::question}, step);
-            if (!write_all(STDOUT_FILENO, question) || !receive(&size, sizeof size)) return std::string();
-            std::string answer(size, 0);
-            return receive(answer.data(), size) ? answer : std::string();
+            std::string message = encode_reply({now(), never, -1, SliceEnd::query}, query);
+            if (!write_all(STDOUT_FILENO, message) || !receive(&size, sizeof size)) return std::string();
+            std::string response(size, 0);
+            return receive(response.data(), size) ? response : std::string();
         };
     }
 
     // Returns false when the bench has gone.
-    bool answer_next() {
+    bool serve_next() {
         Request request;
         if (!receive(&request, sizeof request)) return false;
-        if (std::exchange(processor, request.processor) != request.processor) bind_to_processor(0);
+        if (std::exchange(processor, request.processor) != request.processor) pin_to_cpu(0);
         std::string data(request.size, 0);
         return receive(data.data(), data.size()) && write_all(STDOUT_FILENO, reply_to(request, data));
     }
 
     // Reaps all processes, so that their processor time is counted for the bench.
     void close() {
-        at_tick = [] {};
+        on_watchdog_tick = [] {};
         for (auto& [number, node] : nodes_) stop(node);
         unmount_disks();
     }
@@ -66,9 +66,9 @@ private:
     std::map<int64_t, Node> nodes_;
     Quotas quotas_;
 
-    static bool receive(void* into, size_t size) {
-        for (char* rest = static_cast<char*>(into); size;) {
-            ssize_t count = uninterrupted([&] { return read(STDIN_FILENO, rest, size); });
+    static bool receive(void* buffer, size_t size) {
+        for (char* rest = static_cast<char*>(buffer); size;) {
+            ssize_t count = retry_on_eintr([&] { return read(STDIN_FILENO, rest, size); });
             if (count <= 0) return false;
             rest += count;
             size -= count;
@@ -76,15 +76,15 @@ private:
         return true;
     }
 
-    static std::string encoded(Reply reply, const std::string& output = "", const std::string& remarks = "",
-                               const std::string& woken = "") {
+    static std::string encode_reply(Reply reply, const std::string& output = "", const std::string& warnings = "",
+                                    const std::string& woken = "") {
         reply.output_size = output.size();
-        reply.remarks_size = remarks.size();
+        reply.warnings_size = warnings.size();
         reply.woken_size = woken.size();
-        return std::string(reinterpret_cast<char*>(&reply), sizeof reply) + output + remarks + woken;
+        return std::string(reinterpret_cast<char*>(&reply), sizeof reply) + output + warnings + woken;
     }
 
-    static std::vector<std::string> words_of(const std::string& data) {
+    static std::vector<std::string> split_arguments(const std::string& data) {
         std::istringstream text(data);
         std::vector<std::string> words;
         for (std::string word; std::getline(text, word, '\0');) words.push_back(word);
@@ -92,7 +92,7 @@ private:
     }
 
     // The words are: directory, log, host, clock read duration, variable count, the variables and the command.
-    static Launch launch_of(const std::vector<std::string>& words) {
+    static Launch parse_launch(const std::vector<std::string>& words) {
         auto variables = words.begin() + 5, command = variables + std::stoi(words.at(4));
         return {words[0], words[1], parse_address(words[2]), std::stoll(words[3]),
                 {variables, command}, {command, words.end()}};
@@ -102,26 +102,26 @@ private:
         std::string numbers;
         if (!nodes_share_sockets) return numbers;
         for (auto& [number, other] : nodes_)
-            if (&other != &node && (pass_on_wakes(other) || is_woken(other)))
+            if (&other != &node && (apply_shared_wakes(other) || has_ready_descriptor(other)))
                 numbers += std::to_string(number) + " ";
         return numbers;
     }
 
-    std::string advanced(Node& node, const Request& request, const std::string& input) {
-        node.unwritten += input;
+    std::string run_slice(Node& node, const Request& request, const std::string& input) {
+        node.pending_input += input;
         shared_wakes.clear();
         has_changed_file = false;
         Time next = advance(node, request.time, request.wall_origin);
         end_line_slice();
         hand_over_options(node);
         node.load.add_sent(node.sent);
-        if (node.load.is_too_high(node.time)) node.remarks.insert("overloaded");
+        if (node.load.is_too_high(node.time)) node.warnings.insert("overloaded");
         if (may_have_filled_socket(node) && node.is_on_network) next = node.time;
-        std::string remarks;
-        for (const std::string& remark : std::exchange(node.remarks, {})) remarks += remark + "\n";
-        Reply reply{node.time, next, node.status.value_or(-1), take_moment(node), !node.output, node.was_forced};
+        std::string warnings;
+        for (const std::string& warning : std::exchange(node.warnings, {})) warnings += warning + "\n";
+        Reply reply{node.time, next, node.status.value_or(-1), take_slice_end(node), !node.output, node.was_preempted};
         reply.has_written = has_changed_file;
-        return encoded(reply, std::exchange(node.printed, {}), remarks, woken_by(node));
+        return encode_reply(reply, std::exchange(node.pending_output, {}), warnings, woken_by(node));
     }
 
     std::string reply_to(const Request& request, const std::string& data) {
@@ -129,94 +129,95 @@ private:
             case Command::start:
                 set_clocks(request.time, request.wall_origin);
                 nodes_[request.node].number = request.node;
-                start(nodes_[request.node], launch_of(words_of(data)), request.seed);
-                return encoded({});
+                start(nodes_[request.node], parse_launch(split_arguments(data)), request.seed);
+                return encode_reply({});
             case Command::advance:
-                return advanced(nodes_.at(request.node), request, data);
+                return run_slice(nodes_.at(request.node), request, data);
             case Command::kill:
                 stop(nodes_.at(request.node));
                 nodes_.erase(request.node);
                 other_sockets[request.node].udp_ports.clear();
-                return encoded({});
+                return encode_reply({});
             case Command::terminate:
                 terminate(nodes_.at(request.node), std::stoi(data));
-                return encoded({});
+                return encode_reply({});
             case Command::release:
-                return encoded({}, release(nodes_.at(request.node)));
+                return encode_reply({}, release(nodes_.at(request.node)));
             case Command::listening: {
-                std::string places;
-                for (const std::string& place : listening(nodes_.at(request.node))) places += place + " ";
-                return encoded({}, places);
+                std::string addresses;
+                for (const std::string& address : listening_addresses(nodes_.at(request.node)))
+                    addresses += address + " ";
+                return encode_reply({}, addresses);
             }
             case Command::other_sockets:
-                return encoded({}, encode_other_sockets(request.node));
+                return encode_reply({}, encode_other_sockets(request.node));
             case Command::mount: {
-                std::vector<std::string> words = words_of(data);
+                std::vector<std::string> words = split_arguments(data);
                 data_flow.note_start(request.node, disks[request.node]);
-                mount_disk(disks[request.node], words.at(0), Naming(std::stoi(words.at(1))), request.seed);
-                return encoded({});
+                mount_disk(disks[request.node], words.at(0), SyncScope(std::stoi(words.at(1))), request.seed);
+                return encode_reply({});
             }
             case Command::ask_at:
-                wanted_kinds.insert(data);
-                return encoded({});
+                enabled_queries.insert(data);
+                return encode_reply({});
             case Command::end_stall:
-                return encoded({}, end_stall(nodes_.at(request.node), std::stoll(data)) ? "1" : "");
+                return encode_reply({}, end_suspension(nodes_.at(request.node), std::stoll(data)) ? "1" : "");
             case Command::stall:
                 disks.at(request.node).is_stalled = true;
-                return encoded({});
+                return encode_reply({});
             case Command::block:
                 disks.at(request.node).blocked_until = nodes_.at(request.node).time + request.time;
-                return encoded({});
+                return encode_reply({});
             case Command::sync:
-                for (auto& [number, disk] : disks) disk.keep_all();
-                return encoded({});
+                for (auto& [number, disk] : disks) disk.persist_all();
+                return encode_reply({});
             case Command::unsynced:
-                disks.at(request.node).keep_older(request.time);
-                return encoded({}, disks.at(request.node).encoded());
+                disks.at(request.node).persist_older(request.time);
+                return encode_reply({}, disks.at(request.node).encoded());
             case Command::mapped: {
                 std::string inodes;
-                for (auto [inode, is_unseen] : disks.at(request.node).mapped)
-                    if (is_unseen) inodes += std::to_string(inode) + " ";
-                return encoded({}, inodes);
+                for (auto [inode, is_untracked] : disks.at(request.node).mapped)
+                    if (is_untracked) inodes += std::to_string(inode) + " ";
+                return encode_reply({}, inodes);
             }
             case Command::fail: {
-                std::vector<std::string> words = words_of(data);
+                std::vector<std::string> words = split_arguments(data);
                 DiskErrors& errors = disks.at(request.node).errors;
                 errors = {std::stoull(words.at(0)), std::stoull(words.at(1)), errors.count};
-                return encoded({}, std::to_string(errors.count));
+                return encode_reply({}, std::to_string(errors.count));
             }
             case Command::reset: {
-                std::vector<std::string> words = words_of(data);
+                std::vector<std::string> words = split_arguments(data);
                 note_reset(std::stoul(words.at(0)), std::stoi(words.at(1)), nodes_);
-                return encoded({});
+                return encode_reply({});
             }
             case Command::dial:
-                dial_for_bench(value_at<uint32_t>(data, 0), value_at<Place>(data, sizeof(uint32_t)));
-                return encoded({});
+                connect_inline_client(value_at<uint32_t>(data, 0), value_at<IpPort>(data, sizeof(uint32_t)));
+                return encode_reply({});
             case Command::listener:
-                return encoded({}, listener_for(std::stoul(data)));
+                return encode_reply({}, listener_for(std::stoul(data)));
             case Command::deliver:
-                return encoded({}, deliver(value_at<uint32_t>(data, 0), data.substr(sizeof(uint32_t))) ? "1" : "");
+                return encode_reply({}, deliver(value_at<uint32_t>(data, 0), data.substr(sizeof(uint32_t))) ? "1" : "");
             case Command::clear_memory:
                 isolation->clear_volatile_folders(parse_address(data));
                 hosts[parse_address(data)].boots++;
-                return encoded({});
+                return encode_reply({});
             case Command::route_localhost: {
-                std::vector<std::string> words = words_of(data);
+                std::vector<std::string> words = split_arguments(data);
                 localhost_owners[htons(std::stoi(words.at(0)))] = parse_address(words.at(1));
-                return encoded({});
+                return encode_reply({});
             }
             case Command::name_hosts: {
-                std::vector<std::string> words = words_of(data);
+                std::vector<std::string> words = split_arguments(data);
                 host_names.clear();
                 for (size_t at = 0; at < words.size(); at += 3) {
                     host_names.push_back({words.at(at), parse_address(words.at(at + 1))});
                     if (words.at(at + 2) == "client") client_hosts.insert(host_names.back().address);
                 }
-                return encoded({});
+                return encode_reply({});
             }
         }
-        throw Failure("the tracer received an unknown request");
+        throw FatalError("the tracer received an unknown request");
     }
 };
 
@@ -236,11 +237,11 @@ inline int serve() {
         isolation = new_isolation();
         link_caller();
         call_log.open();
-        fix_send_buffer(STDIN_FILENO);
+        set_default_send_buffer(STDIN_FILENO);
         make_vdso();
         start_watchdog();
         Server server;
-        while (server.answer_next()) continue;
+        while (server.serve_next()) continue;
         call_log.close();
         server.close();
         return 0;

@@ -15,7 +15,7 @@ inline void reserve(const struct stat& file, Range range) {
     ranges.back().end = std::max(ranges.back().end, range.end);
 }
 
-inline void free_from(const struct stat& file, Word size) {
+inline void release_reserved(const struct stat& file, Word size) {
     if (auto found = reserved.find({file.st_dev, file.st_ino}); found != reserved.end())
         for (Range& range : found->second) range.end = std::min(range.end, size);
 }

@@ -9,23 +9,23 @@
 
 namespace tracer {
 
-enum class Contents { temporary_files, runtime_files, shared_memory };
+enum class FolderKind { temporary_files, runtime_files, shared_memory };
 
-constexpr std::pair<const char*, Contents> temporary_folders[] = {
-    {"/tmp", Contents::temporary_files},
-    {"/var/tmp", Contents::temporary_files},
-    {"/run", Contents::runtime_files},
-    {"/dev/shm", Contents::shared_memory},
+constexpr std::pair<const char*, FolderKind> temporary_folders[] = {
+    {"/tmp", FolderKind::temporary_files},
+    {"/var/tmp", FolderKind::temporary_files},
+    {"/run", FolderKind::runtime_files},
+    {"/dev/shm", FolderKind::shared_memory},
 };
 
 // A small file may be a script of the user, or a lock that an earlier server has left. A copy is right for both.
-constexpr off_t largest_copy = 64 << 10;
+constexpr off_t max_copied_file_size = 64 << 10;
 
 inline std::string path_in(const Descriptor& folder, const std::string& name = "") {
     return "/proc/self/fd/" + std::to_string(*folder) + "/" + name;
 }
 
-inline std::set<std::string> names_in(const std::string& folder) {
+inline std::set<std::string> list_directory(const std::string& folder) {
     std::set<std::string> names;
     if (DIR* entries = opendir(folder.c_str())) {
         while (dirent* entry = readdir(entries)) names.insert(entry->d_name);
@@ -37,25 +37,25 @@ inline std::set<std::string> names_in(const std::string& folder) {
 }
 
 // Folders of /run that hold disks, programs or settings, and no runtime files.
-inline bool is_lasting(const std::string& name) {
+inline bool is_persistent_run_folder(const std::string& name) {
     return std::set<std::string>{"host", "media", "mount", "secrets", "wrappers"}.count(name);
 }
 
 // Expose the real entry `name` in the server's folder. Errors are ignored, because it may be removed concurrently.
-inline void show_entry(const Descriptor& real, const Descriptor& own, const std::string& name, Contents contents) {
-    std::string from = path_in(real, name), to = path_in(own, name);
+inline void expose_entry(const Descriptor& real, const Descriptor& tmpfs, const std::string& name, FolderKind kind) {
+    std::string from = path_in(real, name), to = path_in(tmpfs, name);
     struct stat entry;
     if (lstat(from.c_str(), &entry) < 0) return;
-    bool is_file = S_ISREG(entry.st_mode) && contents == Contents::temporary_files, is_shared;
+    bool is_file = S_ISREG(entry.st_mode) && kind == FolderKind::temporary_files, is_shared;
     if (S_ISLNK(entry.st_mode)) {
         char target[PATH_MAX]{};
         if (readlink(from.c_str(), target, sizeof target - 1) > 0) std::ignore = symlink(target, to.c_str());
         return;
     } else if (S_ISDIR(entry.st_mode)) {
-        is_shared = contents != Contents::runtime_files || is_lasting(name);
+        is_shared = kind != FolderKind::runtime_files || is_persistent_run_folder(name);
         mkdir(to.c_str(), 0700);
     } else if (is_file) {
-        is_shared = entry.st_size > largest_copy;
+        is_shared = entry.st_size > max_copied_file_size;
         write_file(to, is_shared ? "" : read_file(from));
     } else {
         return;
@@ -67,33 +67,33 @@ inline void show_entry(const Descriptor& real, const Descriptor& own, const std:
     if (is_shared) mount(from.c_str(), to.c_str(), nullptr, MS_BIND | MS_REC, nullptr);
 }
 
-struct OwnFolders {
-    std::vector<Descriptor> own_folders;
-    std::vector<Descriptor> folders_in_memory;  // the subset that a reboot empties
+struct PrivateMounts {
+    std::vector<Descriptor> folders;
+    std::vector<Descriptor> volatile_folders;  // the subset that a reboot empties
 };
 
 // Moves the tracer to a new mount namespace with these folders.
-inline void make_temporary_folders(OwnFolders& made) {
-    constexpr auto problem = "this machine or container forbids mounts in a namespace";
-    check(unshare(CLONE_NEWNS), problem);
-    for (auto [path, contents] : temporary_folders) {
+inline void make_temporary_folders(PrivateMounts& mounts) {
+    constexpr auto error_message = "this machine or container forbids mounts in a namespace";
+    check(unshare(CLONE_NEWNS), error_message);
+    for (auto [path, kind] : temporary_folders) {
         Descriptor real(open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
         if (!real) continue;
-        check(mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777"), problem);
-        Descriptor own(check(open(path, O_PATH | O_CLOEXEC), problem));
-        for (const std::string& name : names_in(path_in(real))) show_entry(real, own, name, contents);
-        if (contents != Contents::temporary_files) made.folders_in_memory.emplace_back(open(path, O_PATH | O_CLOEXEC));
-        made.own_folders.push_back(std::move(own));
+        check(mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777"), error_message);
+        Descriptor tmpfs(check(open(path, O_PATH | O_CLOEXEC), error_message));
+        for (const std::string& name : list_directory(path_in(real))) expose_entry(real, tmpfs, name, kind);
+        if (kind != FolderKind::temporary_files) mounts.volatile_folders.emplace_back(open(path, O_PATH | O_CLOEXEC));
+        mounts.folders.push_back(std::move(tmpfs));
     }
 }
 
 // Removes the files below a folder, but none of another file system: those are the user's. Folders stay, because the
 // start scripts of a real machine would make them again.
 inline void remove_files(const Descriptor& folder) {
-    struct stat own, entry;
-    check(fstat(*folder, &own), "a temporary folder cannot be examined");
-    for (const std::string& name : names_in(path_in(folder))) {
-        if (fstatat(*folder, name.c_str(), &entry, AT_SYMLINK_NOFOLLOW) < 0 || entry.st_dev != own.st_dev) continue;
+    struct stat parent, entry;
+    check(fstat(*folder, &parent), "a temporary folder cannot be examined");
+    for (const std::string& name : list_directory(path_in(folder))) {
+        if (fstatat(*folder, name.c_str(), &entry, AT_SYMLINK_NOFOLLOW) < 0 || entry.st_dev != parent.st_dev) continue;
         if (S_ISDIR(entry.st_mode))
             remove_files(Descriptor(openat(*folder, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC)));
         else if (!S_ISLNK(entry.st_mode))

@@ -11,19 +11,19 @@
 
 namespace tracer {
 
-constexpr Time watchdog_period = 20 * millisecond;  // of real time
-constexpr Time patience = 2 * second;               // until a node is interrupted for the first time
+constexpr Time watchdog_period = 20 * millisecond;   // of real time
+constexpr Time first_preemption_limit = 2 * second;  // until a node is interrupted for the first time
 
 // The thread's process has been killed while the tracer was working on it.
 struct Killed {};
 
 inline volatile sig_atomic_t has_ticked = false;
-inline std::function<void()> at_tick;  // is called once in each period in which a thread runs
+inline std::function<void()> on_watchdog_tick;  // is called once in each period in which a thread runs
 
-inline void serve_tick() {
+inline void handle_tick() {
     if (!has_ticked) return;
     has_ticked = false;
-    at_tick();
+    on_watchdog_tick();
 }
 
 // The signal interrupts `waitpid`.
@@ -39,7 +39,7 @@ inline void start_watchdog() {
     check(setitimer(ITIMER_REAL, &period, nullptr), "the watchdog cannot be started");
 }
 
-inline Time processor_time(const Process& process) {
+inline Time cpu_time(const Process& process) {
     clockid_t clock;
     timespec used{};
     if (clock_getcpuclockid(process.id, &clock) == 0) clock_gettime(clock, &used);
@@ -64,50 +64,50 @@ inline std::string kernel_call(const Thread& thread) {
     return names.count(number) ? names.at(number) : std::to_string(number);
 }
 
-inline void force(Thread& thread, const std::string& reason) {
-    thread.node().remarks.insert(reason + ", and was interrupted by force, so this run cannot be reproduced exactly");
-    thread.node().was_forced = true;
+inline void preempt(Thread& thread, const std::string& reason) {
+    thread.node().warnings.insert(reason + ", and was interrupted by force, so this run cannot be reproduced exactly");
+    thread.node().was_preempted = true;
     ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
 }
 
 // Tracks the real time that a thread has used since its last stop that counts for scheduling.
-struct Vigil {
-    Time next_look = never;  // the CPU time after which to check for an idle loop (spinning/idle_loops.hpp)
-    Time began = -1, slept = 0;
-    bool is_forced = false;
+struct WatchdogState {
+    Time next_idle_check = never;  // the CPU time after which to check for an idle loop (spinning/idle_loops.hpp)
+    Time start_time = -1, slept = 0;
+    bool is_preempted = false;
 };
 
-inline Time first_look(const Node& node) {
-    return is_former ? never : node.has_idle_loops ? 5 * millisecond : 100 * millisecond;
+inline Time first_idle_check(const Node& node) {
+    return is_legacy ? never : node.has_idle_loops ? 5 * millisecond : 100 * millisecond;
 }
 
 // Wait until the thread stops, and return its status. Only computing and sleeping count toward the limit, so host load
 // does not trigger it. A forced interruption advances virtual time by about the limit.
-inline int watch(Thread& thread, Vigil& vigil) {
-    Time limit = thread.node().was_forced ? watchdog_period : patience;
-    auto& [next_look, began, slept, is_forced] = vigil;
+inline int wait_for_stop(Thread& thread, WatchdogState& watchdog) {
+    Time limit = thread.node().was_preempted ? watchdog_period : first_preemption_limit;
+    auto& [next_idle_check, start_time, slept, is_preempted] = watchdog;
     int status;
     while (waitpid(thread.id, &status, __WALL) < 0) {
         if (errno != EINTR) check(-1, "waiting for a thread failed");
-        serve_tick();
+        handle_tick();
         char state = kernel_state(thread);
         if (state == 'Z') throw Killed{};
-        Time used = processor_time(thread.process);
-        if (began < 0) began = used;
+        Time used = cpu_time(thread.process);
+        if (start_time < 0) start_time = used;
         if (state == 'S') slept += watchdog_period;
-        if (is_forced) continue;
-        if (used - began + slept < limit) {
-            if (used - began <= next_look || state != 'R') continue;
-            next_look = (used - began) * 3 / 2;
+        if (is_preempted) continue;
+        if (used - start_time + slept < limit) {
+            if (used - start_time <= next_idle_check || state != 'R') continue;
+            next_idle_check = (used - start_time) * 3 / 2;
             ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
             continue;
         }
-        force(thread, state == 'S' ? "blocked in system call " + kernel_call(thread) + ", which is not simulated"
-                                   : "computed for 2 s without a system call");
-        is_forced = true;
-        page->now += limit + watchdog_period;
+        preempt(thread, state == 'S' ? "blocked in system call " + kernel_call(thread) + ", which is not simulated"
+                                     : "computed for 2 s without a system call");
+        is_preempted = true;
+        shared_page->now += limit + watchdog_period;
     }
-    serve_tick();
+    handle_tick();
     return status;
 }
 

@@ -28,6 +28,6 @@ namespace tracer {
 using arch::Opcode;
 using arch::Registers;
 
-constexpr Word call_length = sizeof arch::syscall_instruction;
+constexpr Word syscall_length = sizeof arch::syscall_instruction;
 
 }  // namespace tracer

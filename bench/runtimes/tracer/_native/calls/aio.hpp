@@ -14,19 +14,19 @@ namespace tracer {
 // The context that the first argument names.
 inline AioContext& aio_context_of(Thread& thread) {
     auto found = thread.process.aio_contexts.find(thread.argument(0));
-    if (found == thread.process.aio_contexts.end()) throw Refusal{EINVAL};
+    if (found == thread.process.aio_contexts.end()) throw SyscallError{EINVAL};
     return found->second;
 }
 
 // A context id is the address of an event ring. libaio reads the ring first, and makes a system call if it is zeroed.
 inline void on_io_setup(Thread& thread) {
-    if (load<Word>(thread, thread.argument(1)) || !uint32_t(thread.argument(0))) throw Refusal{EINVAL};
+    if (load<Word>(thread, thread.argument(1)) || !uint32_t(thread.argument(0))) throw SyscallError{EINVAL};
     constexpr Word flags = MAP_PRIVATE | MAP_ANONYMOUS;
     int64_t ring = execute(thread, SYS_mmap, {{0, 0}, {1, page_size}, {2, PROT_READ}, {3, flags}, {5, 0}});
     if (ring < 0) return;
     thread.process.aio_contexts[ring] = {};
     store(thread, thread.argument(1), ring);
-    answer(thread, 0);
+    set_result(thread, 0);
 }
 
 // Submitting
@@ -44,7 +44,7 @@ inline bool is_fsync(const iocb& request) {
 }
 
 // The flags of pwritev2. They follow the four bytes of `aio_key`, under a name that old headers lack.
-inline uint32_t options_of(const iocb& request) {
+inline uint32_t rw_flags_of(const iocb& request) {
     uint32_t options;
     std::memcpy(&options, reinterpret_cast<const char*>(&request) + offsetof(iocb, aio_key) + 4, sizeof options);
     return options;
@@ -57,123 +57,126 @@ inline std::vector<iovec> buffers_of(const Thread& thread, const iocb& request) 
 }
 
 // Reopen the file without the program's flags, so that buffers need no alignment and no sync reaches the real disk.
-inline Descriptor reopened(const Channel& file, int access) {
-    int descriptor = open(path_of(file.copy).c_str(), access | O_CLOEXEC);
+inline Descriptor reopened(const OpenFile& file, int access) {
+    int descriptor = open(proc_fd_path(file.fd).c_str(), access | O_CLOEXEC);
     return Descriptor(check(descriptor, "a file of the program cannot be opened again"));
 }
 
-inline int64_t aio_read(Thread& thread, const Channel& file, const iocb& request) {
-    data_flow.note_read(thread, file.copy);
+inline int64_t aio_read(Thread& thread, const OpenFile& file, const iocb& request) {
+    data_flow.note_read(thread, file.fd);
     Descriptor reader = reopened(file, O_RDONLY);
     int64_t total = 0;
     for (iovec buffer : buffers_of(thread, request)) {
         std::string bytes(std::min<Word>(buffer.iov_len, file.status.st_size), 0);
         ssize_t count = pread(*reader, bytes.data(), bytes.size(), request.aio_offset + total);
-        if (count < 0) throw Refusal{errno};
+        if (count < 0) throw SyscallError{errno};
         store_bytes(thread, Word(buffer.iov_base), std::string_view(bytes).substr(0, count));
         total += count;
     }
     return total;
 }
 
-inline int64_t aio_write(Thread& thread, const Channel& file, const iocb& request, int flags) {
+inline int64_t aio_write(Thread& thread, const OpenFile& file, const iocb& request, int flags) {
     std::string bytes = load_bytes(thread, buffers_of(thread, request));
     Word start = flags & O_APPEND ? file.status.st_size : request.aio_offset;
-    Disk* disk = note_written(thread, file);
+    Disk* disk = account_file_write(thread, file);
     Range range{start, start + bytes.size()};
     if (bytes.empty()) disk = nullptr;
     if (disk) {
         require_space(*disk, file, range);
-        note_write(thread, *disk, file.copy, range.start, range.end, bytes.size());
+        note_write(thread, *disk, file.fd, range.start, range.end, bytes.size());
     }
     ssize_t count = pwrite(*reopened(file, O_WRONLY), bytes.data(), bytes.size(), start);
-    if (count < 0) throw Refusal{errno};
+    if (count < 0) throw SyscallError{errno};
     if (disk) note_write_done(*disk, file.status.st_ino, range);
     return count;
 }
 
 // The errors that io_submit itself returns. All others become the result of the request.
-inline void require_valid(Thread& thread, const Channel& file, const iocb& request, int flags) {
+inline void require_valid(Thread& thread, const OpenFile& file, const iocb& request, int flags) {
     bool is_known = is_read(request) || is_write(request) || is_fsync(request);
     if (!is_known || !file.is_file()) {
-        thread.node().remarks.insert("called io_submit for something other than a read, write or sync of a file, "
-                                     "which is not simulated, and got the error EINVAL");
-        throw Refusal{EINVAL};
+        thread.node().warnings.insert(
+            "called io_submit for something other than a read, write or sync of a file, "
+            "which is not simulated, and got the error EINVAL");
+        throw SyscallError{EINVAL};
     }
     int access = flags & O_ACCMODE;
-    if ((is_read(request) && access == O_WRONLY) || (is_write(request) && access == O_RDONLY)) throw Refusal{EBADF};
-    if (request.aio_offset < 0) throw Refusal{EINVAL};
+    if ((is_read(request) && access == O_WRONLY) || (is_write(request) && access == O_RDONLY))
+        throw SyscallError{EBADF};
+    if (request.aio_offset < 0) throw SyscallError{EINVAL};
 }
 
 inline void submit(Thread& thread, AioContext& context, Word address) {
     auto request = load<iocb>(thread, address);
-    auto file = std::make_shared<Channel>(copy_of(thread, request.aio_fildes));
-    int flags = flags_of_write(*file, options_of(request));
+    auto file = std::make_shared<OpenFile>(copy_fd(thread, request.aio_fildes));
+    int flags = flags_of_write(*file, rw_flags_of(request));
     require_valid(thread, *file, request, flags);
     AioRequest pending{{request.aio_data, address}};
-    if (request.aio_flags & IOCB_FLAG_RESFD) pending.counter = copy_of(thread, request.aio_resfd);
+    if (request.aio_flags & IOCB_FLAG_RESFD) pending.event_fd = copy_fd(thread, request.aio_resfd);
 
     bool writes_through = is_write(request) && flags & O_DSYNC;
-    Disk *disk = disk_of(thread.node()), *owner = disk_with(file->copy);
+    Disk *disk = disk_of(thread.node()), *owner = disk_containing(file->fd);
     bool syncs = writes_through || is_fsync(request);
-    Time takes = 0;
+    Time duration = 0;
     try {
-        if (writes_through && disk && fails(*disk, disk->errors.syncs)) throw Refusal{EIO};
+        if (writes_through && disk && draw_failure(*disk, disk->errors.syncs)) throw SyscallError{EIO};
         if (is_fsync(request) && disk) {
             disk->note_mapped_writes(file->status.st_ino);
-            fail_some_syncs(*disk, file->copy);
+            maybe_fail_sync(*disk, file->fd);
         }
         if (is_read(request)) pending.event.res = aio_read(thread, *file, request);
         if (is_write(request)) pending.event.res = aio_write(thread, *file, request, flags);
-        if (syncs && owner && owner != disk) owner->keep_all();
+        if (syncs && owner && owner != disk) owner->persist_all();
         if (syncs && disk) {
-            data_flow.note_sync(thread, file->copy);
-            bool is_full = request.aio_lio_opcode == IOCB_CMD_FSYNC || (writes_through && (flags & O_SYNC) == O_SYNC);
-            if (is_full) disk->want_name(file->status.st_ino);
-            takes = sync_time(*disk);
-            disk->moment = Moment::sync_start;
+            data_flow.note_sync(thread, file->fd);
+            bool is_full_sync =
+                request.aio_lio_opcode == IOCB_CMD_FSYNC || (writes_through && (flags & O_SYNC) == O_SYNC);
+            if (is_full_sync) disk->journal_rename(file->status.st_ino);
+            duration = draw_sync_duration(*disk);
+            disk->slice_end = SliceEnd::sync_start;
             // Capturing `file` keeps it open, so that its inode is not reused before the sync completes.
-            pending.finish = [disk, file, began = next_change()] {
-                disk->finish_sync(file->status.st_ino, S_ISDIR(file->status.st_mode), began);
-                disk->moment = Moment::sync_done;
+            pending.finish = [disk, file, start_sequence = next_sequence()] {
+                disk->finish_sync(file->status.st_ino, S_ISDIR(file->status.st_mode), start_sequence);
+                disk->slice_end = SliceEnd::sync_done;
             };
         }
-    } catch (Refusal refusal) {
-        pending.event.res = -refusal.error;
+    } catch (SyscallError failure) {
+        pending.event.res = -failure.error;
     }
-    context.pending.emplace(after(takes).time, std::move(pending));
+    context.pending.emplace(deadline_after(duration).time, std::move(pending));
 }
 
 // Whether the thread is delayed, or stops at a crash point, before it submits this request.
-inline bool waits_before(Thread& thread, Disk& disk, const iocb& request) {
-    if (is_write(request) && is_held(thread, disk)) return true;
-    Channel file(copy_of(thread, request.aio_fildes));
-    if (disk_with(file.copy) != &disk) return false;
-    if (is_write(request) && stops_before_write(thread, disk, file.copy, file.status)) return true;
-    bool syncs = is_fsync(request) || (is_write(request) && flags_of_write(file, options_of(request)) & O_DSYNC);
-    return syncs && stops_before_sync(thread, disk, file.copy, file.status);
+inline bool delays_submission(Thread& thread, Disk& disk, const iocb& request) {
+    if (is_write(request) && maybe_delay_change(thread, disk)) return true;
+    OpenFile file(copy_fd(thread, request.aio_fildes));
+    if (disk_containing(file.fd) != &disk) return false;
+    if (is_write(request) && stops_before_write(thread, disk, file.fd, file.status)) return true;
+    bool syncs = is_fsync(request) || (is_write(request) && flags_of_write(file, rw_flags_of(request)) & O_DSYNC);
+    return syncs && stops_before_sync(thread, disk, file.fd, file.status);
 }
 
 inline void on_io_submit(Thread& thread) {
     AioContext& context = aio_context_of(thread);
     auto addresses = load_array<Word>(thread, thread.argument(2), thread.argument(1));
     Disk* disk = disk_of(thread.node());
-    if (disk && !addresses.empty() && waits_before(thread, *disk, load<iocb>(thread, addresses[0]))) return;
+    if (disk && !addresses.empty() && delays_submission(thread, *disk, load<iocb>(thread, addresses[0]))) return;
     int64_t count = 0;
     try {
         for (Word address : addresses) submit(thread, context, address), count++;
-    } catch (Refusal) {
+    } catch (SyscallError) {
         if (!count) throw;
     }
-    answer(thread, count);
-    give_way(thread);
+    set_result(thread, count);
+    yield_thread(thread);
 }
 
 // Completing
 
 inline void wake_aio_waiters(const Process& process, Word id) {
     for (Thread& thread : process.node.threads)
-        if (&thread.process == &process && thread.wait && thread.wait->aio_context == id) thread.wait->is_over = true;
+        if (&thread.process == &process && thread.wait && thread.wait->aio_context == id) thread.wait->is_woken = true;
 }
 
 // Completes the requests that are due, and returns the time of the next one.
@@ -185,7 +188,7 @@ inline Time complete_aio_requests(Node& node) {
                 AioRequest request = std::move(context.pending.extract(context.pending.begin()).mapped());
                 if (request.finish) request.finish();
                 context.events.push_back(request.event);
-                if (request.counter) eventfd_write(*request.counter, 1);
+                if (request.event_fd) eventfd_write(*request.event_fd, 1);
                 wake_aio_waiters(process, id);
             }
             if (!context.pending.empty()) next = std::min(next, context.pending.begin()->first);
@@ -193,33 +196,33 @@ inline Time complete_aio_requests(Node& node) {
     return next;
 }
 
-inline void answer_with_events(Thread& thread) {
+inline void return_events(Thread& thread) {
     std::vector<io_event>& events = aio_context_of(thread).events;
     size_t count = std::min<size_t>(events.size(), thread.argument(2));
     store_bytes(thread, thread.argument(3), {reinterpret_cast<char*>(events.data()), count * sizeof(io_event)});
     events.erase(events.begin(), events.begin() + count);
-    answer(thread, count);
+    set_result(thread, count);
 }
 
 // Return from io_getevents when enough requests are complete, or at the deadline.
 inline void await_aio_events(Thread& thread, Deadline deadline) {
-    if (aio_context_of(thread).events.size() >= thread.argument(1)) return answer_with_events(thread);
+    if (aio_context_of(thread).events.size() >= thread.argument(1)) return return_events(thread);
     Wait& wait = block(thread);
     wait.deadline = deadline;
     wait.restart = Restart::with_time_left;
     wait.aio_context = thread.argument(0);
-    wait.ready = [](Thread& thread, Wait& wait) { await_aio_events(thread, wait.deadline); };
-    wait.expired = [](Thread& thread, Wait&) { answer_with_events(thread); };
+    wait.on_ready = [](Thread& thread, Wait& wait) { await_aio_events(thread, wait.deadline); };
+    wait.on_timeout = [](Thread& thread, Wait&) { return_events(thread); };
 }
 
 inline void on_io_getevents(Thread& thread) {
-    int64_t least = thread.argument(1), most = thread.argument(2);
-    if (least < 0 || most < least) throw Refusal{EINVAL};
+    int64_t min_events = thread.argument(1), max_events = thread.argument(2);
+    if (min_events < 0 || max_events < min_events) throw SyscallError{EINVAL};
     Time timeout = load_time(thread, thread.argument(4));
-    if (least && timeout) return await_aio_events(thread, after(timeout));
+    if (min_events && timeout) return await_aio_events(thread, deadline_after(timeout));
     if (!aio_context_of(thread).events.empty()) note_progress(thread);
-    answer_with_events(thread);
-    if (is_spinning(thread)) give_way(thread);
+    return_events(thread);
+    if (is_spinning(thread)) yield_thread(thread);
 }
 
 // It waits until no request is pending.
@@ -227,9 +230,9 @@ inline void on_io_destroy(Thread& thread) {
     Word id = thread.argument(0);
     if (!aio_context_of(thread).pending.empty()) {
         Wait& wait = block(thread);
-        wait.restart = Restart::not_interrupted;
+        wait.restart = Restart::uninterruptible;
         wait.aio_context = id;
-        wait.ready = [](Thread& thread, Wait&) { on_io_destroy(thread); };
+        wait.on_ready = [](Thread& thread, Wait&) { on_io_destroy(thread); };
         return;
     }
     thread.process.aio_contexts.erase(id);

@@ -13,10 +13,11 @@ inline const bool hides_bytecode = getenv("SPLITBRAIN_HIDES_BYTECODE");
 // Installed libraries keep their bytecode, which rarely changes and is slow to compile. So do the files of the run.
 inline bool is_hidden_bytecode(const Thread& thread, const std::string& real_path) {
     const std::string path = isolation->virtual_path(real_path);
-    auto has = [&](const char* part) { return path.find(part) != std::string::npos; };
-    if (!hides_bytecode || !has("/__pycache__/") || path[0] != '/' || !thread.node().stalls.is_server) return false;
-    auto kept = {"/lib/python", "/lib64/python", "/site-packages/", "/dist-packages/", "/src/splitbrain/", workspace};
-    return !thread.process.container && std::none_of(kept.begin(), kept.end(), has);
+    auto contains = [&](const char* part) { return path.find(part) != std::string::npos; };
+    if (!hides_bytecode || !contains("/__pycache__/") || path[0] != '/' || !thread.node().suspension.is_server)
+        return false;
+    auto exempt = {"/lib/python", "/lib64/python", "/site-packages/", "/dist-packages/", "/src/splitbrain/", workspace};
+    return !thread.process.container && std::none_of(exempt.begin(), exempt.end(), contains);
 }
 
 }  // namespace tracer

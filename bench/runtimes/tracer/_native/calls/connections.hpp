@@ -9,35 +9,35 @@
 
 namespace tracer {
 
-struct Dialled {
+struct PendingConnection {
     uint32_t host;  // the destination machine
-    Place from, to;
+    IpPort from, to;
 };
 
-inline std::map<uint32_t, Dialled> dialled;            // not yet accepted, by far end number
-inline std::unordered_map<uint32_t, Endpoint*> joined;  // by the bench's end number
+inline std::map<uint32_t, PendingConnection> pending_connections;    // not yet accepted, by far end number
+inline std::unordered_map<uint32_t, Endpoint*> endpoints_by_end_id;  // by the bench's end number
 
 inline void make_endpoint(Thread& thread) {
-    if (int protocol = thread.argument(2); protocol && protocol != IPPROTO_TCP) throw Refusal{EPROTONOSUPPORT};
+    if (int protocol = thread.argument(2); protocol && protocol != IPPROTO_TCP) throw SyscallError{EPROTONOSUPPORT};
     int descriptor = execute(thread, SYS_socket, {{0, AF_UNIX}, {2, 0}});
     if (descriptor >= 0) add_endpoint(thread, descriptor).options[{SOL_SOCKET, SO_DOMAIN}] = thread.argument(0);
 }
 
-inline void join(Endpoint& end, uint32_t number, State state) {
-    end.end = number;
-    end.state = state;
-    joined[number] = &end;
-    note_options(end);
+inline void attach_to_end(Endpoint& endpoint, uint32_t number, State state) {
+    endpoint.end_id = number;
+    endpoint.state = state;
+    endpoints_by_end_id[number] = &endpoint;
+    note_options(endpoint);
 }
 
 // Requests from the bench
 
 // Return the Unix address of the listener for this far end; "" if there is none.
-inline std::string listener_for(uint32_t far_end) {
-    const Dialled& call = dialled.at(far_end);
-    const Endpoint* listener = listener_at(call.host, call.to);
-    if (!listener) dialled.erase(far_end);
-    return listener ? LocalAddress(listener->name).path() : "";
+inline std::string listener_for(uint32_t server_end) {
+    const PendingConnection& pending = pending_connections.at(server_end);
+    const Endpoint* listener = listener_at(pending.host, pending.to);
+    if (!listener) pending_connections.erase(server_end);
+    return listener ? AbstractAddress(listener->address_id).path() : "";
 }
 
 // Copy the holder's descriptor. The result is invalid if the process has exited or closed it.
@@ -55,154 +55,160 @@ inline Descriptor copy_from(Holder holder, const std::map<int64_t, Node>& nodes)
 // Prepare a reset before the bench closes this end. Leaving an unread byte there makes poll and epoll report an error.
 inline void note_reset(uint32_t number, int error, const std::map<int64_t, Node>& nodes) {
     resets[number] = error;
-    auto found = joined.find(number);
-    if (found == joined.end()) return;
-    const Endpoint& end = *found->second;
-    Descriptor socket = copy_from(end.holder, nodes);
-    if (socket && inode_of(socket) == end.inode) send(*socket, "", 1, MSG_DONTWAIT);
+    auto found = endpoints_by_end_id.find(number);
+    if (found == endpoints_by_end_id.end()) return;
+    const Endpoint& endpoint = *found->second;
+    Descriptor socket = copy_from(endpoint.holder, nodes);
+    if (socket && inode_of(socket) == endpoint.inode) send(*socket, "", 1, MSG_DONTWAIT);
 }
 
 // Connect
 
 // Connects the socket, and returns the other end.
-inline Descriptor other_end(uint32_t host, const Descriptor& socket) {
-    static const uint32_t name = next_number();
-    Descriptor& door = hosts[host].door;
-    if (!door) {
-        door = local_socket(host);
-        check(give_name(door, name, host) ? listen(*door, 1) : -1, "the network cannot be created");
+inline Descriptor connect_to_bench(uint32_t host, const Descriptor& socket) {
+    static const uint32_t name = next_socket_id();
+    Descriptor& bench_listener = hosts[host].bench_listener;
+    if (!bench_listener) {
+        bench_listener = new_unix_socket(host);
+        check(bind_abstract(bench_listener, name, host) ? listen(*bench_listener, 1) : -1,
+              "the network cannot be created");
     }
-    if (connect(*socket, LocalAddress(name, host).any(), sizeof(LocalAddress)) < 0) throw Refusal{errno};
-    Descriptor accepted(check(accept4(*door, nullptr, nullptr, SOCK_CLOEXEC), "a connection cannot be accepted"));
-    fix_send_buffer(*accepted);
+    if (connect(*socket, AbstractAddress(name, host).any(), sizeof(AbstractAddress)) < 0) throw SyscallError{errno};
+    Descriptor accepted(
+        check(accept4(*bench_listener, nullptr, nullptr, SOCK_CLOEXEC), "a connection cannot be accepted"));
+    set_default_send_buffer(*accepted);
     return accepted;
 }
 
 // Start a connection. Filler bytes keep the socket unwritable until the bench reads them to complete the handshake.
-inline void dial(Thread& thread, Channel& socket, Endpoint& end, const Address& wanted) {
-    static const std::string filler(send_buffer / 4 + 1, 0);
+inline void start_connect(Thread& thread, OpenFile& socket, Endpoint& endpoint, const SocketAddress& address) {
+    static const std::string filler(send_buffer_size / 4 + 1, 0);
     uint32_t host = thread.process.host;
-    Place named = destination(wanted, is_only_six(end)), to = routed(host, named), from = source(host, end.own, named);
-    if (!from.port) from.port = free_port(host);
-    Descriptor near = other_end(host, socket.copy);
-    uint32_t near_end = next_number(), far_end = next_number(), called = has_network(to.address) ? to.address : host;
-    Descriptor far = local_socket(called);
-    fix_send_buffer(*far);
-    give_name(far, far_end);
-    Place caller = to.address == named.address ? from : Place{host, from.port};  // Two loopbacks may use one port.
-    dialled[far_end] = {is_loopback(to.address) ? host : to.address, caller, to};
-    end.own = from;
-    end.peer = named;
-    end.owes_result = true;
-    join(end, near_end, State::connecting);
-    if (end.name) note_connection(host, end);
-    check(send(*socket.copy, filler.data(), filler.size(), MSG_DONTWAIT), "a socket cannot be filled");
-    Handover connection{Handover::connection, host, from.port, to, near_end, uint32_t(filler.size())};
-    hand_over(thread.node(), connection, {*near, *far});
+    IpPort requested = destination_address(address, is_v6_only(endpoint)), to = route_localhost(host, requested),
+           from = source_address(host, endpoint.local, requested);
+    if (!from.port) from.port = allocate_port(host);
+    Descriptor client_side = connect_to_bench(host, socket.fd);
+    uint32_t client_end = next_socket_id(), server_end = next_socket_id(),
+             server_host = has_network(to.address) ? to.address : host;
+    Descriptor server_side = new_unix_socket(server_host);
+    set_default_send_buffer(*server_side);
+    bind_abstract(server_side, server_end);
+    IpPort client = to.address == requested.address ? from : IpPort{host, from.port};  // Two loopbacks may use one port.
+    pending_connections[server_end] = {is_loopback(to.address) ? host : to.address, client, to};
+    endpoint.local = from;
+    endpoint.peer = requested;
+    endpoint.has_unreported_connect = true;
+    attach_to_end(endpoint, client_end, State::connecting);
+    if (endpoint.address_id) note_connection(host, endpoint);
+    check(send(*socket.fd, filler.data(), filler.size(), MSG_DONTWAIT), "a socket cannot be filled");
+    Handover connection{Handover::connection, host, from.port, to, client_end, uint32_t(filler.size())};
+    hand_over(thread.node(), connection, {*client_side, *server_side});
 }
 
 // Dials for a client that runs in the bench (../../inline_machine.py), which makes the near end itself.
-inline void dial_for_bench(uint32_t host, Place to) {
-    Place from = source(host, {0, free_port(host)}, to);
-    uint32_t near_end = next_number(), far_end = next_number();
-    Descriptor far = local_socket(has_network(to.address) ? to.address : no_host);
-    fix_send_buffer(*far);
-    give_name(far, far_end);
-    dialled[far_end] = {to.address, from, to};
+inline void connect_inline_client(uint32_t host, IpPort to) {
+    IpPort from = source_address(host, {0, allocate_port(host)}, to);
+    uint32_t client_end = next_socket_id(), server_end = next_socket_id();
+    Descriptor server_side = new_unix_socket(has_network(to.address) ? to.address : no_host);
+    set_default_send_buffer(*server_side);
+    bind_abstract(server_side, server_end);
+    pending_connections[server_end] = {to.address, from, to};
     static Node bench;
-    hand_over(bench, {Handover::connection, host, from.port, to, near_end}, {*far});
+    hand_over(bench, {Handover::connection, host, from.port, to, client_end}, {*server_side});
 }
 
 // A Unix socket can be connected only once, so replace it with a new one that has the same options and binding.
-inline void renew(Thread& thread, Channel& socket, Endpoint& old) {
-    replace_by_local_socket(thread, thread.argument(0), socket.copy);
-    Endpoint& end = add_endpoint(thread, thread.argument(0));
-    Descriptor copy = copy_of(thread, thread.argument(0));
-    inherit_options(copy, end, old);
-    if (std::exchange(old.name, 0)) bind_to(thread.process.host, copy, end, old.own);
+inline void recreate_socket(Thread& thread, OpenFile& socket, Endpoint& old) {
+    replace_with_unix_socket(thread, thread.argument(0), socket.fd);
+    Endpoint& endpoint = add_endpoint(thread, thread.argument(0));
+    Descriptor copy = copy_fd(thread, thread.argument(0));
+    inherit_options(copy, endpoint, old);
+    if (std::exchange(old.address_id, 0)) bind_to(thread.process.host, copy, endpoint, old.local);
 }
 
-// `unfinished` is the errno for a call that returns before the handshake completes.
-inline void await_handshake(Thread& thread, Channel& socket, int unfinished) {
-    if (!may_block(thread, socket)) throw Refusal{unfinished};
+// `pending_errno` is the errno for a call that returns before the handshake completes.
+inline void await_handshake(Thread& thread, OpenFile& socket, int pending_errno) {
+    if (!may_block(thread, socket)) throw SyscallError{pending_errno};
     Wait& wait = block(thread, socket.deadline(POLLOUT));
-    wait.watches.push_back({std::move(socket.copy), POLLOUT});
-    wait.expired = answering(-unfinished);
-    wait.ready = [](Thread& thread, Wait&) { repeat(thread); };
+    wait.watches.push_back({std::move(socket.fd), POLLOUT});
+    wait.on_timeout = returning(-pending_errno);
+    wait.on_ready = [](Thread& thread, Wait&) { retry_call(thread); };
 }
 
 // Advance a connecting call. Return true once connected; otherwise the thread retries its call, usually after a wait.
-inline bool has_connected(Thread& thread, Channel& socket, Endpoint& end, const Address& to) {
-    update(socket, end);
-    if (end.state == State::connecting) {
+inline bool advance_connect(Thread& thread, OpenFile& socket, Endpoint& endpoint, const SocketAddress& to) {
+    refresh_state(socket, endpoint);
+    if (endpoint.state == State::connecting) {
         await_handshake(thread, socket, EALREADY);
-    } else if (std::exchange(end.owes_result, false)) {
-        if (end.state == State::connected) return true;
-        int error = take_error(socket, end);
-        throw Refusal{error ? error : ECONNABORTED};
-    } else if (end.state != State::closed) {
-        throw Refusal{EISCONN};
-    } else if (end.end) {
-        renew(thread, socket, end);
-        repeat(thread);
-    } else if (!awaits_bench(thread)) {
-        dial(thread, socket, end, to);
+    } else if (std::exchange(endpoint.has_unreported_connect, false)) {
+        if (endpoint.state == State::connected) return true;
+        int error = take_error(socket, endpoint);
+        throw SyscallError{error ? error : ECONNABORTED};
+    } else if (endpoint.state != State::closed) {
+        throw SyscallError{EISCONN};
+    } else if (endpoint.end_id) {
+        recreate_socket(thread, socket, endpoint);
+        retry_call(thread);
+    } else if (!wait_if_bench_socket_full(thread)) {
+        start_connect(thread, socket, endpoint, to);
         await_handshake(thread, socket, EINPROGRESS);
     }
     return false;
 }
 
-inline void connect_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
+inline void connect_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint) {
     bool disconnects = load<sa_family_t>(thread, thread.argument(1)) == AF_UNSPEC;
-    if (disconnects) renew(thread, socket, end);
-    if (disconnects || has_connected(thread, socket, end, load_address(thread, family_of(end)))) answer(thread, 0);
+    if (disconnects) recreate_socket(thread, socket, endpoint);
+    if (disconnects || advance_connect(thread, socket, endpoint, load_address(thread, family_of(endpoint))))
+        set_result(thread, 0);
 }
 
 // Accept
 
-inline void take_connection(Thread& thread, const Endpoint& listener) {
-    if (listener.state != State::listening) throw Refusal{EINVAL};
+inline void accept_connection(Thread& thread, const Endpoint& listener) {
+    if (listener.state != State::listening) throw SyscallError{EINVAL};
     int descriptor = execute(thread, thread.call(), {{1, 0}, {2, 0}});
     if (descriptor < 0) return;
-    Descriptor accepted = copy_of(thread, descriptor);
-    LocalAddress caller;
-    socklen_t size = sizeof caller;
-    getpeername(*accepted, caller.any(), &size);
-    Dialled call = dialled.extract(uint32_t(caller.number)).mapped();
-    Endpoint& end = add_endpoint(thread, descriptor);
-    end.own = call.to;
-    end.peer = call.from;
-    inherit_options(accepted, end, listener);
-    join(end, caller.number, State::connected);
-    note_connection(call.host, end);
-    store_address(thread, address_of(call.from, family_of(end)));
+    Descriptor accepted = copy_fd(thread, descriptor);
+    AbstractAddress client;
+    socklen_t size = sizeof client;
+    getpeername(*accepted, client.any(), &size);
+    PendingConnection pending = pending_connections.extract(uint32_t(client.number)).mapped();
+    Endpoint& endpoint = add_endpoint(thread, descriptor);
+    endpoint.local = pending.to;
+    endpoint.peer = pending.from;
+    inherit_options(accepted, endpoint, listener);
+    attach_to_end(endpoint, client.number, State::connected);
+    note_connection(pending.host, endpoint);
+    store_address(thread, to_sockaddr(pending.from, family_of(endpoint)));
 }
 
-inline void accept_at_endpoint(Thread& thread, Channel& socket, Endpoint& listener) {
-    if (listener.state == State::listening) await_channel(thread, socket, POLLIN);
-    if (!thread.wait) return take_connection(thread, listener);
-    thread.wait->ready = [&listener](Thread& thread, Wait&) { take_connection(thread, listener); };
+inline void accept_at_endpoint(Thread& thread, OpenFile& socket, Endpoint& listener) {
+    if (listener.state == State::listening) await_ready(thread, socket, POLLIN);
+    if (!thread.wait) return accept_connection(thread, listener);
+    thread.wait->on_ready = [&listener](Thread& thread, Wait&) { accept_connection(thread, listener); };
 }
 
 // getsockname and getpeername.
-inline void name_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
-    bool is_own = thread.call() == SYS_getsockname;
-    if (!is_own && (tcp_state(socket, end) == TCP_CLOSE || end.state != State::connected)) throw Refusal{ENOTCONN};
-    store_address(thread, address_of(is_own ? end.own : end.peer, family_of(end)));
-    answer(thread, 0);
+inline void get_endpoint_address(Thread& thread, OpenFile& socket, Endpoint& endpoint) {
+    bool is_local = thread.call() == SYS_getsockname;
+    if (!is_local && (tcp_state(socket, endpoint) == TCP_CLOSE || endpoint.state != State::connected))
+        throw SyscallError{ENOTCONN};
+    store_address(thread, to_sockaddr(is_local ? endpoint.local : endpoint.peer, family_of(endpoint)));
+    set_result(thread, 0);
 }
 
 // The underlying Unix socket does the rest, including waking the threads that wait on it.
-inline void shut_down_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
+inline void shut_down_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint) {
     unsigned how = thread.argument(1);
-    if (how > SHUT_RDWR) throw Refusal{EINVAL};
-    if (tcp_state(socket, end) == TCP_CLOSE) throw Refusal{ENOTCONN};
-    if (end.state != State::listening) {
-        end.has_sent_fin |= how != SHUT_RD;
+    if (how > SHUT_RDWR) throw SyscallError{EINVAL};
+    if (tcp_state(socket, endpoint) == TCP_CLOSE) throw SyscallError{ENOTCONN};
+    if (endpoint.state != State::listening) {
+        endpoint.has_sent_fin |= how != SHUT_RD;
     } else if (how == SHUT_WR) {
-        answer(thread, 0);
+        set_result(thread, 0);
     } else {
-        end.state = State::closed;
+        endpoint.state = State::closed;
         execute(thread, SYS_shutdown, {{1, SHUT_RDWR}});
     }
 }
@@ -210,28 +216,29 @@ inline void shut_down_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
 // Read and write
 
 // Data received before a reset is read first. Unlike a Unix socket, TCP must report no sender address.
-inline void receive(Thread& thread, const Channel& socket, Endpoint& end) {
-    update(socket, end);
-    if (end.error && !unread_bytes(socket.copy)) throw Refusal{take_error(socket, end)};
+inline void receive(Thread& thread, const OpenFile& socket, Endpoint& endpoint) {
+    refresh_state(socket, endpoint);
+    if (endpoint.error && !unread_bytes(socket.fd)) throw SyscallError{take_error(socket, endpoint)};
     if (thread.call() == SYS_recvfrom && thread.argument(4) && execute(thread, SYS_recvfrom, {{4, 0}, {5, 0}}) >= 0)
-        name_no_sender(thread);
+        clear_sender_address(thread);
     if (thread.call() == SYS_recvmsg && load<msghdr>(thread, thread.argument(1)).msg_name) {
         execute(thread, SYS_recvmsg);
-        name_no_sender(thread);
+        clear_sender_address(thread);
     }
 }
 
-inline void read_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
-    update(socket, end);
-    if (!end.end || (end.state == State::closed && !end.error && !end.owes_result)) throw Refusal{ENOTCONN};
-    if (awaits_enough(thread, socket, option_of(end, SOL_SOCKET, SO_RCVLOWAT))) return;
+inline void read_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint) {
+    refresh_state(socket, endpoint);
+    if (!endpoint.end_id || (endpoint.state == State::closed && !endpoint.error && !endpoint.has_unreported_connect))
+        throw SyscallError{ENOTCONN};
+    if (handle_long_read(thread, socket, option_of(endpoint, SOL_SOCKET, SO_RCVLOWAT))) return;
     await_input(thread, socket);
-    if (!thread.wait) return receive(thread, socket, end);
-    thread.wait->ready = [&end](Thread& thread, Wait&) { receive(thread, Channel(thread), end); };
+    if (!thread.wait) return receive(thread, socket, endpoint);
+    thread.wait->on_ready = [&endpoint](Thread& thread, Wait&) { receive(thread, OpenFile(thread), endpoint); };
 }
 
 // TCP ignores a destination address, whereas a Unix socket would reject it.
-inline void send_without_receiver(Thread& thread, socklen_t size) {
+inline void send_without_address(Thread& thread, socklen_t size) {
     if (thread.call() == SYS_sendto) return void(execute(thread, SYS_sendto, {{4, 0}, {5, 0}}));
     Word field = thread.argument(1) + offsetof(msghdr, msg_namelen);
     store(thread, field, socklen_t{0});
@@ -239,39 +246,40 @@ inline void send_without_receiver(Thread& thread, socklen_t size) {
     store(thread, field, size);
 }
 
-[[noreturn]] inline void refuse_as_broken(Thread& thread) {
+[[noreturn]] inline void fail_with_epipe(Thread& thread) {
     if (!(message_flags(thread) & MSG_NOSIGNAL)) syscall(SYS_tgkill, thread.process.id, thread.id, SIGPIPE);
-    throw Refusal{EPIPE};
+    throw SyscallError{EPIPE};
 }
 
 // After a reset the first write gets its error, and later ones get EPIPE from the kernel.
-inline void write_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
-    auto [receiver, size] = receiver_of(thread);
+inline void write_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint) {
+    auto [receiver, size] = destination_argument(thread);
     int flags = message_flags(thread);
     if (flags & MSG_FASTOPEN &&
-        !has_connected(thread, socket, end, load_address(thread, family_of(end), receiver, size)))
+        !advance_connect(thread, socket, endpoint, load_address(thread, family_of(endpoint), receiver, size)))
         return;
-    if (flags & MSG_OOB) thread.node().remarks.insert("sent urgent data (MSG_OOB), which is not simulated and is lost");
-    update(socket, end);
-    if (end.error) throw Refusal{take_error(socket, end)};
-    if (!end.end) refuse_as_broken(thread);
-    if (end.state == State::connecting && !may_block(thread, socket)) throw Refusal{EAGAIN};
-    if (writes_in_parts(thread, socket)) return;
-    await_channel(thread, socket, POLLOUT);
-    if (!thread.wait && size) return send_without_receiver(thread, size);
+    if (flags & MSG_OOB)
+        thread.node().warnings.insert("sent urgent data (MSG_OOB), which is not simulated and is lost");
+    refresh_state(socket, endpoint);
+    if (endpoint.error) throw SyscallError{take_error(socket, endpoint)};
+    if (!endpoint.end_id) fail_with_epipe(thread);
+    if (endpoint.state == State::connecting && !may_block(thread, socket)) throw SyscallError{EAGAIN};
+    if (handle_long_write(thread, socket)) return;
+    await_ready(thread, socket, POLLOUT);
+    if (!thread.wait && size) return send_without_address(thread, size);
     if (!thread.wait) return;
-    thread.wait->ready = [](Thread& thread, Wait&) { repeat(thread); };
-    if (!thread.wait->expired) thread.wait->expired = answering(-EAGAIN);
+    thread.wait->on_ready = [](Thread& thread, Wait&) { retry_call(thread); };
+    if (!thread.wait->on_timeout) thread.wait->on_timeout = returning(-EAGAIN);
 }
 
 // Handle the interface address ioctls, which only IP sockets support.
-inline void ask_interface(Thread& thread, Channel&, Endpoint&) {
+inline void forward_interface_ioctl(Thread& thread, OpenFile&, Endpoint&) {
     enter_network(thread.process.host);
-    Descriptor any(check(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), "a socket cannot be created"));
-    auto question = load<ifreq>(thread, thread.argument(2));
-    if (ioctl(*any, uint32_t(thread.argument(1)), &question) < 0) throw Refusal{errno};
-    store(thread, thread.argument(2), question);
-    answer(thread, 0);
+    Descriptor ip_socket(check(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), "a socket cannot be created"));
+    auto request = load<ifreq>(thread, thread.argument(2));
+    if (ioctl(*ip_socket, uint32_t(thread.argument(1)), &request) < 0) throw SyscallError{errno};
+    store(thread, thread.argument(2), request);
+    set_result(thread, 0);
 }
 
 }  // namespace tracer

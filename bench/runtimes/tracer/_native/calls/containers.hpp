@@ -16,33 +16,34 @@
 
 namespace tracer {
 
-inline std::vector<Mount> mounts_in(const std::string& path) {
+inline std::vector<Mount> read_mounts(const std::string& path) {
     std::istringstream texts(read_file(path));
-    auto take = [&](std::string& text) { return bool(std::getline(texts, text, '\0')); };
+    auto read_field = [&](std::string& text) { return bool(std::getline(texts, text, '\0')); };
     std::vector<Mount> mounts;
-    for (Mount each; take(each.kind) && take(each.name) && take(each.source) && take(each.target);)
+    for (Mount each;
+         read_field(each.kind) && read_field(each.name) && read_field(each.source) && read_field(each.target);)
         mounts.push_back(each);
     return mounts;
 }
 
-inline std::string new_own_folder() {
+inline std::string new_tracer_folder() {
     static int count = 0;
-    std::string folder = std::string(own_files) + "/" + std::to_string(++count);
+    std::string folder = std::string(tracer_folder) + "/" + std::to_string(++count);
     check(mkdir(folder.c_str(), 0755), "a container's folder cannot be created");
     return folder;
 }
 
 // The folder of an overlay on the source. The tracer must be in its own mount namespace.
-inline std::string copy_for(const Mount& wanted) {
-    static std::map<std::string, std::string> copies;
-    if (copies.count(wanted.name)) return copies[wanted.name];
-    Descriptor lower(check(open(wanted.source.c_str(), O_PATH | O_CLOEXEC), wanted.source + " cannot be opened"));
-    std::string upper = new_own_folder(), work = new_own_folder(), merged = new_own_folder();
+inline std::string overlay_for(const Mount& spec) {
+    static std::map<std::string, std::string> overlays;
+    if (overlays.count(spec.name)) return overlays[spec.name];
+    Descriptor lower(check(open(spec.source.c_str(), O_PATH | O_CLOEXEC), spec.source + " cannot be opened"));
+    std::string upper = new_tracer_folder(), work = new_tracer_folder(), merged = new_tracer_folder();
     if (struct stat folder; fstat(*lower, &folder) == 0) chmod(upper.c_str(), folder.st_mode | S_IRWXU);
     std::string options = "userxattr,lowerdir=" + path_in(lower) + ",upperdir=" + upper + ",workdir=" + work;
     check(mount("overlay", merged.c_str(), "overlay", 0, options.c_str()),
-          "no overlay can be mounted on " + wanted.source + " (it needs Linux 5.11, and no mounts below that folder)");
-    return copies[wanted.name] = merged;
+          "no overlay can be mounted on " + spec.source + " (it needs Linux 5.11, and no mounts below that folder)");
+    return overlays[spec.name] = merged;
 }
 
 inline void make_readonly(const Descriptor& mount, const std::string& name, unsigned flags = 0) {
@@ -52,14 +53,14 @@ inline void make_readonly(const Descriptor& mount, const std::string& name, unsi
 }
 
 // A mount that is in no namespace yet.
-inline Descriptor detached(const Mount& wanted) {
-    constexpr unsigned as_clone = 1, with_mounts_below = 0x8000;
-    if (wanted.kind == "folder" || wanted.kind == "sealed") return {};
-    std::string source = wanted.kind == "copy" ? copy_for(wanted) : wanted.source;
-    bool is_readonly = wanted.kind == "readonly";
-    unsigned flags = as_clone | O_CLOEXEC | (is_readonly || source == "/proc" ? with_mounts_below : 0);
+inline Descriptor detached_mount(const Mount& spec) {
+    constexpr unsigned open_tree_clone = 1, at_recursive = 0x8000;
+    if (spec.kind == "folder" || spec.kind == "sealed") return {};
+    std::string source = spec.kind == "copy" ? overlay_for(spec) : spec.source;
+    bool is_readonly = spec.kind == "readonly";
+    unsigned flags = open_tree_clone | O_CLOEXEC | (is_readonly || source == "/proc" ? at_recursive : 0);
     Descriptor tree(check(syscall(SYS_open_tree, AT_FDCWD, source.c_str(), flags), source + " cannot be mounted"));
-    if (is_readonly) make_readonly(tree, source, with_mounts_below);
+    if (is_readonly) make_readonly(tree, source, at_recursive);
     return tree;
 }
 
@@ -78,94 +79,95 @@ inline void attach(const Descriptor& tree, const std::string& target) {
 
 // The first mount is the root. The others are attached from inside, so that no link of the image leads outside.
 inline void build(Container& container, std::vector<Mount> mounts, uint32_t host) {
-    enter_folders(no_host);
+    enter_mounts(no_host);
     std::vector<Descriptor> trees;
-    for (const Mount& each : mounts) trees.push_back(detached(each));
-    container.root = new_own_folder();
-    enter_folders(host);
+    for (const Mount& each : mounts) trees.push_back(detached_mount(each));
+    container.root = new_tracer_folder();
+    enter_mounts(host);
     attach(trees[0], container.root);
     check(chroot(container.root.c_str()), "a container cannot be entered");
-    entered = &container;
-    for (size_t place = 0; place < mounts.size(); place++) {
-        Mount& each = mounts[place];
+    current_container = &container;
+    for (size_t index = 0; index < mounts.size(); index++) {
+        Mount& each = mounts[index];
         if (each.kind == "sealed")
             make_readonly(Descriptor(open(each.target.c_str(), O_PATH | O_CLOEXEC)), each.target);
-        else if (place)
-            attach(trees[place], each.target);
-        if (char target[PATH_MAX]; trees[place] && realpath(each.target.c_str(), target))
+        else if (index)
+            attach(trees[index], each.target);
+        if (char target[PATH_MAX]; trees[index] && realpath(each.target.c_str(), target))
             container.mounts.push_back({each.kind, each.name, each.source, target});
     }
-    enter_folders(host);
+    enter_mounts(host);
 }
 
 inline void on_chroot(Thread& thread) {
     static std::map<std::pair<uint32_t, std::string>, Container> containers;
     Process& process = thread.process;
-    std::string path = load_text(thread, thread.argument(0), PATH_MAX);
+    std::string path = load_string(thread, thread.argument(0), PATH_MAX);
     bool may_enter = !process.container && path.rfind(workspace, 0) == 0;
-    std::vector<Mount> mounts = may_enter ? mounts_in(path) : std::vector<Mount>();
+    std::vector<Mount> mounts = may_enter ? read_mounts(path) : std::vector<Mount>();
     if (mounts.empty()) return;
-    uint32_t host = owner_of_folders(process.host);
+    uint32_t host = mount_owner(process.host);
     auto [found, is_new] = containers.try_emplace({host, path});
     Container& container = found->second;
     if (is_new) build(container, mounts, host);
-    std::strcpy(page->path, container.root.c_str());
-    if (execute(thread, SYS_chroot, {{0, shared_address(page->path)}}) == 0) process.container = &container;
+    std::strcpy(shared_page->path, container.root.c_str());
+    if (execute(thread, SYS_chroot, {{0, shared_address(shared_page->path)}}) == 0) process.container = &container;
 }
 
 // Docker gives a container pipes for its output. Here that is a file, which `echo > /dev/stderr` must not empty.
-inline bool opens_output_of_container(Thread& thread) {
+inline bool try_open_container_output(Thread& thread) {
     static const std::set<std::string> names = {"/dev/stdout", "/dev/stderr", "/proc/self/fd/1", "/proc/self/fd/2",
                                                 "/dev/fd/1",   "/dev/fd/2"};
-    int place = thread.call() == SYS_openat;
-    Word flags = thread.argument(place + 1);
+    int index = thread.call() == SYS_openat;
+    Word flags = thread.argument(index + 1);
     if (!thread.process.container || thread.call() == SYS_creat || (flags & O_ACCMODE) == O_RDONLY) return false;
-    Word path = thread.argument(place);
-    std::string name = load_text(thread, path);
-    if (!is_former && (name == "/proc/1/fd/1" || name == "/proc/1/fd/2")) {  // Here the tracer is the process 1.
-        std::strcpy(page->path, ("/proc/" + std::to_string(thread.process.program) + "/fd/" + name.back()).c_str());
-        path = shared_address(page->path);
+    Word path = thread.argument(index);
+    std::string name = load_string(thread, path);
+    if (!is_legacy && (name == "/proc/1/fd/1" || name == "/proc/1/fd/2")) {  // Here the tracer is the process 1.
+        std::strcpy(shared_page->path,
+                    ("/proc/" + std::to_string(thread.process.root_pid) + "/fd/" + name.back()).c_str());
+        path = shared_address(shared_page->path);
     } else if (!names.count(name)) {
         return false;
     }
-    execute(thread, thread.call(), {{place, path}, {place + 1, (flags & ~Word{O_TRUNC}) | O_APPEND}});
+    execute(thread, thread.call(), {{index, path}, {index + 1, (flags & ~Word{O_TRUNC}) | O_APPEND}});
     return true;
 }
 
 // User and group calls are emulated as in fakeroot: the kernel knows only the calling user.
 
-inline bool is_about_users(Word call) {
+inline bool is_uid_call(Word call) {
     static const std::set<Word> all = {SYS_setuid, SYS_setreuid, SYS_setresuid, SYS_getuid, SYS_geteuid, SYS_getresuid};
     return all.count(call);
 }
 
 inline Ids& ids_in_call(Thread& thread) {
-    return is_about_users(thread.call()) ? thread.process.user : thread.process.group;
+    return is_uid_call(thread.call()) ? thread.process.user : thread.process.group;
 }
 
-inline void take_argument(const Thread& thread, int place, uint32_t& id) {
-    if (int(thread.argument(place)) != -1) id = thread.argument(place);
+inline void update_id(const Thread& thread, int index, uint32_t& id) {
+    if (int(thread.argument(index)) != -1) id = thread.argument(index);
 }
 
 // setuid, setreuid, setresuid, and the same for groups.
-inline void pretend_change_of_id(Thread& thread) {
+inline void emulate_setid(Thread& thread) {
     Ids& ids = ids_in_call(thread);
-    take_argument(thread, 0, ids.real);
-    take_argument(thread, thread.call() == SYS_setuid || thread.call() == SYS_setgid ? 0 : 1, ids.effective);
-    answer(thread, 0);
+    update_id(thread, 0, ids.real);
+    update_id(thread, thread.call() == SYS_setuid || thread.call() == SYS_setgid ? 0 : 1, ids.effective);
+    set_result(thread, 0);
 }
 
-inline void pretend_id(Thread& thread) {
+inline void emulate_getid(Thread& thread) {
     Word call = thread.call();
     Ids ids = ids_in_call(thread);
     if (call != SYS_getresuid && call != SYS_getresgid)
-        return answer(thread, call == SYS_getuid || call == SYS_getgid ? ids.real : ids.effective);
-    for (int place : {0, 1, 2}) store(thread, thread.argument(place), place ? ids.effective : ids.real);
-    answer(thread, 0);
+        return set_result(thread, call == SYS_getuid || call == SYS_getgid ? ids.real : ids.effective);
+    for (int index : {0, 1, 2}) store(thread, thread.argument(index), index ? ids.effective : ids.real);
+    set_result(thread, 0);
 }
 
 // Report the owner set by chown. By default, the calling user's files appear to belong to the querying process.
-inline void show_owner(const Process& process, Inode inode, uint32_t& user, uint32_t& group) {
+inline void apply_emulated_owner(const Process& process, Inode inode, uint32_t& user, uint32_t& group) {
     if (!process.container || user) return;
     auto found = file_times.find(inode);
     FileTimes known = found == file_times.end() ? FileTimes() : found->second;
@@ -174,15 +176,15 @@ inline void show_owner(const Process& process, Inode inode, uint32_t& user, uint
 }
 
 // chown, lchown, fchown and fchownat.
-inline void pretend_change_of_owner(Thread& thread, const std::string& path) {
+inline void emulate_chown(Thread& thread, const std::string& path) {
     Word call = thread.call();
-    bool is_of_link = call == SYS_lchown || (call == SYS_fchownat && thread.argument(4) & AT_SYMLINK_NOFOLLOW);
+    bool targets_link = call == SYS_lchown || (call == SYS_fchownat && thread.argument(4) & AT_SYMLINK_NOFOLLOW);
     struct stat file;
-    if ((is_of_link ? lstat : stat)(path.c_str(), &file) < 0) throw Refusal{errno};
-    int place = call == SYS_fchownat ? 2 : 1;
-    if (int user = thread.argument(place); user != -1) times_of(file).user = user;
-    if (int group = thread.argument(place + 1); group != -1) times_of(file).group = group;
-    answer(thread, 0);
+    if ((targets_link ? lstat : stat)(path.c_str(), &file) < 0) throw SyscallError{errno};
+    int index = call == SYS_fchownat ? 2 : 1;
+    if (int user = thread.argument(index); user != -1) times_of(file).user = user;
+    if (int group = thread.argument(index + 1); group != -1) times_of(file).group = group;
+    set_result(thread, 0);
 }
 
 }  // namespace tracer

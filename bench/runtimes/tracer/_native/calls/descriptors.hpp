@@ -5,8 +5,8 @@
 
 namespace tracer {
 
-inline bool is_followed(const Process& process, int descriptor) {
-    return process.timer_files.count(descriptor) || process.signal_files.count(descriptor);
+inline bool is_emulated(const Process& process, int descriptor) {
+    return process.timerfds.count(descriptor) || process.signalfds.count(descriptor);
 }
 
 template <class Condition>
@@ -15,8 +15,8 @@ void forget_descriptors(Process& process, Condition is_closed) {
         for (auto file = files.begin(); file != files.end();)
             file = is_closed(file->first) ? files.erase(file) : ++file;
     };
-    forget(process.timer_files);
-    forget(process.signal_files);
+    forget(process.timerfds);
+    forget(process.signalfds);
 }
 
 // For calls that may have closed any descriptor.
@@ -29,12 +29,12 @@ inline void forget_closed_descriptors(Thread& thread) {
 }
 
 inline void on_close(Thread& thread) {
-    copies.drop(thread.argument(0));
+    fd_cache.drop(thread.argument(0));
     forget_descriptors(thread.process, [&](int descriptor) { return descriptor == int(thread.argument(0)); });
 }
 
 inline void on_close_range(Thread& thread) {
-    copies.drop_all();
+    fd_cache.drop_all();
     execute(thread, SYS_close_range);
     forget_closed_descriptors(thread);
 }
@@ -44,13 +44,13 @@ inline void on_dup(Thread& thread) {
     Process& process = thread.process;
     int original = thread.argument(0);
     bool replaces = thread.call() == SYS_dup2 || thread.call() == SYS_dup3;
-    if (replaces) copies.drop(thread.argument(1));
-    if (!is_followed(process, original) && !(replaces && is_followed(process, thread.argument(1)))) return;
+    if (replaces) fd_cache.drop(thread.argument(1));
+    if (!is_emulated(process, original) && !(replaces && is_emulated(process, thread.argument(1)))) return;
     int copy = execute(thread, thread.call());
     if (copy < 0 || copy == original) return;
     forget_descriptors(process, [&](int descriptor) { return descriptor == copy; });
-    if (process.timer_files.count(original)) process.timer_files[copy] = process.timer_files[original];
-    if (process.signal_files.count(original)) process.signal_files[copy] = process.signal_files[original];
+    if (process.timerfds.count(original)) process.timerfds[copy] = process.timerfds[original];
+    if (process.signalfds.count(original)) process.signalfds[copy] = process.signalfds[original];
 }
 
 }  // namespace tracer

@@ -30,9 +30,9 @@ inline std::multimap<off_t, std::string> entries_of(const Descriptor& directory)
 
 inline bool is_listed_by_kernel(const Descriptor& file) {
     struct stat status;
-    struct statfs system;
+    struct statfs file_system;
     return fstat(*file, &status) < 0 || !S_ISDIR(status.st_mode) || !status.st_nlink ||
-           fstatfs(*file, &system) < 0 || system.f_type == PROC_SUPER_MAGIC;
+           fstatfs(*file, &file_system) < 0 || file_system.f_type == PROC_SUPER_MAGIC;
 }
 
 // Python keeps the names in each folder from which it imports, so even the name of the cache would change its heap.
@@ -41,14 +41,14 @@ inline void omit_hidden_bytecode(const Thread& thread, std::multimap<off_t, std:
     auto cache = std::find_if(entries.begin(), entries.end(), is_cache);
     if (cache == entries.end()) return;
     std::string link = "/proc/" + std::to_string(thread.id) + "/fd/" + std::to_string(int(thread.argument(0)));
-    if (is_hidden_bytecode(thread, target_of(link) + "/__pycache__/")) entries.erase(cache);
+    if (is_hidden_bytecode(thread, read_link(link) + "/__pycache__/")) entries.erase(cache);
 }
 
 inline void on_getdents(Thread& thread) {
-    Descriptor directory = copy_of(thread, thread.argument(0));
+    Descriptor directory = copy_fd(thread, thread.argument(0));
     off_t position = lseek(*directory, 0, SEEK_CUR);
     if (position < 0 || is_listed_by_kernel(directory)) return;
-    if (position == after_last_entry) return answer(thread, 0);
+    if (position == after_last_entry) return set_result(thread, 0);
     auto entries = entries_of(directory);
     omit_hidden_bytecode(thread, entries);
     std::string listed;
@@ -62,9 +62,9 @@ inline void on_getdents(Thread& thread) {
         position = std::exchange(next, end)->first;
     }
     lseek(*directory, next == entries.end() ? after_last_entry : position, SEEK_SET);
-    if (listed.empty() && next != entries.end()) throw Refusal{EINVAL};
+    if (listed.empty() && next != entries.end()) throw SyscallError{EINVAL};
     store_bytes(thread, thread.argument(1), listed);
-    answer(thread, listed.size());
+    set_result(thread, listed.size());
 }
 
 }  // namespace tracer

@@ -16,28 +16,28 @@
 
 namespace tracer {
 
-constexpr Time ancient = 1'000'000'000 * second;  // the time of pipes, devices and unchanged directories
+constexpr Time default_file_time = 1'000'000'000 * second;  // the time of pipes, devices and unchanged directories
 
 // The workspace's real creation time or, if that is unavailable, the time of the first call.
 inline Time start_of_run() {
     static const Time start = [] {
-        timespec present;
-        clock_gettime(CLOCK_REALTIME_COARSE, &present);
-        Time made = birth_of(AT_FDCWD, isolation->real_path(no_host, workspace).c_str());
-        return made ? made : nanoseconds(present);
+        timespec current;
+        clock_gettime(CLOCK_REALTIME_COARSE, &current);
+        Time created = real_birth_time(AT_FDCWD, isolation->real_path(no_host, workspace).c_str());
+        return created ? created : nanoseconds(current);
     }();
     return start;
 }
 
-struct ShownTimes {
+struct VirtualTimes {
     timespec modified, accessed;
 };
 
 // Files from before the run keep their times, by which Python and others know that their caches are fresh.
 // Directories do not, because the rest of the machine changes them.
-inline ShownTimes shown_times(mode_t mode, Inode inode, timespec really_modified) {
-    bool is_from_before = S_ISREG(mode) && nanoseconds(really_modified) < start_of_run();
-    timespec modified = is_from_before ? really_modified : to_timespec(ancient);
+inline VirtualTimes virtual_times(mode_t mode, Inode inode, timespec real_mtime) {
+    bool predates_run = S_ISREG(mode) && nanoseconds(real_mtime) < start_of_run();
+    timespec modified = predates_run ? real_mtime : to_timespec(default_file_time);
     auto found = file_times.find(inode);
     if (found == file_times.end() || !(S_ISREG(mode) || S_ISDIR(mode) || S_ISLNK(mode))) return {modified, modified};
     const FileTimes& times = found->second;
@@ -47,68 +47,69 @@ inline ShownTimes shown_times(mode_t mode, Inode inode, timespec really_modified
 
 // Detect polling for a file: over 1,000 accesses to the same few paths. Return whether the thread was paused, in which
 // case it retries its call. Otherwise these calls take no time.
-inline bool is_paused_at(Thread& thread, const std::string& path) {
-    constexpr size_t few_paths = 8;
-    constexpr int free_looks = 1000;
+inline bool throttle_path_polling(Thread& thread, const std::string& path) {
+    constexpr size_t max_paths = 8;
+    constexpr int max_undelayed_accesses = 1000;
     if (path.empty()) return false;  // fstat, which programs call for each record that they read
     Polling& polling = thread.polling;
     size_t hash = std::hash<std::string>()(path);
     if (std::find(polling.paths.begin(), polling.paths.end(), hash) == polling.paths.end()) {
-        if (polling.paths.size() == few_paths) polling.paths.clear();
+        if (polling.paths.size() == max_paths) polling.paths.clear();
         polling.paths.push_back(hash);
-        polling.looks = 0;
+        polling.path_accesses = 0;
     }
-    bool is_repeat = ++polling.looks % 2;
-    if (polling.looks <= free_looks || is_repeat) return false;
+    bool is_retry = ++polling.path_accesses % 2;
+    if (polling.path_accesses <= max_undelayed_accesses || is_retry) return false;
     polling.spins++;
-    repeat(thread);
-    give_way(thread, "looked at the file " + isolation->virtual_path(path));
+    retry_call(thread);
+    yield_thread(thread, "looked at the file " + isolation->virtual_path(path));
     return true;
 }
 
 // The same for a call whose path is its first argument, or its second if a descriptor of a directory comes first.
-inline bool is_paused_at_path(Thread& thread) {
+inline bool throttle_path_call(Thread& thread) {
     if (thread.call() == SYS_fstat) return false;
     bool is_first = thread.call() == SYS_stat || thread.call() == SYS_lstat || thread.call() == SYS_access;
-    return is_paused_at(thread, load_text(thread, thread.argument(is_first ? 0 : 1)));
+    return throttle_path_polling(thread, load_string(thread, thread.argument(is_first ? 0 : 1)));
 }
 
-inline void on_access(Thread& thread) { is_paused_at_path(thread); }
+inline void on_access(Thread& thread) { throttle_path_call(thread); }
 
 // Whether the call asks about a descriptor. glibc's fstat may be newfstatat with an empty path.
 inline bool is_fstat(const Thread& thread) {
     if (thread.call() != SYS_newfstatat) return thread.call() == SYS_fstat;
-    bool may_be = int(thread.argument(0)) >= 0 && int(thread.argument(3)) == AT_EMPTY_PATH && thread.argument(1);
-    return may_be && !load<char>(thread, thread.argument(1));
+    bool allows_empty_path =
+        int(thread.argument(0)) >= 0 && int(thread.argument(3)) == AT_EMPTY_PATH && thread.argument(1);
+    return allows_empty_path && !load<char>(thread, thread.argument(1));
 }
 
 // stat, lstat, fstat and newfstatat. The tracer performs fstat itself, which saves a second ptrace stop.
 inline void on_stat(Thread& thread) {
     Word address = thread.argument(thread.call() == SYS_newfstatat ? 2 : 1);
     struct stat file;
-    if (address && is_fstat(thread) && fstat(*copy_of(thread, thread.argument(0)), &file) == 0) {
-        answer(thread, 0);
+    if (address && is_fstat(thread) && fstat(*copy_fd(thread, thread.argument(0)), &file) == 0) {
+        set_result(thread, 0);
     } else {
-        if (is_paused_at_path(thread) || execute(thread, thread.call()) < 0) return;
+        if (throttle_path_call(thread) || execute(thread, thread.call()) < 0) return;
         file = load<struct stat>(thread, address);
     }
-    auto [modified, accessed] = shown_times(file.st_mode, {file.st_dev, file.st_ino}, file.st_mtim);
+    auto [modified, accessed] = virtual_times(file.st_mode, {file.st_dev, file.st_ino}, file.st_mtim);
     file.st_ctim = file.st_mtim = modified;
     file.st_atim = accessed;
     file.st_nlink -= hidden_links_of({file.st_dev, file.st_ino});
-    show_owner(thread.process, {file.st_dev, file.st_ino}, file.st_uid, file.st_gid);
+    apply_emulated_owner(thread.process, {file.st_dev, file.st_ino}, file.st_uid, file.st_gid);
     store(thread, address, file);
 }
 
 inline void on_statx(Thread& thread) {
-    if (is_paused_at_path(thread) || execute(thread, SYS_statx) < 0) return;
+    if (throttle_path_call(thread) || execute(thread, SYS_statx) < 0) return;
     auto file = load<struct statx>(thread, thread.argument(4));
     Inode inode{makedev(file.stx_dev_major, file.stx_dev_minor), file.stx_ino};
-    auto [modified, accessed] = shown_times(file.stx_mode, inode, {file.stx_mtime.tv_sec, file.stx_mtime.tv_nsec});
+    auto [modified, accessed] = virtual_times(file.stx_mode, inode, {file.stx_mtime.tv_sec, file.stx_mtime.tv_nsec});
     file.stx_btime = file.stx_ctime = file.stx_mtime = {modified.tv_sec, uint32_t(modified.tv_nsec)};
     file.stx_atime = {accessed.tv_sec, uint32_t(accessed.tv_nsec)};
     file.stx_nlink -= hidden_links_of(inode);
-    show_owner(thread.process, inode, file.stx_uid, file.stx_gid);
+    apply_emulated_owner(thread.process, inode, file.stx_uid, file.stx_gid);
     store(thread, thread.argument(4), file);
 }
 
@@ -118,19 +119,19 @@ inline Descriptor working_directory(const Thread& thread) {
 
 inline void on_utimensat(Thread& thread) {
     int folder = thread.argument(0), flags = thread.argument(3) | AT_EMPTY_PATH;
-    std::string path = load_text(thread, thread.argument(1), PATH_MAX);
-    Descriptor start = folder == AT_FDCWD || path[0] == '/' ? working_directory(thread) : copy_of(thread, folder);
+    std::string path = load_string(thread, thread.argument(1), PATH_MAX);
+    Descriptor start = folder == AT_FDCWD || path[0] == '/' ? working_directory(thread) : copy_fd(thread, folder);
     struct stat file;
     if (fstatat(*start, path.c_str(), &file, flags) < 0 || execute(thread, SYS_utimensat) < 0) return;
-    std::vector<timespec> given(2, {0, UTIME_NOW});
-    if (thread.argument(2)) given = load_array<timespec>(thread, thread.argument(2), 2);
-    auto chosen = [](timespec given, timespec before) {
-        if (given.tv_nsec == UTIME_NOW) return shown_by(CLOCK_REALTIME);
-        return nanoseconds(given.tv_nsec == UTIME_OMIT ? before : given);
+    std::vector<timespec> requested(2, {0, UTIME_NOW});
+    if (thread.argument(2)) requested = load_array<timespec>(thread, thread.argument(2), 2);
+    auto resolve = [](timespec requested, timespec before) {
+        if (requested.tv_nsec == UTIME_NOW) return virtual_time_ns(CLOCK_REALTIME);
+        return nanoseconds(requested.tv_nsec == UTIME_OMIT ? before : requested);
     };
-    ShownTimes before = shown_times(file.st_mode, {file.st_dev, file.st_ino}, file.st_mtim);
-    times_of(file).accessed = chosen(given[0], before.accessed);
-    times_of(file).modified = chosen(given[1], before.modified);
+    VirtualTimes before = virtual_times(file.st_mode, {file.st_dev, file.st_ino}, file.st_mtim);
+    times_of(file).accessed = resolve(requested[0], before.accessed);
+    times_of(file).modified = resolve(requested[1], before.modified);
 }
 
 // statfs and fstatfs. Report fixed sizes, because the real free space depends on other activity on the host.
@@ -143,33 +144,33 @@ inline void on_statfs(Thread& thread) {
     store(thread, thread.argument(1), disk);
 }
 
-// Redirect an open, whose path is argument number `place`, to a temporary file containing `text`.
-inline void open_text(Thread& thread, int place, const std::string& text) {
-    std::string path = isolation->real_path(no_host, own_files) + "/text";
+// Redirect an open, whose path is argument number `index`, to a temporary file containing `text`.
+inline void open_with_content(Thread& thread, int index, const std::string& text) {
+    std::string path = isolation->real_path(no_host, tracer_folder) + "/text";
     check(write_file(path, text) ? 0 : -1, "a file of /proc cannot be simulated");
     std::strcpy(call_buffers->path, path.c_str());
-    if (struct stat file; stat(path.c_str(), &file) == 0) note_change(file);
-    execute(thread, thread.call(), {{place, shared_address(call_buffers->path)}});
+    if (struct stat file; stat(path.c_str(), &file) == 0) update_mtime(file);
+    execute(thread, thread.call(), {{index, shared_address(call_buffers->path)}});
     unlink(path.c_str());
 }
 
 // open and openat.
 inline void on_open(Thread& thread, const std::string& path) {
-    int place = thread.call() == SYS_openat ? 1 : 0;
-    if (is_paused_at(thread, path)) return;
+    int index = thread.call() == SYS_openat ? 1 : 0;
+    if (throttle_path_polling(thread, path)) return;
     // libuuid would carry its counter between runs. Without this file, it picks a seeded random one.
-    if (path == "/var/lib/libuuid/clock.txt") throw Refusal{ENOENT};
-    if (!(thread.argument(place + 1) & O_CREAT) && is_hidden_bytecode(thread, path)) throw Refusal{ENOENT};
-    if (auto text = stand_in(thread, path)) return open_text(thread, place, *text);
-    if (auto text = resolver_file(thread.process, path)) return open_text(thread, place, *text);
-    if (!(thread.argument(place + 1) & (O_CREAT | O_TRUNC))) return;
+    if (path == "/var/lib/libuuid/clock.txt") throw SyscallError{ENOENT};
+    if (!(thread.argument(index + 1) & O_CREAT) && is_hidden_bytecode(thread, path)) throw SyscallError{ENOENT};
+    if (auto text = simulated_content(thread, path)) return open_with_content(thread, index, *text);
+    if (auto text = resolver_file(thread.process, path)) return open_with_content(thread, index, *text);
+    if (!(thread.argument(index + 1) & (O_CREAT | O_TRUNC))) return;
     int descriptor = execute(thread, thread.call());
     if (descriptor < 0) return;
-    const Copy& file = kept_copy_of(thread, descriptor);
+    const CachedFd& file = cached_fd(thread, descriptor);
     if (file.status.st_size) return;
-    note_change(file.status);
+    update_mtime(file.status);
     // ext4 flushes a truncated file at its next close. Closing it while it is still empty avoids that cost.
-    if (thread.argument(place + 1) & O_TRUNC && S_ISREG(file.status.st_mode)) reader_of(*file.descriptor);
+    if (thread.argument(index + 1) & O_TRUNC && S_ISREG(file.status.st_mode)) reopen_for_reading(*file.descriptor);
 }
 
 }  // namespace tracer

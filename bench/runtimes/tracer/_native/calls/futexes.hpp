@@ -13,7 +13,7 @@ constexpr Word wakes_per_switch = 4;  // after one in this many wakes, the woken
 inline std::vector<Thread*> waiters(const Process& process, Futex futex) {
     std::vector<Thread*> found;
     for (Thread& thread : process.node.threads) {
-        if (!thread.wait || thread.wait->is_over) continue;
+        if (!thread.wait || thread.wait->is_woken) continue;
         const Futex& awaited = thread.wait->futex;
         bool is_same = &thread.process == &process
                            ? awaited.address == futex.address
@@ -25,13 +25,13 @@ inline std::vector<Thread*> waiters(const Process& process, Futex futex) {
 }
 
 // Wake all matching waiters in other processes: the memory may not really be shared, and spurious wakes are allowed.
-inline int wake(const Process& process, Futex futex, int most) {
+inline int wake(const Process& process, Futex futex, int max_count) {
     int count = 0;
     for (Thread* thread : waiters(process, futex)) {
-        bool is_own = &thread->process == &process;
-        if (is_own && count >= most) continue;
-        thread->wait->is_over = true;
-        count += is_own;
+        bool is_same_process = &thread->process == &process;
+        if (is_same_process && count >= max_count) continue;
+        thread->wait->is_woken = true;
+        count += is_same_process;
     }
     return count;
 }
@@ -41,45 +41,45 @@ inline int wake(const Process& process, Futex futex, int most) {
 inline std::set<std::pair<uint32_t, Word>> shared_wakes;
 
 // Apply `shared_wakes` to another node, and return whether any thread was woken.
-inline bool pass_on_wakes(Node& other) {
+inline bool apply_shared_wakes(Node& other) {
     bool has_woken = false;
     for (Thread& thread : other.threads) {
         if (!thread.wait || !thread.wait->futex.is_shared) continue;
         if (shared_wakes.count({thread.process.host, thread.wait->futex.address % page_size}))
-            has_woken = thread.wait->is_over = true;
+            has_woken = thread.wait->is_woken = true;
     }
     return has_woken;
 }
 
 // When a thread ends, the kernel marks the robust mutexes that it holds, but knows nothing of their waiters.
-inline void wake_heirs(Node& node) {
+inline void wake_robust_waiters(Node& node) {
     for (Thread& thread : node.threads) {
         if (!thread.wait || !thread.wait->futex.is_shared) continue;
         uint32_t value = 0;
-        iovec ours{&value, sizeof value}, theirs{reinterpret_cast<void*>(thread.wait->futex.address), sizeof value};
-        process_vm_readv(thread.id, &ours, 1, &theirs, 1, 0);
-        if (value & FUTEX_OWNER_DIED) thread.wait->is_over = true;
+        iovec local{&value, sizeof value}, remote{reinterpret_cast<void*>(thread.wait->futex.address), sizeof value};
+        process_vm_readv(thread.id, &local, 1, &remote, 1, 0);
+        if (value & FUTEX_OWNER_DIED) thread.wait->is_woken = true;
     }
 }
 
 inline void require_value(const Thread& thread, Word address, uint32_t expected) {
-    if (load<uint32_t>(thread, address) != expected) throw Refusal{EAGAIN};
+    if (load<uint32_t>(thread, address) != expected) throw SyscallError{EAGAIN};
 }
 
 inline void futex_wait(Thread& thread, Futex futex, Deadline deadline) {
     require_value(thread, futex.address, thread.argument(2));
     Wait& wait = block(thread, deadline);
     wait.futex = futex;
-    wait.futex.ticket = thread.node().tickets++;
-    wait.ready = answering(0);
-    wait.expired = answering(-ETIMEDOUT);
+    wait.futex.ticket = thread.node().next_futex_ticket++;
+    wait.on_ready = returning(0);
+    wait.on_timeout = returning(-ETIMEDOUT);
 }
 
 inline void futex_wake(Thread& thread, Futex futex) {
     int count = wake(thread.process, futex, std::max(1, int(thread.argument(2))));
     if (futex.is_shared && thread.process.host) shared_wakes.insert({thread.process.host, futex.address % page_size});
-    answer(thread, count);
-    if (count && thread.node().schedule.next() % wakes_per_switch == 0) thread.wait.emplace().is_over = true;
+    set_result(thread, count);
+    if (count && thread.node().schedule.next() % wakes_per_switch == 0) thread.wait.emplace().is_woken = true;
 }
 
 inline void futex_requeue(Thread& thread, Futex futex) {
@@ -90,7 +90,7 @@ inline void futex_requeue(Thread& thread, Futex futex) {
         waiter->wait->futex.address = thread.argument(4);
         moved++;
     }
-    answer(thread, woken + moved);
+    set_result(thread, woken + moved);
 }
 
 // A mutex with priority inheritance holds the id of its owner. Priorities mean nothing here, so it is a plain lock.
@@ -98,36 +98,36 @@ inline void futex_requeue(Thread& thread, Futex futex) {
 inline void futex_lock(Thread& thread, Futex futex, std::optional<Deadline> deadline) {
     uint32_t value = load<uint32_t>(thread, futex.address), owner = value & FUTEX_TID_MASK;
     uint32_t own_id = isolation->virtual_id(thread.id);
-    if (owner == own_id) return answer(thread, -EDEADLK);
+    if (owner == own_id) return set_result(thread, -EDEADLK);
     store<uint32_t>(thread, futex.address, value | FUTEX_WAITERS | (owner ? 0 : own_id));
-    if (!owner || !deadline) return answer(thread, owner ? -EAGAIN : 0);
+    if (!owner || !deadline) return set_result(thread, owner ? -EAGAIN : 0);
     Wait& wait = block(thread, *deadline);
     wait.futex = futex;
-    wait.futex.ticket = thread.node().tickets++;
+    wait.futex.ticket = thread.node().next_futex_ticket++;
     wait.restart = Restart::always;
-    wait.ready = [futex, deadline](Thread& thread, Wait&) { futex_lock(thread, futex, deadline); };
-    wait.expired = answering(-ETIMEDOUT);
+    wait.on_ready = [futex, deadline](Thread& thread, Wait&) { futex_lock(thread, futex, deadline); };
+    wait.on_timeout = returning(-ETIMEDOUT);
 }
 
 inline void futex_unlock(Thread& thread, Futex futex) {
     pid_t owner = load<uint32_t>(thread, futex.address) & FUTEX_TID_MASK;
-    if (owner != isolation->virtual_id(thread.id)) throw Refusal{EPERM};
+    if (owner != isolation->virtual_id(thread.id)) throw SyscallError{EPERM};
     store<uint32_t>(thread, futex.address, 0);
     wake(thread.process, futex, INT32_MAX);  // One waiter could time out before it has marked the lock as awaited.
-    answer(thread, 0);
+    set_result(thread, 0);
 }
 
 inline void on_futex(Thread& thread) {
     int flags = thread.argument(1), operation = flags & FUTEX_CMD_MASK;
     Futex futex{thread.argument(0), FUTEX_BITSET_MATCH_ANY, !(flags & FUTEX_PRIVATE_FLAG)};
     if (operation == FUTEX_WAIT_BITSET || operation == FUTEX_WAKE_BITSET) futex.bits = thread.argument(5);
-    if (!futex.bits) throw Refusal{EINVAL};
+    if (!futex.bits) throw SyscallError{EINVAL};
     clockid_t clock = flags & FUTEX_CLOCK_REALTIME ? CLOCK_REALTIME : CLOCK_MONOTONIC;
     switch (operation) {
         case FUTEX_WAIT:
-            return futex_wait(thread, futex, after(load_time(thread, thread.argument(3))));
+            return futex_wait(thread, futex, deadline_after(load_time(thread, thread.argument(3))));
         case FUTEX_WAIT_BITSET:
-            return futex_wait(thread, futex, when(clock, load_time(thread, thread.argument(3))));
+            return futex_wait(thread, futex, deadline_at(clock, load_time(thread, thread.argument(3))));
         case FUTEX_WAKE:
         case FUTEX_WAKE_BITSET:
             return futex_wake(thread, futex);
@@ -137,13 +137,13 @@ inline void on_futex(Thread& thread) {
         case FUTEX_REQUEUE:
             return futex_requeue(thread, futex);
         case FUTEX_LOCK_PI:
-            return futex_lock(thread, futex, when(CLOCK_REALTIME, load_time(thread, thread.argument(3))));
+            return futex_lock(thread, futex, deadline_at(CLOCK_REALTIME, load_time(thread, thread.argument(3))));
         case FUTEX_TRYLOCK_PI:
             return futex_lock(thread, futex, std::nullopt);
         case FUTEX_UNLOCK_PI:
             return futex_unlock(thread, futex);
         default:
-            return refuse_as_absent(thread, "futex with the operation " + std::to_string(operation));
+            return fail_unsupported(thread, "futex with the operation " + std::to_string(operation));
     }
 }
 

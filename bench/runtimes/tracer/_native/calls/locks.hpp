@@ -6,12 +6,12 @@
 
 namespace tracer {
 
-constexpr Time lock_retry = 2 * millisecond;
+constexpr Time lock_retry_interval = 2 * millisecond;
 
 inline void try_again_later(Thread& thread) {
     Wait& wait = block(thread);
-    wait.deadline = after(lock_retry);
-    wait.expired = [](Thread& thread, Wait&) { repeat(thread); };
+    wait.deadline = deadline_after(lock_retry_interval);
+    wait.on_timeout = [](Thread& thread, Wait&) { retry_call(thread); };
 }
 
 inline void on_flock(Thread& thread) {
@@ -22,8 +22,8 @@ inline void on_flock(Thread& thread) {
 
 // fcntl with F_SETLKW or F_OFD_SETLKW.
 inline void on_record_lock(Thread& thread) {
-    Word at_once = int(thread.argument(1)) == F_SETLKW ? F_SETLK : F_OFD_SETLK;
-    if (execute(thread, SYS_fcntl, {{1, at_once}}) == -EAGAIN) try_again_later(thread);
+    Word nonblocking_command = int(thread.argument(1)) == F_SETLKW ? F_SETLK : F_OFD_SETLK;
+    if (execute(thread, SYS_fcntl, {{1, nonblocking_command}}) == -EAGAIN) try_again_later(thread);
 }
 
 }  // namespace tracer

@@ -9,50 +9,50 @@
 namespace tracer {
 
 // With one processor, runtimes start one worker, and a program that blocks it would hang only here.
-constexpr int processors = 2;
+constexpr int cpu_count = 2;
 constexpr Word total_memory = Word{4} << 30, free_memory = Word{3} << 30;  // bytes
 constexpr Word disk_size = Word{64} << 30;
 constexpr Time clock_tick = 10 * millisecond;
 
 inline void on_sched_getaffinity(Thread& thread) {
-    if (thread.argument(1) < sizeof(Word)) throw Refusal{EINVAL};
-    store(thread, thread.argument(2), (Word{1} << processors) - 1);
-    answer(thread, sizeof(Word));
+    if (thread.argument(1) < sizeof(Word)) throw SyscallError{EINVAL};
+    store(thread, thread.argument(2), (Word{1} << cpu_count) - 1);
+    set_result(thread, sizeof(Word));
 }
 
 inline void on_getcpu(Thread& thread) {
     store(thread, thread.argument(0), 0u);
     store(thread, thread.argument(1), 0u);
-    answer(thread, 0);
+    set_result(thread, 0);
 }
 
 inline void on_getrusage(Thread& thread) {
     store(thread, thread.argument(1), rusage{});
-    answer(thread, 0);
+    set_result(thread, 0);
 }
 
 // getrlimit, setrlimit and prlimit for the number of open files. Many servers size their tables by it, so it must not
 // be the caller's. The real limit follows the simulated one as far as it can.
 inline void on_open_files_limit(Thread& thread) {
-    Word call = thread.call(), given = 0, asked = 0;
+    Word call = thread.call(), new_limit_address = 0, old_limit_address = 0;
     if (call == SYS_prlimit64) {
         if (pid_t other = thread.argument(0); other && other != thread.process.id) return;
-        given = thread.argument(2), asked = thread.argument(3);
+        new_limit_address = thread.argument(2), old_limit_address = thread.argument(3);
     } else {
-        (call == SYS_setrlimit ? given : asked) = thread.argument(1);
+        (call == SYS_setrlimit ? new_limit_address : old_limit_address) = thread.argument(1);
     }
-    rlimit before = thread.process.open_files;
-    if (given) {
-        rlimit wanted = load<rlimit>(thread, given), real;
-        if (wanted.rlim_cur > wanted.rlim_max) throw Refusal{EINVAL};
-        if (wanted.rlim_max > before.rlim_max) throw Refusal{EPERM};
-        thread.process.open_files = wanted;
+    rlimit old_limit = thread.process.open_files;
+    if (new_limit_address) {
+        rlimit requested = load<rlimit>(thread, new_limit_address), real;
+        if (requested.rlim_cur > requested.rlim_max) throw SyscallError{EINVAL};
+        if (requested.rlim_max > old_limit.rlim_max) throw SyscallError{EPERM};
+        thread.process.open_files = requested;
         getrlimit(RLIMIT_NOFILE, &real);
-        real.rlim_cur = std::min(wanted.rlim_cur, real.rlim_max);
+        real.rlim_cur = std::min(requested.rlim_cur, real.rlim_max);
         prlimit(thread.id, RLIMIT_NOFILE, &real, nullptr);
     }
-    store(thread, asked, before);
-    answer(thread, 0);
+    store(thread, old_limit_address, old_limit);
+    set_result(thread, 0);
 }
 
 // RLIMIT_AS is accepted but ignored: the tracer reserves gigabytes of address space in each program, so the limit would
@@ -61,22 +61,22 @@ inline void on_limit(Thread& thread) {
     bool is_prlimit = thread.call() == SYS_prlimit64;
     if (int(thread.argument(is_prlimit)) == RLIMIT_NOFILE) return on_open_files_limit(thread);
     if (is_prlimit) execute(thread, SYS_prlimit64, {{2, 0}});
-    if (thread.call() == SYS_setrlimit) answer(thread, 0);
+    if (thread.call() == SYS_setrlimit) set_result(thread, 0);
 }
 
 inline void on_times(Thread& thread) {
     store(thread, thread.argument(0), tms{});
-    answer(thread, shown_by(CLOCK_MONOTONIC) / clock_tick);
+    set_result(thread, virtual_time_ns(CLOCK_MONOTONIC) / clock_tick);
 }
 
 inline void on_sysinfo(Thread& thread) {
-    struct sysinfo facts {};
-    facts.uptime = shown_by(CLOCK_MONOTONIC) / second;
-    facts.totalram = total_memory;
-    facts.freeram = free_memory;
-    facts.mem_unit = 1;
-    store(thread, thread.argument(0), facts);
-    answer(thread, 0);
+    struct sysinfo info {};
+    info.uptime = virtual_time_ns(CLOCK_MONOTONIC) / second;
+    info.totalram = total_memory;
+    info.freeram = free_memory;
+    info.mem_unit = 1;
+    store(thread, thread.argument(0), info);
+    set_result(thread, 0);
 }
 
 }  // namespace tracer

@@ -6,7 +6,7 @@
 namespace tracer {
 
 // Wake-up descriptors for threads that wait for a FIFO to be opened in a given mode. Closing one wakes its thread.
-inline std::map<std::pair<Inode, int>, std::vector<Descriptor>> awaited_openings;
+inline std::map<std::pair<Inode, int>, std::vector<Descriptor>> fifo_waiters;
 
 // Other pipes have paths too, such as /dev/stdout, but opening those never waits.
 inline bool is_named_pipe(const struct stat& file) {
@@ -21,35 +21,35 @@ inline bool has_other_end(const Descriptor& end, int mode) {
 }
 
 inline void await_other_end(Thread& thread, Inode pipe, int mode, Word descriptor) {
-    Pipe bell;
-    awaited_openings[{pipe, mode == O_RDONLY ? O_WRONLY : O_RDONLY}].push_back(std::move(bell.writer));
+    Pipe wakeup;
+    fifo_waiters[{pipe, mode == O_RDONLY ? O_WRONLY : O_RDONLY}].push_back(std::move(wakeup.writer));
     Wait& wait = block(thread);
-    wait.watches.push_back({std::move(bell.reader), POLLIN});
-    wait.interrupted = [=](Thread& thread, Wait& wait) {
+    wait.watches.push_back({std::move(wakeup.reader), POLLIN});
+    wait.on_signal = [=](Thread& thread, Wait& wait) {
         inject_after_call(thread, SYS_close, {descriptor});
         interrupt(thread, wait);
     };
 }
 
 // Perform an open or openat if it names a FIFO, and return whether it does.
-inline bool opens_named_pipe(Thread& thread, const std::string& given) {
+inline bool try_open_named_pipe(Thread& thread, const std::string& given_path) {
     if (thread.call() == SYS_creat) return false;
-    PathArguments places = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};
-    int flags = thread.argument(places.path + 1), mode = flags & O_ACCMODE;
-    std::string path = path_for_tracer(thread, places, given);
+    PathArguments indices = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};
+    int flags = thread.argument(indices.path + 1), mode = flags & O_ACCMODE;
+    std::string path = path_for_tracer(thread, indices, given_path);
     struct stat file;
     if (flags & O_PATH || stat(path.c_str(), &file) < 0 || !is_named_pipe(file)) return false;
     bool may_wait = !(flags & O_NONBLOCK) && mode != O_RDWR;
     int descriptor;
     {  // A non-blocking open for writing fails without a reader.
         Descriptor reader(may_wait && mode == O_WRONLY ? open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1);
-        descriptor = execute(thread, thread.call(), {{places.path + 1, Word(flags | O_NONBLOCK)}});
+        descriptor = execute(thread, thread.call(), {{indices.path + 1, Word(flags | O_NONBLOCK)}});
     }
     if (descriptor < 0) return true;
     Inode pipe{file.st_dev, file.st_ino};
-    if (mode != O_WRONLY) awaited_openings.erase({pipe, O_RDONLY});
-    if (mode != O_RDONLY) awaited_openings.erase({pipe, O_WRONLY});
-    Descriptor end = copy_of(thread, descriptor);
+    if (mode != O_WRONLY) fifo_waiters.erase({pipe, O_RDONLY});
+    if (mode != O_RDONLY) fifo_waiters.erase({pipe, O_WRONLY});
+    Descriptor end = copy_fd(thread, descriptor);
     if (may_wait && !has_other_end(end, mode)) await_other_end(thread, pipe, mode, descriptor);
     fcntl(*end, F_SETFL, flags);
     return true;

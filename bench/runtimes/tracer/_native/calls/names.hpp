@@ -5,48 +5,48 @@
 
 namespace tracer {
 
-constexpr int no_place = -1;
-constexpr size_t directory_weight = 1 << 20;  // so that the tracer holds few descriptors of removed directories
+constexpr int no_argument = -1;
+constexpr size_t removed_directory_cost = 1 << 20;  // so that the tracer holds few descriptors of removed directories
 
 // The argument indices of a path and of the directory descriptor that it is relative to.
 struct PathArguments {
-    int path, directory = no_place;
+    int path, directory = no_argument;
 };
 
 // Convert a thread's path to one that the tracer can open.
-inline std::string path_for_tracer(const Thread& thread, PathArguments places, const std::string& path) {
+inline std::string path_for_tracer(const Thread& thread, PathArguments indices, const std::string& path) {
     constexpr std::string_view self = "/proc/self";
     std::string process = "/proc/" + std::to_string(thread.id);
     if (path.rfind(self, 0) == 0) return process + path.substr(self.size());
     if (path.empty() || path[0] == '/') return path;
-    int directory = places.directory == no_place ? AT_FDCWD : thread.argument(places.directory);
+    int directory = indices.directory == no_argument ? AT_FDCWD : thread.argument(indices.directory);
     return process + (directory == AT_FDCWD ? "/cwd/" : "/fd/" + std::to_string(directory) + "/") + path;
 }
 
-inline std::string load_path(const Thread& thread, PathArguments places) {
-    return path_for_tracer(thread, places, load_text(thread, thread.argument(places.path), PATH_MAX));
+inline std::string load_path(const Thread& thread, PathArguments indices) {
+    return path_for_tracer(thread, indices, load_string(thread, thread.argument(indices.path), PATH_MAX));
 }
 
 // The last part of a path, in its directory.
-struct Name {
+struct DirectoryEntry {
     Descriptor directory;
     std::string name;
     Disk* disk;
     struct stat before;
 
-    explicit Name(std::string path) {
+    explicit DirectoryEntry(std::string path) {
         path.erase(path.find_last_not_of('/') + 1);
         size_t start = path.rfind('/') + 1;
         name = path.substr(start);
         directory = Descriptor(open(path.substr(0, start).c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
-        disk = disk_with(directory);
+        disk = disk_containing(directory);
         // A hidden link can only be made within one mount, which is that of the workspace.
-        if (disk && entered) directory = Descriptor(open(real_path(directory).c_str(), O_PATH | O_CLOEXEC));
-        before = look();
+        if (disk && current_container) directory = Descriptor(open(real_path(directory).c_str(), O_PATH | O_CLOEXEC));
+        before = current_status();
     }
 
     // The inode is 0 if there is no such name. Sockets, pipes and devices count as none: they hold no data.
-    struct stat look() const {
+    struct stat current_status() const {
         struct stat found {};
         if (disk) fstatat(*directory, name.c_str(), &found, AT_SYMLINK_NOFOLLOW);
         if (!S_ISREG(found.st_mode) && !S_ISDIR(found.st_mode) && !S_ISLNK(found.st_mode)) found.st_ino = 0;
@@ -62,120 +62,122 @@ struct Name {
         return Descriptor(openat(*directory, name.c_str(), O_PATH | O_CLOEXEC | flags));
     }
 
-    void note_change_of_directory(const Thread& thread) const {
-        if (!disk) remark_if_outside(thread, "changed", directory, name);
-        if (struct stat status; fstat(*directory, &status) == 0) note_change(status);
+    void touch_directory(const Thread& thread) const {
+        if (!disk) warn_if_outside_run(thread, "changed", directory, name);
+        if (struct stat status; fstat(*directory, &status) == 0) update_mtime(status);
     }
 
-    void add_if_changed(Names& names) const {
-        if (ino_t after = look().st_ino; after != before.st_ino)
-            names.entries.push_back({inode_of(directory), name, before.st_ino, after, S_ISDIR(before.st_mode)});
+    void add_if_changed(DirectoryChange& update) const {
+        if (ino_t after = current_status().st_ino; after != before.st_ino)
+            update.entries.push_back({inode_of(directory), name, before.st_ino, after, S_ISDIR(before.st_mode)});
     }
 };
 
 // Preserve the file or directory that is about to be unlinked. Return false if that fails.
-inline bool keep_removed(const Name& name, Word change, Names& names) {
-    if (!name.before.st_ino) return true;
-    if (S_ISDIR(name.before.st_mode)) {
-        names.removed_directory = name.open_entry();
-        names.weight = directory_weight;
-        return bool(names.removed_directory);
+inline bool preserve_removed(const DirectoryEntry& entry, Word sequence, DirectoryChange& update) {
+    if (!entry.before.st_ino) return true;
+    if (S_ISDIR(entry.before.st_mode)) {
+        update.removed_directory = entry.open_entry();
+        update.cost_bytes = removed_directory_cost;
+        return bool(update.removed_directory);
     }
-    if (linkat(*name.directory, name.name.c_str(), AT_FDCWD, removed_path(change).c_str(), 0) < 0) return false;
-    names.removed = {name.before.st_dev, name.before.st_ino};
-    names.weight = name.before.st_size;
+    if (linkat(*entry.directory, entry.name.c_str(), AT_FDCWD, removed_path(sequence).c_str(), 0) < 0) return false;
+    update.removed = {entry.before.st_dev, entry.before.st_ino};
+    update.cost_bytes = entry.before.st_size;
     return true;
 }
 
 // Perform the call, and update the timestamps of the parent directories and of any new directory or symbolic link.
-inline void execute_naming(Thread& thread, const Name& target, const Name* source) {
+inline void execute_entry_change(Thread& thread, const DirectoryEntry& target, const DirectoryEntry* source) {
     Word call = thread.call();
     if (execute(thread, call) < 0) return;
-    if (source) source->note_change_of_directory(thread);
-    target.note_change_of_directory(thread);
+    if (source) source->touch_directory(thread);
+    target.touch_directory(thread);
     if (source) data_flow.note_update(thread, target.open_entry());
     if (call == SYS_mkdir || call == SYS_mkdirat || call == SYS_symlink || call == SYS_symlinkat)
-        note_birth(*target.directory, target.name.c_str());
+        record_creation(*target.directory, target.name.c_str());
 }
 
 // A call that will fail, such as removing a missing file, is not a crash point.
-inline bool stops_before_naming(Thread& thread, const Name& target, const Name* source = nullptr) {
+inline bool stops_before_entry_change(Thread& thread, const DirectoryEntry& target,
+                                      const DirectoryEntry* source = nullptr) {
     Disk& disk = *target.disk;
-    std::string path = path_on(disk, target.directory, target.name);
+    std::string path = relative_path(disk, target.directory, target.name);
     if (source) {
-        std::string old_path = path_on(disk, source->directory, source->name);
-        return source->before.st_ino && stops_at_point(thread, disk, "rename", old_path, false, path);
+        std::string old_path = relative_path(disk, source->directory, source->name);
+        return source->before.st_ino && stops_at_file_point(thread, disk, "rename", old_path, false, path);
     }
     bool removes = thread.call() == SYS_unlink || thread.call() == SYS_unlinkat || thread.call() == SYS_rmdir;
-    return removes == bool(target.before.st_ino) && stops_at_point(thread, disk, removes ? "remove" : "create", path);
+    return removes == bool(target.before.st_ino) &&
+           stops_at_file_point(thread, disk, removes ? "remove" : "create", path);
 }
 
-// Perform and record a call that changes the entry `target`, and for a rename also `source`.
-inline void change_names(Thread& thread, const Name& target, const Name* source = nullptr) {
-    if (!target.directory || (source && !source->directory)) return;  // the call fails
-    if (source && source->disk != target.disk) {  // a file enters or leaves the disk
-        if (separates_file_systems && !source->exists()) throw Refusal{ENOENT};  // Namespaces would give EXDEV.
-        execute_naming(thread, target, source);
+// Perform and record a call that changes the entry `target`, and for a rename also `source_address`.
+inline void change_entries(Thread& thread, const DirectoryEntry& target, const DirectoryEntry* source = nullptr) {
+    if (!target.directory || (source && !source->directory)) return;                  // the call fails
+    if (source && source->disk != target.disk) {                                     // a file enters or leaves the disk
+        if (separates_file_systems && !source->exists()) throw SyscallError{ENOENT};  // Namespaces would give EXDEV.
+        execute_entry_change(thread, target, source);
         if (separates_file_systems && result_of(thread) < 0) return;
         for (Disk* disk : {source->disk, target.disk})
-            if (disk) disk->keep_all();
+            if (disk) disk->persist_all();
         if (disk_of(thread.node())) ask_bench("flushed");
         return;
     }
     Disk* disk = target.disk;
-    if (!disk) return execute_naming(thread, target, source);
-    if (is_held(thread, *disk) || stops_before_naming(thread, target, source)) return;
-    Word change = next_change();
-    Names names;
-    bool can_undo = keep_removed(target, change, names) && disk == disk_of(thread.node());
-    execute_naming(thread, target, source);
-    if (source) source->add_if_changed(names);
-    target.add_if_changed(names);
-    if (names.entries.empty()) return void(unlink(removed_path(change).c_str()));
-    disk->add(change, std::move(names));
-    if (!can_undo) disk->keep_all();
+    if (!disk) return execute_entry_change(thread, target, source);
+    if (maybe_delay_change(thread, *disk) || stops_before_entry_change(thread, target, source)) return;
+    Word sequence = next_sequence();
+    DirectoryChange update;
+    bool can_undo = preserve_removed(target, sequence, update) && disk == disk_of(thread.node());
+    execute_entry_change(thread, target, source);
+    if (source) source->add_if_changed(update);
+    target.add_if_changed(update);
+    if (update.entries.empty()) return void(unlink(removed_path(sequence).c_str()));
+    disk->add(sequence, std::move(update));
+    if (!can_undo) disk->persist_all();
 }
 
 // The handler of a call that makes or removes one name.
-inline auto naming(PathArguments target) {
-    return [=](Thread& thread) { change_names(thread, Name(load_path(thread, target))); };
+inline auto entry_handler(PathArguments target) {
+    return [=](Thread& thread) { change_entries(thread, DirectoryEntry(load_path(thread, target))); };
 }
 
 // Fail a server's rename or link between two file systems, and tell the bench, because the user's machine may have only
 // one. A container's mounts are the same in production, so the kernel decides for it.
-inline void require_same_file_system(const Thread& thread, const Descriptor& source, const Name& target) {
+inline void require_same_file_system(const Thread& thread, const Descriptor& source, const DirectoryEntry& target) {
     if (!separates_file_systems || !disk_of(thread.node()) || thread.process.container || !target.directory) return;
     if (file_system_of(thread, source) == file_system_of(thread, target.directory)) return;
     std::string target_path = virtual_path_of(target.directory) + "/" + target.name;
     ask_bench(std::string("refused") + '\0' + virtual_path_of(source) + '\0' + target_path);
-    throw Refusal{EXDEV};
+    throw SyscallError{EXDEV};
 }
 
-inline auto linking(PathArguments source, PathArguments target) {
+inline auto link_handler(PathArguments source, PathArguments target) {
     return [=](Thread& thread) {
-        Name from(load_path(thread, source)), to(load_path(thread, target));
+        DirectoryEntry from(load_path(thread, source)), to(load_path(thread, target));
         bool follows = thread.call() == SYS_linkat && thread.argument(4) & AT_SYMLINK_FOLLOW;
         if (Descriptor file = from.open_entry(follows ? 0 : O_NOFOLLOW)) require_same_file_system(thread, file, to);
-        change_names(thread, to);
+        change_entries(thread, to);
     };
 }
 
-inline auto renaming(PathArguments source, PathArguments target) {
+inline auto rename_handler(PathArguments source, PathArguments target) {
     return [=](Thread& thread) {
-        Name from(load_path(thread, source)), to(load_path(thread, target));
+        DirectoryEntry from(load_path(thread, source)), to(load_path(thread, target));
         if (Descriptor file = from.open_entry()) require_same_file_system(thread, file, to);
-        change_names(thread, to, &from);
+        change_entries(thread, to, &from);
     };
 }
 
 // Record an imminent size change of the file at this path. Return false if the thread must wait first.
 inline bool truncate_path(Thread& thread, const std::string& path, Word size) {
     Descriptor file(open(path.c_str(), O_PATH | O_CLOEXEC));
-    Disk* disk = disk_with(file);
-    if (disk && is_held(thread, *disk)) return false;
-    if (disk && stops_at_point(thread, *disk, "truncate", path_on(*disk, file))) return false;
+    Disk* disk = disk_containing(file);
+    if (disk && maybe_delay_change(thread, *disk)) return false;
+    if (disk && stops_at_file_point(thread, *disk, "truncate", relative_path(*disk, file))) return false;
     if (disk) note_truncation(thread, *disk, file, size);
-    if (!disk && access(path.c_str(), W_OK) == 0) remark_if_outside(thread, "changed", file);
+    if (!disk && access(path.c_str(), W_OK) == 0) warn_if_outside_run(thread, "changed", file);
     return true;
 }
 
@@ -184,33 +186,33 @@ inline void on_truncate(Thread& thread) {
 }
 
 // open, openat and creat, which may create or truncate a file.
-inline void on_open_or_create(Thread& thread, const std::string& given) {
+inline void on_open_or_create(Thread& thread, const std::string& given_path) {
     bool is_creat = thread.call() == SYS_creat;
-    PathArguments places = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};
-    Word flags = is_creat ? O_CREAT | O_TRUNC : thread.argument(places.path + 1);
-    auto carry_out = [&] { is_creat ? void(execute(thread, SYS_creat)) : on_open(thread, given); };
-    if (!(flags & (O_CREAT | O_TRUNC))) return carry_out();
+    PathArguments indices = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};
+    Word flags = is_creat ? O_CREAT | O_TRUNC : thread.argument(indices.path + 1);
+    auto perform_open = [&] { is_creat ? void(execute(thread, SYS_creat)) : on_open(thread, given_path); };
+    if (!(flags & (O_CREAT | O_TRUNC))) return perform_open();
 
-    std::string path = path_for_tracer(thread, places, given);
+    std::string path = path_for_tracer(thread, indices, given_path);
     if (flags & O_TRUNC && !truncate_path(thread, path, 0)) return;
-    if (struct stat file; lstat(path.c_str(), &file) == 0) return carry_out();
-    Name name(path);
-    if (name.exists()) return carry_out();  // the path ends with a slash
-    if (name.disk && is_held(thread, *name.disk)) return;
-    if (name.disk && flags & O_CREAT && stops_before_naming(thread, name)) return;
-    carry_out();
-    if (!name.exists()) return;
-    name.note_change_of_directory(thread);
-    note_birth(*name.directory, name.name.c_str());
-    if (struct stat file; fstatat(*name.directory, name.name.c_str(), &file, 0) == 0) free_from(file, 0);
-    Names names;
-    name.add_if_changed(names);
-    if (names.entries.empty()) return;
-    ino_t created = names.entries[0].after;
-    name.disk->forget(created);
-    name.disk->add(next_change(), std::move(names));
-    name.disk->note_allocation(created);  // after its name, so that any sync of the file covers the name
-    if (name.disk != disk_of(thread.node())) name.disk->keep_all();
+    if (struct stat file; lstat(path.c_str(), &file) == 0) return perform_open();
+    DirectoryEntry entry(path);
+    if (entry.exists()) return perform_open();  // the path ends with a slash
+    if (entry.disk && maybe_delay_change(thread, *entry.disk)) return;
+    if (entry.disk && flags & O_CREAT && stops_before_entry_change(thread, entry)) return;
+    perform_open();
+    if (!entry.exists()) return;
+    entry.touch_directory(thread);
+    record_creation(*entry.directory, entry.name.c_str());
+    if (struct stat file; fstatat(*entry.directory, entry.name.c_str(), &file, 0) == 0) release_reserved(file, 0);
+    DirectoryChange update;
+    entry.add_if_changed(update);
+    if (update.entries.empty()) return;
+    ino_t created = update.entries[0].after;
+    entry.disk->forget(created);
+    entry.disk->add(next_sequence(), std::move(update));
+    entry.disk->note_allocation(created);  // after its name, so that any sync of the file covers the name
+    if (entry.disk != disk_of(thread.node())) entry.disk->persist_all();
 }
 
 }  // namespace tracer

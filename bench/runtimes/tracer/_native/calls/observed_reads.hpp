@@ -14,12 +14,12 @@ constexpr uint32_t unobserved_mappings = MAP_SHARED | MAP_ANONYMOUS | MAP_DENYWR
 
 // Returns whether the thread has stopped for such a read.
 inline bool observes_read(const Thread& thread, int status) {
-    if (event_of(status) != PTRACE_EVENT_SECCOMP) return false;
+    if (ptrace_event(status) != PTRACE_EVENT_SECCOMP) return false;
     Registers registers = current_registers(thread);
     bool is_mapping = registers.call() == SYS_mmap && !(registers.argument(3) & unobserved_mappings);
     bool is_positional = std::count(std::begin(positional_reads), std::end(positional_reads), registers.call());
     if (!is_mapping && !is_positional) return false;
-    if (entered || thread.process.container) enter_folders(thread.process.host, thread.process.container);
+    if (current_container || thread.process.container) enter_mounts(thread.process.host, thread.process.container);
     int descriptor = registers.argument(is_mapping ? 4 : 0);
     std::string link = "/proc/" + std::to_string(thread.id) + "/fd/" + std::to_string(descriptor);
     if (Descriptor file(open(link.c_str(), O_PATH | O_CLOEXEC)); file) data_flow.note_read(thread, file);

@@ -4,7 +4,7 @@
 
 namespace tracer {
 
-constexpr size_t most_unix_paths = 3;  // per node and kind, because they only serve as examples in messages
+constexpr size_t max_unix_paths = 3;  // per node and kind, because they only serve as examples in messages
 
 struct OtherSockets {
     std::set<std::string> udp_ports, unix_paths, unix_peers;
@@ -13,13 +13,13 @@ struct OtherSockets {
 inline std::map<int64_t, OtherSockets> other_sockets;  // by node
 inline std::map<pid_t, uint32_t> unix_listener_hosts;
 
-inline void note_udp_binding(const Thread& thread, Place place) {
-    other_sockets[thread.node().number].udp_ports.insert(text_of(place));
+inline void note_udp_binding(const Thread& thread, IpPort ip_port) {
+    other_sockets[thread.node().number].udp_ports.insert(format_ip_port(ip_port));
 }
 
 inline void add_unix_path(const Thread& thread, std::set<std::string>& paths) {
     std::string path = isolation->virtual_path(load_unix_path(thread));
-    if (!path.empty() && paths.size() < most_unix_paths) paths.insert(path);
+    if (!path.empty() && paths.size() < max_unix_paths) paths.insert(path);
 }
 
 inline void note_unix_binding(const Thread& thread) {
@@ -37,7 +37,7 @@ inline void note_unix_connection(const Thread& thread, pid_t listener) {
 inline std::string encode_other_sockets(int64_t node) {
     const OtherSockets& sockets = other_sockets[node];
     std::string entries;
-    for (const std::string& place : sockets.udp_ports) entries += "udp " + place + '\0';
+    for (const std::string& ip_port : sockets.udp_ports) entries += "udp " + ip_port + '\0';
     for (const std::string& path : sockets.unix_paths) entries += "unix " + path + '\0';
     for (const std::string& path : sockets.unix_peers) entries += "peer " + path + '\0';
     return entries;

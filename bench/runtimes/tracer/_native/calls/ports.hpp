@@ -7,28 +7,28 @@ namespace tracer {
 using Port = std::pair<uint32_t, uint16_t>;  // a machine, and a port of it
 
 // How a socket uses a port.
-struct Use {
+struct PortUse {
     uint32_t address;
-    bool has_four, has_six;  // the versions of IP that it serves
+    bool accepts_v4, accepts_v6;  // the versions of IP that it serves
     bool reuses_address, reuses_port, listens;
 
-    Use(const Endpoint& end, uint32_t address)
+    PortUse(const Endpoint& endpoint, uint32_t address)
         : address(address),
-          has_four(address ? address != loopback_six : !is_only_six(end)),
-          has_six(address ? address == loopback_six : family_of(end) == AF_INET6),
-          reuses_address(option_of(end, SOL_SOCKET, SO_REUSEADDR)),
-          reuses_port(option_of(end, SOL_SOCKET, SO_REUSEPORT)),
-          listens(end.state == State::listening) {}
+          accepts_v4(address ? address != ipv6_loopback_alias : !is_v6_only(endpoint)),
+          accepts_v6(address ? address == ipv6_loopback_alias : family_of(endpoint) == AF_INET6),
+          reuses_address(option_of(endpoint, SOL_SOCKET, SO_REUSEADDR)),
+          reuses_port(option_of(endpoint, SOL_SOCKET, SO_REUSEPORT)),
+          listens(endpoint.state == State::listening) {}
 
     // The rules of socket(7).
-    bool is_excluded_by(const Use& other) const {
+    bool conflicts_with(const PortUse& other) const {
         if (address && other.address && address != other.address) return false;
-        if (!(has_four && other.has_four) && !(has_six && other.has_six)) return false;
+        if (!(accepts_v4 && other.accepts_v4) && !(accepts_v6 && other.accepts_v6)) return false;
         return !(reuses_address && other.reuses_address && !other.listens) && !(reuses_port && other.reuses_port);
     }
 
-    auto key() const { return std::tuple(address, has_four, has_six, reuses_address, reuses_port); }
-    bool operator<(const Use& other) const { return key() < other.key(); }
+    auto key() const { return std::tuple(address, accepts_v4, accepts_v6, reuses_address, reuses_port); }
+    bool operator<(const PortUse& other) const { return key() < other.key(); }
 };
 
 inline std::map<Port, std::vector<Endpoint*>> bindings;
@@ -42,128 +42,132 @@ inline uint32_t localhost_owner(uint16_t port) {
 }
 
 // Return the actual destination of a connection from `host`, after applying `localhost_owners`.
-inline Place routed(uint32_t host, Place to) {
+inline IpPort route_localhost(uint32_t host, IpPort to) {
     uint32_t owner = is_loopback(to.address) ? localhost_owner(to.port) : 0;
-    return owner && owner != host ? Place{owner, to.port} : to;
+    return owner && owner != host ? IpPort{owner, to.port} : to;
 }
 
 // How connections have used each port. Only the bench knows whether any of them is still open, or in TIME_WAIT.
-inline std::map<Port, std::set<Use>> uses_by_connections;
+inline std::map<Port, std::set<PortUse>> uses_by_connections;
 
 // Return the open sockets bound to a port. A close is detected by the socket's Unix address becoming free.
 inline std::vector<Endpoint*>& bound_to(Port port) {
-    auto is_gone = [&](const Endpoint* end) { return !end->name || give_name(local_socket(port.first), end->name); };
-    std::vector<Endpoint*>& ends = bindings[port];
-    ends.erase(std::remove_if(ends.begin(), ends.end(), is_gone), ends.end());
-    return ends;
+    auto is_closed = [&](const Endpoint* endpoint) {
+        return !endpoint->address_id || bind_abstract(new_unix_socket(port.first), endpoint->address_id);
+    };
+    std::vector<Endpoint*>& sockets = bindings[port];
+    sockets.erase(std::remove_if(sockets.begin(), sockets.end(), is_closed), sockets.end());
+    return sockets;
 }
 
-inline bool is_taken(Port port, const Use& use, const Endpoint& own) {
-    auto excludes = [&](const Endpoint* other) {
-        return other != &own && use.is_excluded_by({*other, other->own.address});
+inline bool is_taken(Port port, const PortUse& use, const Endpoint& self) {
+    auto conflicts = [&](const Endpoint* other) {
+        return other != &self && use.conflicts_with({*other, other->local.address});
     };
     std::vector<Endpoint*>& others = bound_to(port);
-    return std::any_of(others.begin(), others.end(), excludes);
+    return std::any_of(others.begin(), others.end(), conflicts);
 }
 
-inline uint16_t free_port(uint32_t host) {
+inline uint16_t allocate_port(uint32_t host) {
     for (int tries = 0; tries < port_count; tries++) {
         Port port{host, next_port(host)};
         if (!localhost_owner(port.second) && (!bindings.count(port) || bound_to(port).empty())) return port.second;
     }
-    throw Refusal{EADDRINUSE};
+    throw SyscallError{EADDRINUSE};
 }
 
-inline void bind_to(uint32_t host, const Descriptor& socket, Endpoint& end, Place place) {
-    end.own = {place.address, place.port ? place.port : free_port(host)};
-    if (!give_name(socket, end.name = next_number())) throw Refusal{errno};
-    bindings[{host, uint16_t(end.own.port)}].push_back(&end);
+inline void bind_to(uint32_t host, const Descriptor& socket, Endpoint& endpoint, IpPort ip_port) {
+    endpoint.local = {ip_port.address, ip_port.port ? ip_port.port : allocate_port(host)};
+    if (!bind_abstract(socket, endpoint.address_id = next_socket_id())) throw SyscallError{errno};
+    bindings[{host, uint16_t(endpoint.local.port)}].push_back(&endpoint);
 }
 
-inline void note_connection(uint32_t host, const Endpoint& end) {
-    uses_by_connections[{host, uint16_t(end.own.port)}].insert({end, end.own.address});
+inline void note_connection(uint32_t host, const Endpoint& endpoint) {
+    uses_by_connections[{host, uint16_t(endpoint.local.port)}].insert({endpoint, endpoint.local.address});
 }
 
 // The bench writes to the pipe if a connection uses the port. If none does, the thread repeats its call.
 inline void ask_about_connections(Thread& thread, Port port) {
-    if (awaits_bench(thread)) return;
-    Pipe answers;
-    hand_over(thread.node(), {Handover::question, port.first, port.second}, {*answers.writer});
+    if (wait_if_bench_socket_full(thread)) return;
+    Pipe reply;
+    hand_over(thread.node(), {Handover::port_query, port.first, port.second}, {*reply.writer});
     Wait& wait = block(thread);
-    wait.watches.push_back({std::move(answers.reader), POLLIN});
-    wait.restart = Restart::not_interrupted;
-    wait.ready = [port](Thread& thread, Wait& wait) {
-        if (unread_bytes(wait.watches[0].copy)) throw Refusal{EADDRINUSE};
+    wait.watches.push_back({std::move(reply.reader), POLLIN});
+    wait.restart = Restart::uninterruptible;
+    wait.on_ready = [port](Thread& thread, Wait& wait) {
+        if (unread_bytes(wait.watches[0].fd)) throw SyscallError{EADDRINUSE};
         uses_by_connections.erase(port);
-        repeat(thread);
+        retry_call(thread);
     };
 }
 
-inline void bind_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
+inline void bind_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint) {
     uint32_t host = thread.process.host;
-    Address address = load_address(thread, family_of(end));
-    Place place = place_of(address);
-    if (address.is_mapped() && is_only_six(end)) throw Refusal{EINVAL};
-    if (place.address && place.address != host && !is_loopback(place.address)) throw Refusal{EADDRNOTAVAIL};
-    if (end.own.port) throw Refusal{EINVAL};
-    if (place.port) {
-        Port port{host, uint16_t(place.port)};
-        Use use(end, place.address);
-        if (is_taken(port, use, end)) throw Refusal{EADDRINUSE};
-        for (const Use& other : uses_by_connections[port])
-            if (use.is_excluded_by(other)) return ask_about_connections(thread, port);
+    SocketAddress address = load_address(thread, family_of(endpoint));
+    IpPort ip_port = to_ip_port(address);
+    if (address.is_mapped() && is_v6_only(endpoint)) throw SyscallError{EINVAL};
+    if (ip_port.address && ip_port.address != host && !is_loopback(ip_port.address)) throw SyscallError{EADDRNOTAVAIL};
+    if (endpoint.local.port) throw SyscallError{EINVAL};
+    if (ip_port.port) {
+        Port port{host, uint16_t(ip_port.port)};
+        PortUse use(endpoint, ip_port.address);
+        if (is_taken(port, use, endpoint)) throw SyscallError{EADDRINUSE};
+        for (const PortUse& other : uses_by_connections[port])
+            if (use.conflicts_with(other)) return ask_about_connections(thread, port);
     }
-    bind_to(host, socket.copy, end, place);
-    answer(thread, 0);
+    bind_to(host, socket.fd, endpoint, ip_port);
+    set_result(thread, 0);
 }
 
 // The requested backlog is ignored, and the maximum is used.
-inline void listen_at_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
+inline void listen_at_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint) {
     uint32_t host = thread.process.host;
-    if (end.end) throw Refusal{EINVAL};
-    if (!end.own.port) bind_to(host, socket.copy, end, {});
-    if (is_taken({host, uint16_t(end.own.port)}, {end, end.own.address}, end)) throw Refusal{EADDRINUSE};
-    if (listen(*socket.copy, INT_MAX) < 0) throw Refusal{errno};
-    end.state = State::listening;
-    end.listening_node = thread.node().number;
-    answer(thread, 0);
+    if (endpoint.end_id) throw SyscallError{EINVAL};
+    if (!endpoint.local.port) bind_to(host, socket.fd, endpoint, {});
+    if (is_taken({host, uint16_t(endpoint.local.port)}, {endpoint, endpoint.local.address}, endpoint))
+        throw SyscallError{EADDRINUSE};
+    if (listen(*socket.fd, INT_MAX) < 0) throw SyscallError{errno};
+    endpoint.state = State::listening;
+    endpoint.listening_node = thread.node().number;
+    set_result(thread, 0);
 }
 
 // An exact address match takes precedence over a wildcard. Listeners that share a port are chosen by hash, as on Linux.
-inline const Endpoint* listener_at(uint32_t host, Place place) {
-    static Word turn = 0;
-    for (uint32_t address : {uint32_t(place.address), uint32_t(INADDR_ANY)}) {
+inline const Endpoint* listener_at(uint32_t host, IpPort ip_port) {
+    static Word counter = 0;
+    for (uint32_t address : {uint32_t(ip_port.address), uint32_t(INADDR_ANY)}) {
         std::vector<const Endpoint*> found;
-        for (const Endpoint* end : bound_to({host, uint16_t(place.port)})) {
-            Use use(*end, end->own.address);
-            bool has_version = place.address == loopback_six ? use.has_six : use.has_four;
-            if (use.listens && use.address == address && has_version) found.push_back(end);
+        for (const Endpoint* endpoint : bound_to({host, uint16_t(ip_port.port)})) {
+            PortUse use(*endpoint, endpoint->local.address);
+            bool accepts_family = ip_port.address == ipv6_loopback_alias ? use.accepts_v6 : use.accepts_v4;
+            if (use.listens && use.address == address && accepts_family) found.push_back(endpoint);
         }
-        if (!found.empty()) return found[found.size() == 1 ? 0 : Random{turn++}.next() % found.size()];
+        if (!found.empty()) return found[found.size() == 1 ? 0 : Random{counter++}.next() % found.size()];
     }
-    if (place.address == host && localhost_owner(place.port) == host)
-        for (const Endpoint* end : bound_to({host, uint16_t(place.port)}))
-            if (end->state == State::listening) return end;
+    if (ip_port.address == host && localhost_owner(ip_port.port) == host)
+        for (const Endpoint* endpoint : bound_to({host, uint16_t(ip_port.port)}))
+            if (endpoint->state == State::listening) return endpoint;
     return nullptr;
 }
 
 // A listener for IPv6 alone can only be reached at ::1.
-inline std::string reached_at(const Endpoint& end) {
-    std::string address = Use(end, end.own.address).has_four ? inet_ntoa({end.own.address}) : "[::1]";
-    return address + ":" + std::to_string(ntohs(end.own.port));
+inline std::string reachable_address(const Endpoint& endpoint) {
+    std::string address =
+        PortUse(endpoint, endpoint.local.address).accepts_v4 ? inet_ntoa({endpoint.local.address}) : "[::1]";
+    return address + ":" + std::to_string(ntohs(endpoint.local.port));
 }
 
 // Return the node's listening addresses, such as "0.0.0.0:80".
-inline std::set<std::string> listening(const Node& node) {
-    auto is_wanted = [&](const Endpoint* end) {
-        return end->state == State::listening && end->listening_node == node.number;
+inline std::set<std::string> listening_addresses(const Node& node) {
+    auto is_node_listener = [&](const Endpoint* endpoint) {
+        return endpoint->state == State::listening && endpoint->listening_node == node.number;
     };
-    std::set<std::string> places;
-    for (auto& [port, ends] : bindings)
-        if (std::any_of(ends.begin(), ends.end(), is_wanted))
-            for (const Endpoint* end : bound_to(port))
-                if (is_wanted(end)) places.insert(reached_at(*end));
-    return places;
+    std::set<std::string> addresses;
+    for (auto& [port, sockets] : bindings)
+        if (std::any_of(sockets.begin(), sockets.end(), is_node_listener))
+            for (const Endpoint* endpoint : bound_to(port))
+                if (is_node_listener(endpoint)) addresses.insert(reachable_address(*endpoint));
+    return addresses;
 }
 
 }  // namespace tracer

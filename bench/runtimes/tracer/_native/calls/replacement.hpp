@@ -15,7 +15,7 @@ namespace tracer {
 inline std::map<int, epoll_event> registrations_of(const Process& process, int descriptor) {
     std::string folder = "/proc/" + std::to_string(process.id) + "/fdinfo/";
     std::map<int, epoll_event> found;
-    for (const std::string& name : names_in(folder)) {
+    for (const std::string& name : list_directory(folder)) {
         std::istringstream lines(read_file(folder + name));
         for (std::string line; std::getline(lines, line);) {
             int watched;
@@ -31,20 +31,21 @@ inline std::map<int, epoll_event> registrations_of(const Process& process, int d
 }
 
 // The descriptor keeps its flags and epoll registrations. `old` is the tracer's copy of it. The thread must be entering
-// a call, which the caller must then `answer` or `repeat`.
-inline void replace_by_local_socket(Thread& thread, int descriptor, const Descriptor& old) {
+// a call, which the caller must then `set_result` or `retry_call`.
+inline void replace_with_unix_socket(Thread& thread, int descriptor, const Descriptor& old) {
     std::map<int, epoll_event> registrations = registrations_of(thread.process, descriptor);
-    Word type = SOCK_STREAM | (fcntl(*old, F_GETFL) & O_NONBLOCK), place = descriptor;
-    int64_t made = execute(thread, SYS_socket, {{0, AF_UNIX}, {1, type}, {2, 0}});
-    if (made < 0) throw Refusal{int(-made)};
-    bool closes_at_exec = inject_after_call(thread, SYS_fcntl, {place, F_GETFD}) & FD_CLOEXEC;
-    for (auto& [poll, event] : registrations)
-        inject_after_call(thread, SYS_epoll_ctl, {Word(poll), EPOLL_CTL_DEL, place, 0});
-    inject_after_call(thread, SYS_dup3, {Word(made), place, closes_at_exec ? Word{O_CLOEXEC} : 0});
-    inject_after_call(thread, SYS_close, {Word(made)});
-    for (auto& [poll, event] : registrations) {
-        std::memcpy(page->path, &event, sizeof event);
-        inject_after_call(thread, SYS_epoll_ctl, {Word(poll), EPOLL_CTL_ADD, place, shared_address(page->path)});
+    Word type = SOCK_STREAM | (fcntl(*old, F_GETFL) & O_NONBLOCK), target_fd = descriptor;
+    int64_t new_fd = execute(thread, SYS_socket, {{0, AF_UNIX}, {1, type}, {2, 0}});
+    if (new_fd < 0) throw SyscallError{int(-new_fd)};
+    bool closes_at_exec = inject_after_call(thread, SYS_fcntl, {target_fd, F_GETFD}) & FD_CLOEXEC;
+    for (auto& [epoll_fd, event] : registrations)
+        inject_after_call(thread, SYS_epoll_ctl, {Word(epoll_fd), EPOLL_CTL_DEL, target_fd, 0});
+    inject_after_call(thread, SYS_dup3, {Word(new_fd), target_fd, closes_at_exec ? Word{O_CLOEXEC} : 0});
+    inject_after_call(thread, SYS_close, {Word(new_fd)});
+    for (auto& [epoll_fd, event] : registrations) {
+        std::memcpy(shared_page->path, &event, sizeof event);
+        inject_after_call(thread, SYS_epoll_ctl,
+                          {Word(epoll_fd), EPOLL_CTL_ADD, target_fd, shared_address(shared_page->path)});
     }
 }
 

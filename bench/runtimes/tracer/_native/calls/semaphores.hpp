@@ -8,33 +8,34 @@
 namespace tracer {
 
 // No call shows that a process has ended with SEM_UNDO, or that a worker of the adapter has changed a semaphore.
-constexpr Time semaphore_retry = 100 * millisecond;
+constexpr Time semop_retry_interval = 100 * millisecond;
 
 // semget, shmget and msgget. All machines share the IPC namespace that holds the clock page, so keys are remapped for
 // each server and boot.
 inline void on_ipc_key(Thread& thread) {
-    uint32_t host = owner_of_folders(thread.process.host), key = thread.argument(0);
+    uint32_t host = mount_owner(thread.process.host), key = thread.argument(0);
     if (!host || key == IPC_PRIVATE) return;
-    uint32_t own = key ^ Random{hosts[host].boots << 32 | host}.next();
-    execute(thread, thread.call(), {{0, own}});
+    uint32_t private_key = key ^ Random{hosts[host].boots << 32 | host}.next();
+    execute(thread, thread.call(), {{0, private_key}});
 }
 
-inline void wake_at_semaphores(Thread& thread) {
+inline void wake_semaphore_waiters(Thread& thread) {
     for (Thread& other : thread.node().threads)
-        if (other.wait && other.wait->semaphores == int(thread.argument(0))) other.wait->is_over = true;
+        if (other.wait && other.wait->semaphores == int(thread.argument(0))) other.wait->is_woken = true;
 }
 
 // `result` comes from a non-blocking attempt.
-inline void finish_semop(Thread& thread, int64_t result, Time end) {
-    if (result == 0) wake_at_semaphores(thread);
-    if (result != -EAGAIN || now() >= end) return answer(thread, result);
-    Wait& wait = block(thread, {std::min(end, now() + semaphore_retry)});
+inline void finish_semop(Thread& thread, int64_t result, Time deadline) {
+    if (result == 0) wake_semaphore_waiters(thread);
+    if (result != -EAGAIN || now() >= deadline) return set_result(thread, result);
+    Wait& wait = block(thread, {std::min(deadline, now() + semop_retry_interval)});
     wait.semaphores = thread.argument(0);
     wait.restart = Restart::if_no_handler;
-    wait.ready = wait.expired = [end](Thread& thread, Wait&) {
-        auto arguments = {thread.argument(0), thread.argument(1), thread.argument(2), shared_address(&page->no_time)};
+    wait.on_ready = wait.on_timeout = [deadline](Thread& thread, Wait&) {
+        auto arguments = {thread.argument(0), thread.argument(1), thread.argument(2),
+                          shared_address(&shared_page->zero_timeout)};
         int64_t result = inject_after_call(thread, SYS_semtimedop, arguments);
-        finish_semop(thread, result == -EINVAL ? -EIDRM : result, end);
+        finish_semop(thread, result == -EINVAL ? -EIDRM : result, deadline);
     };
 }
 
@@ -43,7 +44,8 @@ inline void on_semop(Thread& thread) {
     Time timeout = thread.call() == SYS_semop ? never : load_time(thread, thread.argument(3));
     for (sembuf each : load_array<sembuf>(thread, thread.argument(1), unsigned(thread.argument(2))))
         if (each.sem_op <= 0 && each.sem_flg & IPC_NOWAIT) timeout = 0;
-    finish_semop(thread, execute(thread, SYS_semtimedop, {{3, shared_address(&page->no_time)}}), after(timeout).time);
+    finish_semop(thread, execute(thread, SYS_semtimedop, {{3, shared_address(&shared_page->zero_timeout)}}),
+                 deadline_after(timeout).time);
 }
 
 }  // namespace tracer

@@ -10,31 +10,31 @@ namespace tracer {
 inline std::set<Port> shared_ports;
 
 // Make a newly bound socket's port select receivers by packet mark.
-inline void choose_by_mark(const Channel& socket, Port port) {
+inline void attach_reuseport_filter(const OpenFile& socket, Port port) {
     sock_filter rules[] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, uint32_t(SKF_AD_OFF + SKF_AD_MARK)),
                            BPF_STMT(BPF_RET | BPF_A, 0)};
     sock_fprog program{std::size(rules), rules};
-    setsockopt(*socket.copy, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &program, sizeof program);
+    setsockopt(*socket.fd, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &program, sizeof program);
     shared_ports.insert(port);
 }
 
 // How many sockets could get a datagram. Linux prefers those with its address, and then those of its family.
 // The tracer must be in their network.
-inline size_t count_receivers(Place to) {
-    for (Place bound : {to, Place{INADDR_ANY, to.port}})
+inline size_t count_receivers(IpPort to) {
+    for (IpPort bound : {to, IpPort{INADDR_ANY, to.port}})
         for (int family : {AF_INET, AF_INET6}) {
-            if (family == AF_INET && to.address == loopback_six) continue;
+            if (family == AF_INET && to.address == ipv6_loopback_alias) continue;
             std::string table = read_file(family == AF_INET ? "/proc/self/net/udp" : "/proc/self/net/udp6");
-            std::string own = ": " + in_table(bound, family);
+            std::string local_column = ": " + proc_net_address(bound, family);
             size_t count = 0;
-            for (size_t at = 0; (at = table.find(own, at + 1)) != std::string::npos;) count++;
+            for (size_t at = 0; (at = table.find(local_column, at + 1)) != std::string::npos;) count++;
             if (count) return count;
         }
     return 1;
 }
 
 // Lets the next packet of this raw socket go to the same receiver as all others from its sender.
-inline void mark_receiver(const Descriptor& raw, uint32_t host, Place from, Place to) {
+inline void mark_receiver(const Descriptor& raw, uint32_t host, IpPort from, IpPort to) {
     if (!shared_ports.count({host, uint16_t(to.port)})) return;
     uint32_t mark = Random{Word(from.address) << 16 | from.port}.next() % count_receivers(to);
     setsockopt(*raw, SOL_SOCKET, SO_MARK, &mark, sizeof mark);

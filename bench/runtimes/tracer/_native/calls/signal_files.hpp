@@ -10,7 +10,7 @@ namespace tracer {
 
 inline void on_signalfd(Thread& thread) {
     static_assert(int(SFD_NONBLOCK) == EFD_NONBLOCK && int(SFD_CLOEXEC) == EFD_CLOEXEC);
-    auto& files = thread.process.signal_files;
+    auto& files = thread.process.signalfds;
     Word mask = load<Word>(thread, thread.argument(1));
     int descriptor = thread.argument(0);
     thread.node().has_signals = true;
@@ -18,21 +18,21 @@ inline void on_signalfd(Thread& thread) {
         Word flags = thread.call() == SYS_signalfd4 ? thread.argument(3) : 0;
         descriptor = execute(thread, SYS_eventfd2, {{0, 0}, {1, flags}});
         if (descriptor >= 0)
-            files[descriptor] = std::make_shared<SignalFile>(SignalFile{copy_of(thread, descriptor), mask});
+            files[descriptor] = std::make_shared<SignalFd>(SignalFd{copy_fd(thread, descriptor), mask});
         return;
     }
-    if (!files.count(descriptor)) throw Refusal{EINVAL};
+    if (!files.count(descriptor)) throw SyscallError{EINVAL};
     files[descriptor]->mask = mask;
-    answer(thread, descriptor);
+    set_result(thread, descriptor);
 }
 
 // Make each signalfd readable if its mask contains one of these pending signals.
-inline void ring_signal_files(const Process& process, Word pending) {
-    for (auto& [descriptor, file] : process.signal_files)
-        if (pending & file->mask && !file->counter.is_ready(POLLIN)) eventfd_write(*file->counter, 1);
+inline void notify_signalfds(const Process& process, Word pending) {
+    for (auto& [descriptor, file] : process.signalfds)
+        if (pending & file->mask && !file->event_fd.is_ready(POLLIN)) eventfd_write(*file->event_fd, 1);
 }
 
-inline signalfd_siginfo described(const siginfo_t& signal) {
+inline signalfd_siginfo to_signalfd_siginfo(const siginfo_t& signal) {
     signalfd_siginfo record{uint32_t(signal.si_signo), signal.si_errno, signal.si_code};
     record.ssi_pid = with_virtual_sender(signal).si_pid;
     record.ssi_uid = signal.si_uid;
@@ -42,26 +42,28 @@ inline signalfd_siginfo described(const siginfo_t& signal) {
 }
 
 // Dequeue one signal into the program's buffer with sigtimedwait, then convert it to the signalfd format.
-inline void read_signal_file(Thread& thread, SignalFile& file) {
+inline void read_signalfd(Thread& thread, SignalFd& file) {
     static_assert(sizeof(signalfd_siginfo) == sizeof(siginfo_t));
     std::vector<iovec> buffers = buffers_of(thread);
-    if (buffers.empty() || buffers[0].iov_len < sizeof(signalfd_siginfo)) throw Refusal{EINVAL};
-    if (eventfd_t count; file.counter.is_ready(POLLIN)) eventfd_read(*file.counter, &count);
+    if (buffers.empty() || buffers[0].iov_len < sizeof(signalfd_siginfo)) throw SyscallError{EINVAL};
+    if (eventfd_t count; file.event_fd.is_ready(POLLIN)) eventfd_read(*file.event_fd, &count);
     thread.node().has_signals = true;
     if (!(pending_signals(thread) & file.mask)) {
-        Channel channel(thread);
-        await_channel(thread, channel, POLLIN);
-        if (thread.wait) thread.wait->ready = [](Thread& thread, Wait&) { repeat(thread); };
+        OpenFile open_file(thread);
+        await_ready(thread, open_file, POLLIN);
+        if (thread.wait) thread.wait->on_ready = [](Thread& thread, Wait&) { retry_call(thread); };
         return;
     }
-    page->signals = file.mask;
+    shared_page->signals = file.mask;
     Word address = Word(buffers[0].iov_base);
-    execute(
-        thread, SYS_rt_sigtimedwait,
-        {{0, shared_address(&page->signals)}, {1, address}, {2, shared_address(&page->no_time)}, {3, sizeof(Word)}});
-    store(thread, address, described(load<siginfo_t>(thread, address)));
-    answer(thread, sizeof(signalfd_siginfo));
-    ring_signal_files(thread.process, pending_signals(thread));
+    execute(thread, SYS_rt_sigtimedwait,
+            {{0, shared_address(&shared_page->signals)},
+             {1, address},
+             {2, shared_address(&shared_page->zero_timeout)},
+             {3, sizeof(Word)}});
+    store(thread, address, to_signalfd_siginfo(load<siginfo_t>(thread, address)));
+    set_result(thread, sizeof(signalfd_siginfo));
+    notify_signalfds(thread.process, pending_signals(thread));
 }
 
 }  // namespace tracer

@@ -4,7 +4,7 @@
 
 namespace tracer {
 
-inline Word bit_of(int signal) { return Word{1} << (signal - 1); }
+inline Word signal_bit(int signal) { return Word{1} << (signal - 1); }
 
 // Translate the sender's id if the kernel filled it in. In other signals, the field holds data from the sender.
 inline siginfo_t with_virtual_sender(siginfo_t signal) {
@@ -14,19 +14,19 @@ inline siginfo_t with_virtual_sender(siginfo_t signal) {
     return signal;
 }
 
-// Visit the pending signals of the thread or, with `of_process`, of its process.
+// Visit the pending signals of the thread or, with `process_wide`, of its process.
 template <class Visit>
-void visit_pending(const Thread& thread, bool of_process, Visit visit) {
+void visit_pending(const Thread& thread, bool process_wide, Visit visit) {
     siginfo_t signals[32];
-    __ptrace_peeksiginfo_args range{0, of_process ? uint32_t(PTRACE_PEEKSIGINFO_SHARED) : 0,
+    __ptrace_peeksiginfo_args range{0, process_wide ? uint32_t(PTRACE_PEEKSIGINFO_SHARED) : 0,
                                     int32_t(std::size(signals))};
-    long count = trace(PTRACE_PEEKSIGINFO, thread.id, &range, signals);
+    long count = checked_ptrace(PTRACE_PEEKSIGINFO, thread.id, &range, signals);
     std::for_each(signals, signals + count, visit);
 }
 
-inline Word pending_signals(const Thread& thread, bool of_process) {
+inline Word pending_signals(const Thread& thread, bool process_wide) {
     Word pending = 0;
-    visit_pending(thread, of_process, [&](const siginfo_t& signal) { pending |= bit_of(signal.si_signo); });
+    visit_pending(thread, process_wide, [&](const siginfo_t& signal) { pending |= signal_bit(signal.si_signo); });
     return pending;
 }
 
@@ -46,8 +46,9 @@ inline Dispositions dispositions(const Thread& thread) {
         if (at == std::string::npos) throw Killed{};
         return Word(std::strtoull(&status[at + 1 + name.size()], nullptr, 16));
     };
-    Word caught = field("SigCgt:"), by_default = bit_of(SIGCHLD) | bit_of(SIGCONT) | bit_of(SIGURG) | bit_of(SIGWINCH);
-    return {caught, field("SigIgn:") | (by_default & ~caught)};
+    Word caught = field("SigCgt:"),
+         ignored_by_default = signal_bit(SIGCHLD) | signal_bit(SIGCONT) | signal_bit(SIGURG) | signal_bit(SIGWINCH);
+    return {caught, field("SigIgn:") | (ignored_by_default & ~caught)};
 }
 
 // The signals that do not end the thread's wait.
@@ -55,23 +56,23 @@ inline Word blocked_signals(const Thread& thread) {
     Word blocked = 0;
     try {
         if (thread.wait && thread.wait->signal_mask) return load<Word>(thread, thread.wait->signal_mask);
-    } catch (Refusal) {
+    } catch (SyscallError) {
         return 0;  // the kernel refuses the call when it gets it
     }
-    trace(PTRACE_GETSIGMASK, thread.id, sizeof blocked, &blocked);
-    return thread.wait ? (blocked | thread.wait->signals_spared) & ~thread.wait->signals_taken : blocked;
+    checked_ptrace(PTRACE_GETSIGMASK, thread.id, sizeof blocked, &blocked);
+    return thread.wait ? (blocked | thread.wait->ignored_signals) & ~thread.wait->awaited_signals : blocked;
 }
 
 // kill and related calls. After SIGKILL, the target must be gone before any thread continues. A process-directed signal
 // must be offered to the main thread before the sender can take it.
 inline void on_kill(Thread& thread) {
     thread.node().has_signals = true;
-    bool names_group = thread.call() == SYS_tgkill || thread.call() == SYS_rt_tgsigqueueinfo;
-    bool is_for_thread = names_group || thread.call() == SYS_tkill;
-    int signal = thread.argument(names_group ? 2 : 1);
+    bool has_tgid = thread.call() == SYS_tgkill || thread.call() == SYS_rt_tgsigqueueinfo;
+    bool is_for_thread = has_tgid || thread.call() == SYS_tkill;
+    int signal = thread.argument(has_tgid ? 2 : 1);
     if (signal != SIGKILL && (!signal || is_for_thread || thread.id == thread.process.id)) return;
     execute(thread, thread.call());
-    thread.wait.emplace().is_over = true;
+    thread.wait.emplace().is_woken = true;
 }
 
 // pause and sigsuspend.
@@ -82,22 +83,22 @@ inline void on_pause(Thread& thread) {
 }
 
 inline void on_sigtimedwait(Thread& thread) {
-    Word taken = load<Word>(thread, thread.argument(0));
+    Word awaited = load<Word>(thread, thread.argument(0));
     Time timeout = load_time(thread, thread.argument(2));
     if (timeout == 0) return;
-    Wait& wait = block(thread, after(timeout));
-    wait.signals_taken = taken;
-    wait.expired = answering(-EAGAIN);
+    Wait& wait = block(thread, deadline_after(timeout));
+    wait.awaited_signals = awaited;
+    wait.on_timeout = returning(-EAGAIN);
     if (timeout == never) wait.restart = Restart::if_no_handler;
-    wait.interrupted = [](Thread& thread, Wait& wait) {
-        if (!(pending_signals(thread) & wait.signals_taken)) interrupt(thread, wait);  // or else the kernel takes it
+    wait.on_signal = [](Thread& thread, Wait& wait) {
+        if (!(pending_signals(thread) & wait.awaited_signals)) interrupt(thread, wait);  // or else the kernel takes it
     };
 }
 
 // The signal to deliver when the kernel offers this one. Stopping a process would need job control.
-inline int deliverable(Thread& thread, int signal) {
+inline int signal_to_deliver(Thread& thread, int signal) {
     if (signal != SIGSTOP) return signal;
-    thread.node().remarks.insert("sent SIGSTOP, which is not simulated, and had no effect");
+    thread.node().warnings.insert("sent SIGSTOP, which is not simulated, and had no effect");
     return 0;
 }
 

@@ -11,7 +11,7 @@ constexpr int segment_size = 1448;
 inline const Options default_options = {
     {{SOL_SOCKET, SO_DOMAIN}, AF_INET},
     {{SOL_SOCKET, SO_PROTOCOL}, IPPROTO_TCP},
-    {{SOL_SOCKET, SO_SNDBUF}, send_buffer},
+    {{SOL_SOCKET, SO_SNDBUF}, send_buffer_size},
     {{SOL_SOCKET, SO_RCVLOWAT}, 1},
     {{IPPROTO_TCP, TCP_KEEPIDLE}, 7200},
     {{IPPROTO_TCP, TCP_KEEPINTVL}, 75},
@@ -23,23 +23,23 @@ inline const Options default_options = {
     {{IPPROTO_IPV6, IPV6_UNICAST_HOPS}, 64},
 };
 
-inline int option_of(const Endpoint& end, int level, int name) {
-    for (const Options* options : {&end.options, &default_options})
+inline int option_of(const Endpoint& endpoint, int level, int name) {
+    for (const Options* options : {&endpoint.options, &default_options})
         if (auto found = options->find({level, name}); found != options->end()) return found->second;
     return 0;
 }
 
-inline int family_of(const Endpoint& end) { return option_of(end, SOL_SOCKET, SO_DOMAIN); }
-inline bool is_only_six(const Endpoint& end) { return option_of(end, IPPROTO_IPV6, IPV6_V6ONLY); }
+inline int family_of(const Endpoint& endpoint) { return option_of(endpoint, SOL_SOCKET, SO_DOMAIN); }
+inline bool is_v6_only(const Endpoint& endpoint) { return option_of(endpoint, IPPROTO_IPV6, IPV6_V6ONLY); }
 
 // Validate and normalize an option's value as Linux does.
 inline int accepted_value(int level, int name, int value) {
-    auto within = [&](int least, int most) { return least <= value && value <= most ? value : throw Refusal{EINVAL}; };
+    auto within = [&](int low, int high) { return low <= value && value <= high ? value : throw SyscallError{EINVAL}; };
     if (level == SOL_SOCKET) {
         if (name == SO_SNDBUF) return 2 * unsigned(value);
         if (name == SO_RCVLOWAT) return value < 0 ? INT_MAX : std::max(value, 1);
         if (name == SO_KEEPALIVE || name == SO_REUSEADDR || name == SO_REUSEPORT) return value != 0;
-        throw Refusal{ENOPROTOOPT};  // the others can only be read
+        throw SyscallError{ENOPROTOOPT};  // the others can only be read
     }
     if (level != IPPROTO_TCP) return value;
     if (name == TCP_KEEPIDLE || name == TCP_KEEPINTVL) return within(1, INT16_MAX);
@@ -57,7 +57,7 @@ inline bool is_left_to_kernel(int level, int name) {
 
 // The options that the bench implements.
 struct BenchOptions {
-    int keeps_alive;
+    int keep_alive;
     int idle;      // seconds of peer silence before the first keep-alive probe
     int interval;  // seconds between probes
     int probes;
@@ -67,63 +67,68 @@ struct BenchOptions {
     int resets_at_close;  // whether SO_LINGER is set, with a time of zero
 };
 
-inline BenchOptions options_for_bench(const Endpoint& end) {
-    linger lingers{};
-    if (auto given = end.options_of_kernel.find(SO_LINGER); given != end.options_of_kernel.end())
-        given->second.copy(reinterpret_cast<char*>(&lingers), sizeof lingers);
-    auto of_tcp = [&](int name) { return option_of(end, IPPROTO_TCP, name); };
-    return {option_of(end, SOL_SOCKET, SO_KEEPALIVE), of_tcp(TCP_KEEPIDLE), of_tcp(TCP_KEEPINTVL),
-            of_tcp(TCP_KEEPCNT), of_tcp(TCP_USER_TIMEOUT), of_tcp(TCP_SYNCNT),
-            option_of(end, SOL_SOCKET, SO_RCVLOWAT), lingers.l_onoff && !lingers.l_linger};
+inline BenchOptions options_for_bench(const Endpoint& endpoint) {
+    linger linger_option{};
+    if (auto found = endpoint.kernel_options.find(SO_LINGER); found != endpoint.kernel_options.end())
+        found->second.copy(reinterpret_cast<char*>(&linger_option), sizeof linger_option);
+    auto tcp_option = [&](int name) { return option_of(endpoint, IPPROTO_TCP, name); };
+    return {option_of(endpoint, SOL_SOCKET, SO_KEEPALIVE),
+            tcp_option(TCP_KEEPIDLE),
+            tcp_option(TCP_KEEPINTVL),
+            tcp_option(TCP_KEEPCNT),
+            tcp_option(TCP_USER_TIMEOUT),
+            tcp_option(TCP_SYNCNT),
+            option_of(endpoint, SOL_SOCKET, SO_RCVLOWAT),
+            linger_option.l_onoff && !linger_option.l_linger};
 }
 
 inline std::map<uint32_t, std::string> changed_options;  // by the numbers of the bench's ends
 
-// `known` are the options that the bench has for this end.
-inline void note_options(const Endpoint& end, const BenchOptions& known = options_for_bench({})) {
-    std::string present = bytes_of(options_for_bench(end));
-    if (end.end && present != bytes_of(known)) changed_options[end.end] = present;
+// `previous` are the options that the bench has for this end.
+inline void note_options(const Endpoint& endpoint, const BenchOptions& previous = options_for_bench({})) {
+    std::string current = bytes_of(options_for_bench(endpoint));
+    if (endpoint.end_id && current != bytes_of(previous)) changed_options[endpoint.end_id] = current;
 }
 
 // The bench gets all changes of a slice in one message.
 inline void hand_over_options(Node& node) {
     std::string records;
-    for (auto& [end, options] : std::exchange(changed_options, {})) records += bytes_of(end) + options;
+    for (auto& [end_id, options] : std::exchange(changed_options, {})) records += bytes_of(end_id) + options;
     if (!records.empty()) hand_over(node, {Handover::options}, {}, records);
 }
 
-inline void inherit_options(const Descriptor& socket, Endpoint& heir, const Endpoint& from) {
-    heir.options = from.options;
-    heir.options_of_kernel = from.options_of_kernel;
-    for (auto& [name, value] : from.options_of_kernel)
+inline void inherit_options(const Descriptor& socket, Endpoint& target, const Endpoint& from) {
+    target.options = from.options;
+    target.kernel_options = from.kernel_options;
+    for (auto& [name, value] : from.kernel_options)
         setsockopt(*socket, SOL_SOCKET, name, value.data(), value.size());
 }
 
-inline void set_endpoint_option(Thread& thread, Channel&, Endpoint& end) {
+inline void set_endpoint_option(Thread& thread, OpenFile&, Endpoint& endpoint) {
     int level = thread.argument(1), name = thread.argument(2);
     socklen_t size = thread.argument(4);
-    BenchOptions known = options_for_bench(end);
+    BenchOptions previous = options_for_bench(endpoint);
     if (is_left_to_kernel(level, name)) {
         if (execute(thread, SYS_setsockopt) < 0) return;
         auto value = load_array<char>(thread, thread.argument(3), std::min<size_t>(size, sizeof(timeval)));
-        end.options_of_kernel[name] = {value.begin(), value.end()};
-        return note_options(end, known);
+        endpoint.kernel_options[name] = {value.begin(), value.end()};
+        return note_options(endpoint, previous);
     }
-    if (level == IPPROTO_IPV6 && family_of(end) != AF_INET6) throw Refusal{ENOPROTOOPT};
-    if (level == IPPROTO_IPV6 && name == IPV6_V6ONLY && end.own.port) throw Refusal{EINVAL};
+    if (level == IPPROTO_IPV6 && family_of(endpoint) != AF_INET6) throw SyscallError{ENOPROTOOPT};
+    if (level == IPPROTO_IPV6 && name == IPV6_V6ONLY && endpoint.local.port) throw SyscallError{EINVAL};
     bool is_text = level == IPPROTO_TCP && name == TCP_CONGESTION;
-    if (size < sizeof(int) && level != IPPROTO_IP && !is_text) throw Refusal{EINVAL};
+    if (size < sizeof(int) && level != IPPROTO_IP && !is_text) throw SyscallError{EINVAL};
     if (size >= sizeof(int))
-        end.options[{level, name}] = accepted_value(level, name, load<int>(thread, thread.argument(3)));
-    note_options(end, known);
-    answer(thread, 0);
+        endpoint.options[{level, name}] = accepted_value(level, name, load<int>(thread, thread.argument(3)));
+    note_options(endpoint, previous);
+    set_result(thread, 0);
 }
 
 // Counters are read as zeros.
-inline std::string tcp_info_of(const Channel& socket, Endpoint& end) {
+inline std::string tcp_info_of(const OpenFile& socket, Endpoint& endpoint) {
     constexpr size_t size = 232;  // that of Linux 5.6; the C library knows only the first fields
     tcp_info info{};
-    info.tcpi_state = tcp_state(socket, end);
+    info.tcpi_state = tcp_state(socket, endpoint);
     info.tcpi_snd_mss = info.tcpi_rcv_mss = info.tcpi_advmss = segment_size;
     info.tcpi_pmtu = 1500;
     info.tcpi_snd_cwnd = 10;
@@ -132,21 +137,23 @@ inline std::string tcp_info_of(const Channel& socket, Endpoint& end) {
     return bytes_of(info) + std::string(size - sizeof info, 0);
 }
 
-inline std::string option_bytes(const Channel& socket, Endpoint& end, int level, int name) {
-    if (level == IPPROTO_IPV6 && family_of(end) != AF_INET6) throw Refusal{EOPNOTSUPP};
-    if (level == IPPROTO_TCP && name == TCP_INFO) return tcp_info_of(socket, end);
+inline std::string option_bytes(const OpenFile& socket, Endpoint& endpoint, int level, int name) {
+    if (level == IPPROTO_IPV6 && family_of(endpoint) != AF_INET6) throw SyscallError{EOPNOTSUPP};
+    if (level == IPPROTO_TCP && name == TCP_INFO) return tcp_info_of(socket, endpoint);
     if (level == IPPROTO_TCP && name == TCP_CONGESTION) return "cubic" + std::string(11, 0);
     if (level == IPPROTO_IP && name == IP_OPTIONS) return "";
-    return bytes_of(level == SOL_SOCKET && name == SO_ERROR ? take_error(socket, end) : option_of(end, level, name));
+    return bytes_of(level == SOL_SOCKET && name == SO_ERROR ? take_error(socket, endpoint)
+                                                            : option_of(endpoint, level, name));
 }
 
-inline void get_endpoint_option(Thread& thread, Channel& socket, Endpoint& end) {
+inline void get_endpoint_option(Thread& thread, OpenFile& socket, Endpoint& endpoint) {
     int level = thread.argument(1), name = thread.argument(2);
     if (is_left_to_kernel(level, name)) return;
-    std::string bytes = option_bytes(socket, end, level, name).substr(0, load<socklen_t>(thread, thread.argument(4)));
+    std::string bytes =
+        option_bytes(socket, endpoint, level, name).substr(0, load<socklen_t>(thread, thread.argument(4)));
     store_bytes(thread, thread.argument(3), bytes);
     store(thread, thread.argument(4), socklen_t(bytes.size()));
-    answer(thread, 0);
+    set_result(thread, 0);
 }
 
 }  // namespace tracer

@@ -13,27 +13,27 @@ inline SpliceEnds ends_of(const Thread& thread) {
     return {0, thread.call() == SYS_splice ? 2 : 1};
 }
 
-inline bool is_told_not_to_block(const Thread& thread) {
+inline bool has_nonblock_flag(const Thread& thread) {
     return thread.call() != SYS_sendfile && thread.argument(thread.call() == SYS_splice ? 5 : 3) & SPLICE_F_NONBLOCK;
 }
 
 inline void on_splice(Thread& thread) {
-    Channel input(thread, ends_of(thread).input), output(thread, ends_of(thread).output);
-    for (auto [channel, events] : {std::pair<Channel*, short>{&input, POLLIN}, {&output, POLLOUT}}) {
-        if (channel->copy.is_ready(events)) continue;
-        bool is_pipe = S_ISFIFO(channel->status.st_mode);
-        if (is_pipe && is_told_not_to_block(thread)) throw Refusal{EAGAIN};
-        await_channel(thread, *channel, events);
-        if (!thread.wait) throw Refusal{EAGAIN};
-        thread.wait->ready = [](Thread& thread, Wait&) { repeat(thread); };
-        if (!thread.wait->expired) thread.wait->expired = answering(-EAGAIN);
+    OpenFile input(thread, ends_of(thread).input), output(thread, ends_of(thread).output);
+    for (auto [file, events] : {std::pair<OpenFile*, short>{&input, POLLIN}, {&output, POLLOUT}}) {
+        if (file->fd.is_ready(events)) continue;
+        bool is_pipe = S_ISFIFO(file->status.st_mode);
+        if (is_pipe && has_nonblock_flag(thread)) throw SyscallError{EAGAIN};
+        await_ready(thread, *file, events);
+        if (!thread.wait) throw SyscallError{EAGAIN};
+        thread.wait->on_ready = [](Thread& thread, Wait&) { retry_call(thread); };
+        if (!thread.wait->on_timeout) thread.wait->on_timeout = returning(-EAGAIN);
         return;
     }
     note_progress(thread);
-    if (input.is_file()) data_flow.note_read(thread, input.copy);
+    if (input.is_file()) data_flow.note_read(thread, input.fd);
     bool writes_file = output.is_file() && thread.call() != SYS_tee;
     if (writes_file && !copy_to_file(thread, output, range_of_copy(thread, input, output))) return;
-    int64_t count = without_blocking(output.copy, [&] { return execute(thread, thread.call()); });
+    int64_t count = without_blocking(output.fd, [&] { return execute(thread, thread.call()); });
     if (count > 0 && output.is_socket()) note_sent(thread.node(), count);
 }
 

@@ -9,9 +9,9 @@ namespace tracer {
 
 inline pid_t target_thread(const sigevent& event) { return isolation->real_id(event._sigev_un._tid); }
 
-// The time until the timer expires: 0 if it is disarmed, and otherwise at least `least`.
-inline Time time_left(const Timer& timer, Time least) {
-    return timer.due.time == never ? 0 : std::max(least, timer.due.left());
+// The time until the timer expires: 0 if it is disarmed, and otherwise at least `minimum`.
+inline Time time_left(const Timer& timer, Time minimum) {
+    return timer.due.time == never ? 0 : std::max(minimum, timer.due.remaining());
 }
 
 // Return the number of new expirations, and re-arm a periodic timer.
@@ -52,7 +52,7 @@ inline bool has_pending_signal(const Process& process, int id, const sigevent& e
 }
 
 // A timer has at most one signal pending.
-inline void ring(Process& process, int id, Timer& timer, Word expirations) {
+inline void fire_timer(Process& process, int id, Timer& timer, Word expirations) {
     if (has_pending_signal(process, id, timer.event)) {
         timer.overruns += expirations;
         return;
@@ -62,16 +62,16 @@ inline void ring(Process& process, int id, Timer& timer, Word expirations) {
 }
 
 // Fire the timers that are due, and return the next expiry time.
-inline Time ring_timers(Node& node) {
+inline Time fire_timers(Node& node) {
     Time next = never;
     for (Process& process : node.processes) {
         for (auto& [id, timer] : process.timers) {
-            if (Word count = take_expirations(timer)) ring(process, id, timer, count);
+            if (Word count = take_expirations(timer)) fire_timer(process, id, timer, count);
             next = std::min(next, timer.due.time);
         }
-        for (auto& [descriptor, timer] : process.timer_files) {
+        for (auto& [descriptor, timer] : process.timerfds) {
             if (Word count = take_expirations(*timer))
-                check(eventfd_write(*timer->counter, count), "a timer cannot be signaled");
+                check(eventfd_write(*timer->event_fd, count), "a timer cannot be signaled");
             next = std::min(next, timer->due.time);
         }
     }
@@ -87,10 +87,10 @@ inline sigevent alarm_event(int value) {
 }
 
 // Sets a timer, or switches it off if `first` is 0.
-inline void set_timer(Timer& timer, Time first, Time interval, bool is_absolute = false) {
-    if (first < 0 || interval < 0) throw Refusal{EINVAL};
-    if (eventfd_t unread; timer.counter && timer.counter.is_ready(POLLIN)) eventfd_read(*timer.counter, &unread);
-    timer.due = !first ? Deadline{} : is_absolute ? when(timer.clock, first) : after(first);
+inline void set_timer(Timer& timer, Time initial, Time interval, bool is_absolute = false) {
+    if (initial < 0 || interval < 0) throw SyscallError{EINVAL};
+    if (eventfd_t unread; timer.event_fd && timer.event_fd.is_ready(POLLIN)) eventfd_read(*timer.event_fd, &unread);
+    timer.due = !initial ? Deadline{} : is_absolute ? deadline_at(timer.clock, initial) : deadline_after(initial);
     timer.interval = interval;
 }
 
@@ -102,32 +102,32 @@ inline Timer& alarm_of(Process& process) {
 
 inline void on_alarm(Thread& thread) {
     Timer& alarm = alarm_of(thread.process);
-    answer(thread, (time_left(alarm, second) + second / 2) / second);
+    set_result(thread, (time_left(alarm, second) + second / 2) / second);
     set_timer(alarm, uint32_t(thread.argument(0)) * second, 0);
 }
 
 // Computing takes no virtual time, so a timer for processor time keeps its value.
-inline void on_processor_timer(Thread& thread) {
+inline void on_cpu_timer(Thread& thread) {
     int kind = thread.argument(0);
-    if (kind != ITIMER_VIRTUAL && kind != ITIMER_PROF) throw Refusal{EINVAL};
-    itimerval &timer = thread.process.processor_timers[kind], old = timer;
-    bool sets = thread.call() == SYS_setitimer;
-    if (sets) timer = thread.argument(1) ? load<itimerval>(thread, thread.argument(1)) : itimerval{};
-    store(thread, thread.argument(sets ? 2 : 1), old);
-    answer(thread, 0);
+    if (kind != ITIMER_VIRTUAL && kind != ITIMER_PROF) throw SyscallError{EINVAL};
+    itimerval &timer = thread.process.cpu_timers[kind], old = timer;
+    bool is_set_call = thread.call() == SYS_setitimer;
+    if (is_set_call) timer = thread.argument(1) ? load<itimerval>(thread, thread.argument(1)) : itimerval{};
+    store(thread, thread.argument(is_set_call ? 2 : 1), old);
+    set_result(thread, 0);
 }
 
 inline void on_itimer(Thread& thread) {
-    if (int(thread.argument(0)) != ITIMER_REAL) return on_processor_timer(thread);
+    if (int(thread.argument(0)) != ITIMER_REAL) return on_cpu_timer(thread);
     Timer& alarm = alarm_of(thread.process);
     itimerval old{to_timeval(alarm.interval), to_timeval(time_left(alarm, microsecond))};
-    bool sets = thread.call() == SYS_setitimer;
-    if (sets) {
-        auto wanted = thread.argument(1) ? load<itimerval>(thread, thread.argument(1)) : itimerval{};
-        set_timer(alarm, nanoseconds(wanted.it_value), nanoseconds(wanted.it_interval));
+    bool is_set_call = thread.call() == SYS_setitimer;
+    if (is_set_call) {
+        auto requested = thread.argument(1) ? load<itimerval>(thread, thread.argument(1)) : itimerval{};
+        set_timer(alarm, nanoseconds(requested.it_value), nanoseconds(requested.it_interval));
     }
-    store(thread, thread.argument(sets ? 2 : 1), old);
-    answer(thread, 0);
+    store(thread, thread.argument(is_set_call ? 2 : 1), old);
+    set_result(thread, 0);
 }
 
 inline void on_timerfd_create(Thread& thread) {
@@ -135,7 +135,7 @@ inline void on_timerfd_create(Thread& thread) {
     int descriptor = execute(thread, SYS_eventfd2, {{0, 0}});
     if (descriptor < 0) return;
     clockid_t clock = thread.argument(0);
-    thread.process.timer_files[descriptor] = std::make_shared<Timer>(Timer{{}, 0, clock, copy_of(thread, descriptor)});
+    thread.process.timerfds[descriptor] = std::make_shared<Timer>(Timer{{}, 0, clock, copy_fd(thread, descriptor)});
 }
 
 inline void on_timer_create(Thread& thread) {
@@ -145,45 +145,47 @@ inline void on_timer_create(Thread& thread) {
     sigevent event = thread.argument(1) ? load<sigevent>(thread, thread.argument(1)) : alarm_event(id);
     store(thread, thread.argument(2), id);
     timers[id] = {{}, 0, clockid_t(thread.argument(0)), Descriptor(), event};
-    answer(thread, 0);
+    set_result(thread, 0);
 }
 
 // Sets or reads a timerfd or a POSIX timer, whose calls have the same arguments.
 inline void set_or_get(Thread& thread, Timer& timer) {
     static_assert(TFD_TIMER_ABSTIME == TIMER_ABSTIME);
     itimerspec old{to_timespec(timer.interval), to_timespec(time_left(timer, 1))};
-    bool sets = thread.call() == SYS_timerfd_settime || thread.call() == SYS_timer_settime;
-    if (sets) {
-        auto wanted = load<itimerspec>(thread, thread.argument(2));
+    bool is_set_call = thread.call() == SYS_timerfd_settime || thread.call() == SYS_timer_settime;
+    if (is_set_call) {
+        auto requested = load<itimerspec>(thread, thread.argument(2));
         bool is_absolute = thread.argument(1) & TIMER_ABSTIME;
-        set_timer(timer, nanoseconds(wanted.it_value), nanoseconds(wanted.it_interval), is_absolute);
+        set_timer(timer, nanoseconds(requested.it_value), nanoseconds(requested.it_interval), is_absolute);
     }
-    store(thread, thread.argument(sets ? 3 : 1), old);
-    answer(thread, 0);
+    store(thread, thread.argument(is_set_call ? 3 : 1), old);
+    set_result(thread, 0);
 }
 
 inline void on_timerfd_time(Thread& thread) {
-    auto found = thread.process.timer_files.find(thread.argument(0));
-    if (found == thread.process.timer_files.end())
-        return refuse_as_absent(thread, "timerfd_settime on a foreign descriptor");
+    auto found = thread.process.timerfds.find(thread.argument(0));
+    if (found == thread.process.timerfds.end())
+        return fail_unsupported(thread, "timerfd_settime on a foreign descriptor");
     set_or_get(thread, *found->second);
 }
 
 // The POSIX timer that the first argument names.
 inline Timer& timer_of(Thread& thread) {
     auto found = thread.process.timers.find(thread.argument(0));
-    if (found == thread.process.timers.end() || found->first == alarm_id) throw Refusal{EINVAL};
+    if (found == thread.process.timers.end() || found->first == alarm_id) throw SyscallError{EINVAL};
     return found->second;
 }
 
 inline void on_timer_time(Thread& thread) { set_or_get(thread, timer_of(thread)); }
 
-inline void on_timer_getoverrun(Thread& thread) { answer(thread, std::min<Word>(timer_of(thread).overruns, INT_MAX)); }
+inline void on_timer_getoverrun(Thread& thread) {
+    set_result(thread, std::min<Word>(timer_of(thread).overruns, INT_MAX));
+}
 
 inline void on_timer_delete(Thread& thread) {
     timer_of(thread);
     thread.process.timers.erase(thread.argument(0));
-    answer(thread, 0);
+    set_result(thread, 0);
 }
 
 }  // namespace tracer

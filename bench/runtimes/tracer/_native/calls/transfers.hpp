@@ -15,18 +15,18 @@
 namespace tracer {
 
 // The descriptor that a call reads or writes.
-struct Channel {
-    Descriptor copy;
+struct OpenFile {
+    Descriptor fd;
     struct stat status;
 
-    explicit Channel(const Thread& thread, int place = 0) : Channel(kept_copy_of(thread, thread.argument(place))) {}
+    explicit OpenFile(const Thread& thread, int index = 0) : OpenFile(cached_fd(thread, thread.argument(index))) {}
 
-    explicit Channel(const Copy& kept) : copy(kept.descriptor), status(kept.status) {
-        if (is_file()) check(fstat(*copy, &status), "a file of the program cannot be examined");
+    explicit OpenFile(const CachedFd& cached) : fd(cached.descriptor), status(cached.status) {
+        if (is_file()) check(fstat(*fd, &status), "a file of the program cannot be examined");
     }
 
-    explicit Channel(Descriptor descriptor) : copy(std::move(descriptor)) {
-        check(fstat(*copy, &status), "a descriptor of the program cannot be examined");
+    explicit OpenFile(Descriptor descriptor) : fd(std::move(descriptor)) {
+        check(fstat(*fd, &status), "a descriptor of the program cannot be examined");
     }
 
     bool is_file() const { return S_ISREG(status.st_mode) || S_ISDIR(status.st_mode); }
@@ -40,7 +40,7 @@ struct Channel {
     Value option(int name) const {
         Value value{};
         socklen_t size = sizeof value;
-        if (is_socket()) getsockopt(*copy, SOL_SOCKET, name, &value, &size);
+        if (is_socket()) getsockopt(*fd, SOL_SOCKET, name, &value, &size);
         return value;
     }
 
@@ -48,12 +48,12 @@ struct Channel {
 
     // Whether the kernel refuses the call at once, as for a write to the reading end of a pipe.
     bool is_wrong_end(short events) const {
-        return (fcntl(*copy, F_GETFL) & O_ACCMODE) == (events == POLLIN ? O_WRONLY : O_RDONLY);
+        return (fcntl(*fd, F_GETFL) & O_ACCMODE) == (events == POLLIN ? O_WRONLY : O_RDONLY);
     }
 
     Deadline deadline(short events) const {
         Time timeout = nanoseconds(option<timeval>(events == POLLIN ? SO_RCVTIMEO : SO_SNDTIMEO));
-        return after(timeout ? timeout : never);
+        return deadline_after(timeout ? timeout : never);
     }
 };
 
@@ -72,8 +72,8 @@ inline int message_flags(const Thread& thread) {
     }
 }
 
-inline bool may_block(const Thread& thread, const Channel& channel) {
-    return !(message_flags(thread) & MSG_DONTWAIT) && !(fcntl(*channel.copy, F_GETFL) & O_NONBLOCK);
+inline bool may_block(const Thread& thread, const OpenFile& file) {
+    return !(message_flags(thread) & MSG_DONTWAIT) && !(fcntl(*file.fd, F_GETFL) & O_NONBLOCK);
 }
 
 // Return a call's data buffers; none for sendmmsg, recvmmsg or a message with control data.
@@ -95,7 +95,7 @@ inline std::vector<iovec> buffers_of(const Thread& thread) {
     }
 }
 
-inline size_t size_of(const std::vector<iovec>& buffers) {
+inline size_t total_size(const std::vector<iovec>& buffers) {
     size_t size = 0;
     for (iovec buffer : buffers) size += buffer.iov_len;
     return size;
@@ -111,39 +111,39 @@ inline std::string load_bytes(const Thread& thread, const std::vector<iovec>& bu
 }
 
 // If the thread has to wait, its wait takes the channel's descriptor.
-inline void await_channel(Thread& thread, Channel& channel, short events) {
-    if (channel.copy.is_ready(events)) return note_progress(thread);
-    if (!channel.is_socket() && channel.is_wrong_end(events)) return;
-    if (may_block(thread, channel))
-        block(thread, channel.deadline(events)).expired = answering(-EAGAIN);
+inline void await_ready(Thread& thread, OpenFile& file, short events) {
+    if (file.fd.is_ready(events)) return note_progress(thread);
+    if (!file.is_socket() && file.is_wrong_end(events)) return;
+    if (may_block(thread, file))
+        block(thread, file.deadline(events)).on_timeout = returning(-EAGAIN);
     else if (is_spinning(thread))
-        give_way(thread);
-    if (thread.wait) thread.wait->watches.push_back({std::move(channel.copy), events});
+        yield_thread(thread);
+    if (thread.wait) thread.wait->watches.push_back({std::move(file.fd), events});
 }
 
-inline void answer_with_entropy(Thread& thread, const std::vector<iovec>& buffers) {
-    constexpr size_t most = 1 << 25;  // Linux too may give less than was asked for
+inline void return_random_bytes(Thread& thread, const std::vector<iovec>& buffers) {
+    constexpr size_t max_size = 1 << 25;  // Linux too may give less than was asked for
     size_t count = 0;
     for (iovec buffer : buffers) {
-        size_t size = std::min(buffer.iov_len, most - count);
+        size_t size = std::min(buffer.iov_len, max_size - count);
         store_bytes(thread, Word(buffer.iov_base), thread.node().entropy.bytes(size));
         count += size;
     }
-    answer(thread, count);
+    set_result(thread, count);
 }
 
 inline void on_getrandom(Thread& thread) {
-    answer_with_entropy(thread, {{reinterpret_cast<void*>(thread.argument(0)), thread.argument(1)}});
+    return_random_bytes(thread, {{reinterpret_cast<void*>(thread.argument(0)), thread.argument(1)}});
 }
 
-inline void await_input(Thread& thread, Channel& channel) {
-    if (thread.call() != SYS_read || thread.argument(2)) await_channel(thread, channel, POLLIN);
+inline void await_input(Thread& thread, OpenFile& file) {
+    if (thread.call() != SYS_read || thread.argument(2)) await_ready(thread, file, POLLIN);
 }
 
-// A blocking stream read that needs at least `least` bytes. The tracer performs it in parts.
+// A blocking stream read that needs at least `min_bytes` bytes. The tracer performs it in parts.
 struct LongRead {
     std::vector<iovec> buffers;
-    size_t least;
+    size_t min_bytes;
     std::string bytes;
 };
 
@@ -154,7 +154,7 @@ inline std::pair<Word, Word> sender_buffer(const Thread& thread) {
     return {Word(load<msghdr>(thread, message).msg_name), message + offsetof(msghdr, msg_namelen)};
 }
 
-inline void name_no_sender(const Thread& thread) {
+inline void clear_sender_address(const Thread& thread) {
     if (thread.call() == SYS_recvfrom && thread.argument(4)) store(thread, thread.argument(5), socklen_t{0});
     if (thread.call() == SYS_recvmsg) store(thread, thread.argument(1) + offsetof(msghdr, msg_namelen), socklen_t{0});
 }
@@ -165,74 +165,74 @@ inline void finish_read(Thread& thread, const LongRead& data) {
         store_bytes(thread, Word(buffer.iov_base), rest.substr(0, buffer.iov_len));
         rest.remove_prefix(std::min(rest.size(), buffer.iov_len));
     }
-    name_no_sender(thread);
+    clear_sender_address(thread);
     if (thread.call() == SYS_recvmsg) store(thread, thread.argument(1) + offsetof(msghdr, msg_flags), 0);
-    answer(thread, data.bytes.size());
+    set_result(thread, data.bytes.size());
 }
 
 // If the stream ends or fails, or a signal or the timeout comes, the call returns the bytes that it has.
-inline void read_part(Thread& thread, std::shared_ptr<LongRead> data, Descriptor copy, Deadline deadline) {
-    std::string part(std::min<size_t>(unread_bytes(copy), size_of(data->buffers) - data->bytes.size()), 0);
-    ssize_t count = part.empty() ? 0 : recv(*copy, part.data(), part.size(), MSG_DONTWAIT);
+inline void read_part(Thread& thread, std::shared_ptr<LongRead> data, Descriptor fd, Deadline deadline) {
+    std::string part(std::min<size_t>(unread_bytes(fd), total_size(data->buffers) - data->bytes.size()), 0);
+    ssize_t count = part.empty() ? 0 : recv(*fd, part.data(), part.size(), MSG_DONTWAIT);
     data->bytes.append(part, 0, std::max<ssize_t>(0, count));
-    if (data->bytes.size() >= data->least || copy.is_ready(POLLRDHUP)) return finish_read(thread, *data);
+    if (data->bytes.size() >= data->min_bytes || fd.is_ready(POLLRDHUP)) return finish_read(thread, *data);
     Wait& wait = block(thread, deadline);
-    wait.watches.push_back({std::move(copy), POLLIN});
-    wait.ready = [=](Thread& thread, Wait& wait) {
-        read_part(thread, data, std::move(wait.watches[0].copy), deadline);
+    wait.watches.push_back({std::move(fd), POLLIN});
+    wait.on_ready = [=](Thread& thread, Wait& wait) {
+        read_part(thread, data, std::move(wait.watches[0].fd), deadline);
     };
-    wait.expired = wait.interrupted = [=](Thread& thread, Wait&) { finish_read(thread, *data); };
-    wait.signals_spared = dispositions(thread).ignored;
+    wait.on_timeout = wait.on_signal = [=](Thread& thread, Wait&) { finish_read(thread, *data); };
+    wait.ignored_signals = dispositions(thread).ignored;
 }
 
 // Wait for more bytes than are already buffered, then retry the call.
-inline void await_more(Thread& thread, Channel& channel) {
+inline void await_more(Thread& thread, OpenFile& file) {
     Descriptor arrivals(check(epoll_create1(EPOLL_CLOEXEC), "a socket cannot be watched"));
     epoll_event edge{EPOLLIN | EPOLLET};
-    epoll_ctl(*arrivals, EPOLL_CTL_ADD, *channel.copy, &edge);
+    epoll_ctl(*arrivals, EPOLL_CTL_ADD, *file.fd, &edge);
     epoll_wait(*arrivals, &edge, 1, 0);
-    Wait& wait = block(thread, channel.deadline(POLLIN));
+    Wait& wait = block(thread, file.deadline(POLLIN));
     wait.watches.push_back({std::move(arrivals), POLLIN});
-    wait.watches.push_back({std::move(channel.copy), 0});
-    wait.ready = [](Thread& thread, Wait&) { repeat(thread); };
-    wait.expired = [](Thread& thread, Wait&) {
-        without_blocking(copy_of(thread, thread.argument(0)), [&] { return execute(thread, thread.call()); });
+    wait.watches.push_back({std::move(file.fd), 0});
+    wait.on_ready = [](Thread& thread, Wait&) { retry_call(thread); };
+    wait.on_timeout = [](Thread& thread, Wait&) {
+        without_blocking(copy_fd(thread, thread.argument(0)), [&] { return execute(thread, thread.call()); });
     };
 }
 
 // Take over a read that waits for several bytes because of MSG_WAITALL or SO_RCVLOWAT (`low_water`). Return false for
 // other reads, and for reads that cannot block.
-inline bool awaits_enough(Thread& thread, Channel& channel, size_t low_water = 1) {
+inline bool handle_long_read(Thread& thread, OpenFile& file, size_t low_water = 1) {
     int flags = message_flags(thread);
     if (!(flags & MSG_WAITALL) && low_water == 1) return false;
-    if (!channel.is_socket() || !channel.is_stream() || !may_block(thread, channel)) return false;
+    if (!file.is_socket() || !file.is_stream() || !may_block(thread, file)) return false;
     std::vector<iovec> buffers = buffers_of(thread);
-    bool takes_control = thread.call() == SYS_recvmsg && buffers.empty();
-    if (takes_control) {
+    bool has_control_data = thread.call() == SYS_recvmsg && buffers.empty();
+    if (has_control_data) {
         auto message = load<msghdr>(thread, thread.argument(1));
         buffers = load_array<iovec>(thread, Word(message.msg_iov), message.msg_iovlen);
     }
-    size_t least = std::min(size_of(buffers), flags & MSG_WAITALL ? SIZE_MAX : low_water);
-    size_t unread = unread_bytes(channel.copy);
-    if (unread >= least || channel.copy.is_ready(POLLRDHUP)) return false;
+    size_t min_bytes = std::min(total_size(buffers), flags & MSG_WAITALL ? SIZE_MAX : low_water);
+    size_t unread = unread_bytes(file.fd);
+    if (unread >= min_bytes || file.fd.is_ready(POLLRDHUP)) return false;
     if (!unread) {
-        await_channel(thread, channel, POLLIN);
-        if (thread.wait) thread.wait->ready = [](Thread& thread, Wait&) { repeat(thread); };
-    } else if (flags & MSG_PEEK || takes_control) {
-        await_more(thread, channel);
+        await_ready(thread, file, POLLIN);
+        if (thread.wait) thread.wait->on_ready = [](Thread& thread, Wait&) { retry_call(thread); };
+    } else if (flags & MSG_PEEK || has_control_data) {
+        await_more(thread, file);
     } else {
-        Deadline deadline = channel.deadline(POLLIN);
-        read_part(thread, std::make_shared<LongRead>(LongRead{buffers, least}), std::move(channel.copy), deadline);
+        Deadline deadline = file.deadline(POLLIN);
+        read_part(thread, std::make_shared<LongRead>(LongRead{buffers, min_bytes}), std::move(file.fd), deadline);
     }
     return true;
 }
 
-inline void read_channel(Thread& thread, Channel& channel) {
-    if (channel.is_file()) return data_flow.note_read(thread, channel.copy);
-    if (channel.is_random()) return answer_with_entropy(thread, buffers_of(thread));
+inline void read_generic(Thread& thread, OpenFile& file) {
+    if (file.is_file()) return data_flow.note_read(thread, file.fd);
+    if (file.is_random()) return return_random_bytes(thread, buffers_of(thread));
     // On Linux, a peek at a Unix socket never waits for additional bytes.
-    bool peeks_locally = message_flags(thread) & MSG_PEEK && channel.option<int>(SO_DOMAIN) == AF_UNIX;
-    if (peeks_locally || !awaits_enough(thread, channel)) await_input(thread, channel);
+    bool peeks_unix_socket = message_flags(thread) & MSG_PEEK && file.option<int>(SO_DOMAIN) == AF_UNIX;
+    if (peeks_unix_socket || !handle_long_read(thread, file)) await_input(thread, file);
 }
 
 // A blocking write that may exceed the free buffer space of its pipe or socket. The tracer performs it in parts.
@@ -241,61 +241,61 @@ struct LongWrite {
     size_t written = 0;
 };
 
-inline void write_part(Thread& thread, std::shared_ptr<LongWrite> data, Descriptor copy, Deadline deadline) {
+inline void write_part(Thread& thread, std::shared_ptr<LongWrite> data, Descriptor fd, Deadline deadline) {
     std::string_view rest = std::string_view(data->bytes).substr(data->written);
-    ssize_t count = without_blocking(copy, [&] { return write(*copy, rest.data(), rest.size()); });
+    ssize_t count = without_blocking(fd, [&] { return write(*fd, rest.data(), rest.size()); });
     bool has_failed = count < 0 && errno != EAGAIN;
     if (has_failed && !data->written) return;  // the kernel gives the error, and SIGPIPE
     data->written += std::max<ssize_t>(0, count);
     if (count > 0) note_sent(thread.node(), count);
-    if (has_failed || data->written == data->bytes.size()) return answer(thread, data->written);
+    if (has_failed || data->written == data->bytes.size()) return set_result(thread, data->written);
     Wait& wait = block(thread, deadline);
-    wait.watches.push_back({std::move(copy), POLLOUT});
-    wait.ready = [=](Thread& thread, Wait& wait) {
-        data->written ? write_part(thread, data, std::move(wait.watches[0].copy), deadline) : repeat(thread);
+    wait.watches.push_back({std::move(fd), POLLOUT});
+    wait.on_ready = [=](Thread& thread, Wait& wait) {
+        data->written ? write_part(thread, data, std::move(wait.watches[0].fd), deadline) : retry_call(thread);
     };
-    wait.expired = answering(data->written ? int64_t(data->written) : -EAGAIN);
+    wait.on_timeout = returning(data->written ? int64_t(data->written) : -EAGAIN);
     if (!data->written) return;
-    wait.interrupted = wait.expired;
-    wait.signals_spared = dispositions(thread).ignored;
+    wait.on_signal = wait.on_timeout;
+    wait.ignored_signals = dispositions(thread).ignored;
 }
 
 // Returns the disk that has the file, if any.
-inline Disk* note_written(Thread& thread, const Channel& file) {
-    thread.polling.looks = 0;
-    note_change(file.status);
-    data_flow.note_write(thread, file.copy, file.status);
-    Disk* disk = disk_with(file.copy);
-    if (!disk) remark_if_outside(thread, "changed", file.copy);
+inline Disk* account_file_write(Thread& thread, const OpenFile& file) {
+    thread.polling.path_accesses = 0;
+    update_mtime(file.status);
+    data_flow.note_write(thread, file.fd, file.status);
+    Disk* disk = disk_containing(file.fd);
+    if (!disk) warn_if_outside_run(thread, "changed", file.fd);
     if (Word bytes = file.status.st_blocks * 512; bytes > largest_written.bytes)
-        largest_written = {bytes, thread.process.host ? name_of(thread.process.host) : "a node", real_path(file.copy)};
+        largest_written = {bytes, thread.process.host ? host_name(thread.process.host) : "a node", real_path(file.fd)};
     return disk;
 }
 
 // Take over a write that could block partway through, and return whether this is one.
-inline bool writes_in_parts(Thread& thread, Channel& channel) {
+inline bool handle_long_write(Thread& thread, OpenFile& file) {
     std::vector<iovec> buffers = buffers_of(thread);
-    if (channel.is_socket()) note_sent(thread.node(), size_of(buffers));
-    if (size_of(buffers) <= PIPE_BUF || !channel.is_stream() || !may_block(thread, channel)) return false;
+    if (file.is_socket()) note_sent(thread.node(), total_size(buffers));
+    if (total_size(buffers) <= PIPE_BUF || !file.is_stream() || !may_block(thread, file)) return false;
     auto data = std::make_shared<LongWrite>(LongWrite{load_bytes(thread, buffers)});
     note_progress(thread);
-    Deadline deadline = channel.deadline(POLLOUT);
-    write_part(thread, data, std::move(channel.copy), deadline);
+    Deadline deadline = file.deadline(POLLOUT);
+    write_part(thread, data, std::move(file.fd), deadline);
     return true;
 }
 
 // Return the destination address pointer and length of a sendto or sendmsg; zeros for other calls.
-inline std::pair<Word, socklen_t> receiver_of(const Thread& thread) {
+inline std::pair<Word, socklen_t> destination_argument(const Thread& thread) {
     if (thread.call() == SYS_sendto) return {thread.argument(4), thread.argument(5)};
     if (thread.call() != SYS_sendmsg) return {};
     auto message = load<msghdr>(thread, thread.argument(1));
     return {Word(message.msg_name), message.msg_namelen};
 }
 
-inline void write_channel(Thread& thread, Channel& channel) {
-    auto [receiver, size] = receiver_of(thread);
-    remark_if_socket_is_outside(thread, receiver, size);
-    if (!writes_in_parts(thread, channel)) await_channel(thread, channel, POLLOUT);
+inline void write_pipe_or_socket(Thread& thread, OpenFile& file) {
+    auto [receiver, size] = destination_argument(thread);
+    warn_if_socket_outside_run(thread, receiver, size);
+    if (!handle_long_write(thread, file)) await_ready(thread, file, POLLOUT);
 }
 
 }  // namespace tracer

@@ -8,34 +8,35 @@
 namespace tracer {
 
 // sigaction for SIGSEGV.
-inline void on_fault_action(Thread& thread) {
-    if (thread.argument(1)) thread.process.fault_action = load<SignalAction>(thread, thread.argument(1));
+inline void on_sigsegv_action(Thread& thread) {
+    if (thread.argument(1)) thread.process.sigsegv_action = load<SignalAction>(thread, thread.argument(1));
 }
 
 // If a thread has SIGSEGV blocked when it is raised, the kernel unblocks it and removes its handler. This undoes both.
-inline void restore_fault_action(Thread& thread) {
-    const SignalAction& action = thread.process.fault_action;
-    bool has_lasting_handler = action.handler > Word(SIG_IGN) && !(action.flags & SA_RESETHAND);
-    if (!has_lasting_handler || dispositions(thread).caught & bit_of(SIGSEGV)) return;
-    page->action = action;
-    inject(thread, vdso_call_address(), SYS_rt_sigaction, {SIGSEGV, shared_address(&page->action), 0, sizeof(Word)});
+inline void restore_sigsegv_action(Thread& thread) {
+    const SignalAction& action = thread.process.sigsegv_action;
+    bool has_persistent_handler = action.handler > Word(SIG_IGN) && !(action.flags & SA_RESETHAND);
+    if (!has_persistent_handler || dispositions(thread).caught & signal_bit(SIGSEGV)) return;
+    shared_page->action = action;
+    inject(thread, vdso_call_address(), SYS_rt_sigaction,
+           {SIGSEGV, shared_address(&shared_page->action), 0, sizeof(Word)});
     Word mask;
-    trace(PTRACE_GETSIGMASK, thread.id, sizeof mask, &mask);
-    mask |= bit_of(SIGSEGV);
-    trace(PTRACE_SETSIGMASK, thread.id, sizeof mask, &mask);
+    checked_ptrace(PTRACE_GETSIGMASK, thread.id, sizeof mask, &mask);
+    mask |= signal_bit(SIGSEGV);
+    checked_ptrace(PTRACE_SETSIGMASK, thread.id, sizeof mask, &mask);
 }
 
 // After a SIGSEGV stop, carry out the instruction if the tracer made it trap.
 inline Emulated emulate_instruction(Thread& thread) {
     siginfo_t signal;
-    trace(PTRACE_GETSIGINFO, thread.id, 0, &signal);
+    checked_ptrace(PTRACE_GETSIGINFO, thread.id, 0, &signal);
     if (signal.si_code != SI_KERNEL) return Emulated::nothing;
     read_registers(thread);
     uint32_t code = load_code(thread, thread.registers.pc());
-    Emulated kind = arch::emulate(thread.registers, code, shown_by(CLOCK_MONOTONIC));
+    Emulated kind = arch::emulate(thread.registers, code, virtual_time_ns(CLOCK_MONOTONIC));
     if (kind == Emulated::nothing) return kind;
     set_registers(thread, thread.registers);
-    restore_fault_action(thread);
+    restore_sigsegv_action(thread);
     return kind;
 }
 

@@ -6,24 +6,24 @@
 namespace tracer {
 
 // The new endpoint, or null unless this bind or connect has such a socket and such a path.
-inline Endpoint* adopt_unix_socket(Thread& thread, const Channel& socket) {
+inline Endpoint* adopt_unix_socket(Thread& thread, const OpenFile& socket) {
     if (!thread.process.host || socket.option<int>(SO_DOMAIN) != AF_UNIX) return nullptr;
-    if (socket.option<int>(SO_TYPE) != SOCK_STREAM || !place_in_path(load_unix_path(thread))) return nullptr;
-    Endpoint& end = add_endpoint(thread, thread.argument(0));
-    end.options[{SOL_SOCKET, SO_DOMAIN}] = AF_UNIX;
-    end.options[{SOL_SOCKET, SO_PROTOCOL}] = 0;
-    end.options[{SOL_SOCKET, SO_REUSEADDR}] = 1;  // Unix sockets have no TIME_WAIT
-    return &end;
+    if (socket.option<int>(SO_TYPE) != SOCK_STREAM || !parse_ip_port(load_unix_path(thread))) return nullptr;
+    Endpoint& endpoint = add_endpoint(thread, thread.argument(0));
+    endpoint.options[{SOL_SOCKET, SO_DOMAIN}] = AF_UNIX;
+    endpoint.options[{SOL_SOCKET, SO_PROTOCOL}] = 0;
+    endpoint.options[{SOL_SOCKET, SO_REUSEADDR}] = 1;  // Unix sockets have no TIME_WAIT
+    return &endpoint;
 }
 
-inline void bind_other_socket(Thread& thread, Channel& socket) {
-    if (Endpoint* end = adopt_unix_socket(thread, socket)) return bind_endpoint(thread, socket, *end);
+inline void bind_other_socket(Thread& thread, OpenFile& socket) {
+    if (Endpoint* endpoint = adopt_unix_socket(thread, socket)) return bind_endpoint(thread, socket, *endpoint);
     if (socket.option<int>(SO_DOMAIN) == AF_UNIX) note_unix_binding(thread);
     bind_socket(thread, socket);
 }
 
-inline void connect_other_socket(Thread& thread, Channel& socket) {
-    if (Endpoint* end = adopt_unix_socket(thread, socket)) return connect_endpoint(thread, socket, *end);
+inline void connect_other_socket(Thread& thread, OpenFile& socket) {
+    if (Endpoint* endpoint = adopt_unix_socket(thread, socket)) return connect_endpoint(thread, socket, *endpoint);
     connect_socket(thread, socket);
 }
 

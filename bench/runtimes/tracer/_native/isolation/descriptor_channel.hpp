@@ -53,30 +53,31 @@ public:
 
     // Keeps the call that the thread is entering from closing the socket.
     void protect(Thread& thread) const {
-        const uint32_t first = thread.argument(0), second = thread.argument(1), own = number_;
+        const uint32_t first = thread.argument(0), second = thread.argument(1), channel_fd = number_;
         switch (thread.call()) {
             case SYS_close:
             case SYS_dup:
-                if (first == own) throw Refusal{EBADF};
+                if (first == channel_fd) throw SyscallError{EBADF};
                 return;
             case SYS_dup2:
             case SYS_dup3:
-                if (first == own || second == own) throw Refusal{EBADF};
+                if (first == channel_fd || second == channel_fd) throw SyscallError{EBADF};
                 return;
             case SYS_close_range:
-                if (first > own || second < own) return;
-                copies.drop_all();
-                if (second > own) inject_transparently(thread, SYS_close_range, {own + 1, second, thread.argument(2)});
-                if (first == own) replace_argument(thread, 0, UINT32_MAX);  // Nothing is left to close.
-                return replace_argument(thread, 1, first == own ? UINT32_MAX : own - 1);
+                if (first > channel_fd || second < channel_fd) return;
+                fd_cache.drop_all();
+                if (second > channel_fd)
+                    inject_transparently(thread, SYS_close_range, {channel_fd + 1, second, thread.argument(2)});
+                if (first == channel_fd) replace_argument(thread, 0, UINT32_MAX);  // Nothing is left to close.
+                return replace_argument(thread, 1, first == channel_fd ? UINT32_MAX : channel_fd - 1);
             case SYS_execve:
             case SYS_execveat:  // Some programs set close-on-exec for every possible descriptor.
-                inject_transparently(thread, SYS_fcntl, {own, F_SETFD, 0});
+                inject_transparently(thread, SYS_fcntl, {channel_fd, F_SETFD, 0});
         }
     }
 
 private:
-    static constexpr int above_standard_streams = 5;  // `become` overwrites the descriptors below
+    static constexpr int above_standard_streams = 5;  // `exec_program` overwrites the descriptors below
 
     struct Message {
         msghdr header;
@@ -91,8 +92,8 @@ private:
         Thread* sender = nullptr;
         for (Thread& thread : process.node.threads) {
             if (&thread.process != &process || thread.translation.is_in_clone) continue;
-            if (thread.is_entering && !thread.wait) return &thread;
-            if (!sender || thread.is_entering) sender = &thread;
+            if (thread.is_at_entry && !thread.wait) return &thread;
+            if (!sender || thread.is_at_entry) sender = &thread;
         }
         return sender;
     }

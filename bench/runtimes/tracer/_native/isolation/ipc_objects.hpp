@@ -19,27 +19,27 @@ public:
         void* memory = mmap(nullptr, sizeof *key_count_, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
         check(reinterpret_cast<intptr_t>(memory), "this machine forbids shared memory");
         key_count_ = static_cast<uint32_t*>(memory);
-        first_key_ = 1 + run_token() % (UINT32_MAX - most_keys);
+        first_key_ = 1 + run_token() % (UINT32_MAX - max_keys);
     }
 
     // Carries out shmget, semget or msgget.
     void get(Thread& thread) {
         Word call = thread.call();
-        int flags_place = call == SYS_msgget ? 1 : 2;
+        int flags_index = call == SYS_msgget ? 1 : 2;
         key_t key = thread.argument(0);
-        Word flags = thread.argument(flags_place) | (key == IPC_PRIVATE ? IPC_CREAT : 0);
-        int id = execute(thread, call, {{0, real_key(thread, key)}, {flags_place, flags}});
+        Word flags = thread.argument(flags_index) | (key == IPC_PRIVATE ? IPC_CREAT : 0);
+        int id = execute(thread, call, {{0, real_key(thread, key)}, {flags_index, flags}});
         if (id < 0) return;
         std::vector<int>& ids = real_ids_[call];
         auto found = std::find(ids.begin(), ids.end(), id);
         if (found == ids.end()) found = ids.insert(found, id);
-        answer(thread, found - ids.begin());
+        set_result(thread, found - ids.begin());
     }
 
     // The first argument is an id that the call `creator` has returned.
     void translate_id(Thread& thread, Word creator) {
         uint32_t id = thread.argument(0);
-        if (id >= real_ids_[creator].size()) throw Refusal{EINVAL};
+        if (id >= real_ids_[creator].size()) throw SyscallError{EINVAL};
         replace_argument(thread, 0, real_ids_[creator][id]);
     }
 
@@ -52,7 +52,7 @@ public:
     }
 
 private:
-    static constexpr uint32_t most_keys = 1 << 24;
+    static constexpr uint32_t max_keys = 1 << 24;
 
     uint32_t first_key_ = 0;
     uint32_t* key_count_ = nullptr;
@@ -61,7 +61,7 @@ private:
 
     uint32_t real_key(const Thread& thread, key_t key) {
         if (key == IPC_PRIVATE) return new_key();
-        uint32_t host = owner_of_folders(thread.process.host);
+        uint32_t host = mount_owner(thread.process.host);
         uint32_t& real = real_keys_[{host, hosts[host].boots, key}];
         if (!real) real = new_key();
         return real;
@@ -70,7 +70,7 @@ private:
     uint32_t new_key() {
         uint32_t key = first_key_ + *key_count_;
         if (shmget(key, 0, 0) >= 0 || semget(key, 0, 0) >= 0 || msgget(key, 0) >= 0)
-            throw Failure("a random System V key is in use by another program: run the test again");
+            throw FatalError("a random System V key is in use by another program: run the test again");
         ++*key_count_;
         return key;
     }

@@ -24,9 +24,9 @@ public:
     // Sockets that the tracer creates from now on belong to this machine.
     virtual void enter_network(uint32_t host) {}
     // From now on, a real path means the same to the tracer as to the programs of this machine or container.
-    virtual void enter_folders(uint32_t host, const Container* container) {}
+    virtual void enter_mounts(uint32_t host, const Container* container) {}
     // Moves a thread that is entering a call to this machine, which the tracer has entered.
-    virtual void follow_tracer(Thread& thread, uint32_t host) = 0;
+    virtual void move_to_host(Thread& thread, uint32_t host) = 0;
     // The text of /proc/net/unix for the thread's machine.
     virtual std::string unix_socket_table(const Thread& thread) const = 0;
 

@@ -33,7 +33,7 @@ inline std::vector<NetworkInterface> interfaces_of(uint32_t host) {
 inline void fill_network_folder(const std::string& folder) {
     const std::string counters = " 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n";
     write_file(folder + "/dev", "Inter-|\n face |\n    lo:" + counters + "  eth0:" + counters);
-    write_file(folder + "/if_inet6", is_former ? "" : "00000000000000000000000000000001 01 80 10 80       lo\n");
+    write_file(folder + "/if_inet6", is_legacy ? "" : "00000000000000000000000000000001 01 80 10 80       lo\n");
     write_file(folder + "/route",
                "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n"
                "eth0\t00000000\t00000000\t0001\t0\t0\t0\t00000000\t0\t0\t0\n");
@@ -54,7 +54,7 @@ inline std::vector<std::string> netlink_records(const NetworkInterface& link, in
         records.push_back(bytes_of(ifaddrmsg{AF_INET, link.prefix_bits, IFA_F_PERMANENT, scope, uint32_t(link.index)}) +
                           netlink_attribute(IFA_ADDRESS, address) + netlink_attribute(IFA_LOCAL, address) +
                           netlink_attribute(IFA_LABEL, label));
-    if (type == RTM_GETADDR && family != AF_INET && link.is_loopback() && !is_former)
+    if (type == RTM_GETADDR && family != AF_INET && link.is_loopback() && !is_legacy)
         records.push_back(bytes_of(ifaddrmsg{AF_INET6, 128, IFA_F_PERMANENT, scope, uint32_t(link.index)}) +
                           netlink_attribute(IFA_ADDRESS, bytes_of(in6addr_loopback)));
     if (type == RTM_GETROUTE && family != AF_INET6 && !link.is_loopback())
@@ -126,20 +126,20 @@ inline void list_interfaces(Thread& thread) {
             records += bytes_of(interface_record(link, SIOCGIFADDR));
     if (list.ifc_buf) store_bytes(thread, Word(list.ifc_buf), records);
     store(thread, thread.argument(2), int(records.size()));
-    answer(thread, 0);
+    set_result(thread, 0);
 }
 
-inline void answer_interface_ioctl(Thread& thread) {
+inline void emulate_interface_ioctl(Thread& thread) {
     uint32_t request = thread.argument(1);
     if (request == SIOCGIFCONF) return list_interfaces(thread);
-    std::string name = load_text(thread, thread.argument(2), IFNAMSIZ);
+    std::string name = load_string(thread, thread.argument(2), IFNAMSIZ);
     int index = load<ifreq>(thread, thread.argument(2)).ifr_ifindex;
     for (const NetworkInterface& link : interfaces_of(thread.process.host)) {
         if (request == SIOCGIFNAME ? link.index != index : link.name != name) continue;
         store(thread, thread.argument(2), interface_record(link, request));
-        return answer(thread, 0);
+        return set_result(thread, 0);
     }
-    throw Refusal{ENODEV};
+    throw SyscallError{ENODEV};
 }
 
 }  // namespace tracer

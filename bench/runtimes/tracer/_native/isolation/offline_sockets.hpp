@@ -15,15 +15,15 @@ public:
     bool create(Thread& thread) {
         constexpr int flag_bits = SOCK_NONBLOCK | SOCK_CLOEXEC;
         int family = thread.argument(0), type = thread.argument(1) & ~flag_bits, protocol = thread.argument(2);
-        bool is_ip = family == AF_INET || (family == AF_INET6 && !is_former);
+        bool is_ip = family == AF_INET || (family == AF_INET6 && !is_legacy);
         if (family == AF_UNIX || (is_ip && type == SOCK_STREAM && thread.process.host)) return false;
-        if (!is_ip && family != AF_NETLINK) throw Refusal{EAFNOSUPPORT};
-        if (is_ip && type != SOCK_STREAM && type != SOCK_DGRAM) throw Refusal{EPERM};
-        if (!is_ip && protocol != NETLINK_ROUTE) throw Refusal{EPROTONOSUPPORT};
+        if (!is_ip && family != AF_NETLINK) throw SyscallError{EAFNOSUPPORT};
+        if (is_ip && type != SOCK_STREAM && type != SOCK_DGRAM) throw SyscallError{EPERM};
+        if (!is_ip && protocol != NETLINK_ROUTE) throw SyscallError{EPROTONOSUPPORT};
         Word unix_type = SOCK_DGRAM | (thread.argument(1) & flag_bits);
         int descriptor = execute(thread, SYS_socket, {{0, AF_UNIX}, {1, unix_type}, {2, 0}});
         if (descriptor < 0) return true;
-        Descriptor copy = copy_of(thread, descriptor);
+        Descriptor copy = copy_fd(thread, descriptor);
         connect_to_itself(copy);
         sockets_[inode_of(copy)] = {family, type};
         return true;
@@ -36,38 +36,38 @@ public:
             SYS_write, SYS_writev,  SYS_sendto, SYS_sendmsg,     SYS_sendmmsg,    SYS_recvfrom,   SYS_recvmsg,
         };
         if (sockets_.empty() || !socket_calls.count(thread.call())) return false;
-        const struct stat& status = kept_copy_of(thread, thread.argument(0)).status;
+        const struct stat& status = cached_fd(thread, thread.argument(0)).status;
         auto found = S_ISSOCK(status.st_mode) ? sockets_.find(status.st_ino) : sockets_.end();
         if (found == sockets_.end()) return false;
         Socket& socket = found->second;
         if (thread.call() == SYS_getsockopt) return get_option(thread, socket);
         if (thread.call() == SYS_setsockopt) return set_option(thread);
         if (thread.call() == SYS_recvfrom || thread.call() == SYS_recvmsg) return receive(thread);
-        answer(thread, socket.family == AF_NETLINK ? netlink_call(thread) : ip_call(thread, socket));
+        set_result(thread, socket.family == AF_NETLINK ? netlink_call(thread) : ip_call(thread, socket));
         return true;
     }
 
 private:
     struct Socket {
         int family, type;
-        Place own = {}, peer = {};
+        IpPort local = {}, peer = {};
     };
 
     std::unordered_map<ino_t, Socket> sockets_;
 
     // Then only the tracer's copy can send to the socket, and poll works as usual.
     static void connect_to_itself(const Descriptor& socket) {
-        constexpr auto problem = "a socket cannot be created";
+        constexpr auto error_message = "a socket cannot be created";
         sockaddr_un address{AF_UNIX};
         socklen_t size = sizeof address;
         auto* any = reinterpret_cast<sockaddr*>(&address);
-        check(bind(*socket, any, sizeof address.sun_family), problem);
-        check(getsockname(*socket, any, &size), problem);
-        check(connect(*socket, any, size), problem);
+        check(bind(*socket, any, sizeof address.sun_family), error_message);
+        check(getsockname(*socket, any, &size), error_message);
+        check(connect(*socket, any, size), error_message);
     }
 
     static std::string owner_name(const Thread& thread) {
-        return thread.process.host ? name_of(thread.process.host) : "a Maelstrom node";
+        return thread.process.host ? host_name(thread.process.host) : "a Maelstrom node";
     }
 
     static void store_sized(const Thread& thread, Word pointer, Word size_pointer, const std::string& bytes) {
@@ -77,7 +77,7 @@ private:
 
     static bool set_option(Thread& thread) {
         if (is_left_to_kernel(thread.argument(1), thread.argument(2))) return false;
-        answer(thread, 0);
+        set_result(thread, 0);
         return true;
     }
 
@@ -88,13 +88,13 @@ private:
             value = name == SO_DOMAIN ? socket.family : socket.type;
         }
         store_sized(thread, thread.argument(3), thread.argument(4), bytes_of(value));
-        answer(thread, 0);
+        set_result(thread, 0);
         return true;
     }
 
     // Only netlink responses ever arrive. Programs check that their sender is the kernel.
     static bool receive(Thread& thread) {
-        if (!copy_of(thread, thread.argument(0)).is_ready(POLLIN)) return false;
+        if (!copy_fd(thread, thread.argument(0)).is_ready(POLLIN)) return false;
         auto [sender, size_pointer] = sender_buffer(thread);
         socklen_t capacity = sender ? load<socklen_t>(thread, size_pointer) : 0;
         note_progress(thread);
@@ -118,23 +118,23 @@ private:
             isolation->require_namespaces(owner_name(thread) + " sent a netlink request other than a listing");
         note_sent(thread.node(), request.size());
         note_progress(thread);
-        send(*copy_of(thread, thread.argument(0)), response->data(), response->size(), MSG_DONTWAIT);
+        send(*copy_fd(thread, thread.argument(0)), response->data(), response->size(), MSG_DONTWAIT);
         return request.size();
     }
 
     static int64_t ip_call(Thread& thread, Socket& socket) {
         switch (thread.call()) {
             case SYS_bind:
-                socket.own = place_of(load_address(thread, socket.family));
-                if (socket.own.port && socket.type == SOCK_DGRAM) note_udp_binding(thread, socket.own);
-                if (!socket.own.port) socket.own.port = next_port(thread.process.host);
+                socket.local = to_ip_port(load_address(thread, socket.family));
+                if (socket.local.port && socket.type == SOCK_DGRAM) note_udp_binding(thread, socket.local);
+                if (!socket.local.port) socket.local.port = next_port(thread.process.host);
                 return 0;
             case SYS_getsockname:
-                store_address(thread, address_of(socket.own, socket.family));
+                store_address(thread, to_sockaddr(socket.local, socket.family));
                 return 0;
             case SYS_getpeername:
                 if (!socket.peer.address) return -ENOTCONN;
-                store_address(thread, address_of(socket.peer, socket.family));
+                store_address(thread, to_sockaddr(socket.peer, socket.family));
                 return 0;
         }
         if (socket.type == SOCK_STREAM) isolation->require_namespaces(owner_name(thread) + " used TCP");
@@ -150,15 +150,15 @@ private:
     // Programs find their own address this way, without sending anything.
     static int64_t connect_udp(Thread& thread, Socket& socket) {
         uint32_t host = thread.process.host;
-        if (!socket.own.port) socket.own.port = next_port(host);
+        if (!socket.local.port) socket.local.port = next_port(host);
         int family = load<sa_family_t>(thread, thread.argument(1));
         if (family == AF_UNSPEC) {
-            socket.own = socket.peer = {};
+            socket.local = socket.peer = {};
             return 0;
         }
-        socket.peer = destination(load_address(thread, family == AF_INET ? family : socket.family), false);
-        socket.own = source(host, socket.own, socket.peer);
-        return socket.own.address ? 0 : -ENETUNREACH;
+        socket.peer = destination_address(load_address(thread, family == AF_INET ? family : socket.family), false);
+        socket.local = source_address(host, socket.local, socket.peer);
+        return socket.local.address ? 0 : -ENETUNREACH;
     }
 };
 

@@ -9,26 +9,26 @@ namespace tracer {
 
 inline std::string directory_path(const Thread& thread, int descriptor) {
     std::string link = descriptor == AT_FDCWD ? "/cwd" : "/fd/" + std::to_string(descriptor);
-    return target_of("/proc/" + std::to_string(thread.id) + link);
+    return read_link("/proc/" + std::to_string(thread.id) + link);
 }
 
 // Returns the given path if it already leads to the right file.
-inline std::string real_path_for(const Thread& thread, const std::string& given, Access access,
+inline std::string real_path_for(const Thread& thread, const std::string& given_path, Access access,
                                  int directory = AT_FDCWD) {
-    if (given.empty()) return given;
-    std::string start = given[0] == '/' ? "/" : directory_path(thread, directory);
-    if (!begins_with(start, "/")) return given;  // The kernel will refuse the descriptor.
+    if (given_path.empty()) return given_path;
+    std::string start = given_path[0] == '/' ? "/" : directory_path(thread, directory);
+    if (!starts_with(start, "/")) return given_path;  // The kernel will refuse the descriptor.
     // The kernel tells a script its real path, from which the script may derive others.
-    std::string path = paths.is_private(given) ? paths.to_virtual(given) : given;
+    std::string path = paths.is_private(given_path) ? paths.to_virtual(given_path) : given_path;
     std::string real = paths.to_real(thread.process.host, join_path(paths.to_virtual(start), path), access);
-    return real == join_path(start, given) ? given : real;
+    return real == join_path(start, given_path) ? given_path : real;
 }
 
-inline void translate_path(Thread& thread, PathArguments places, Access access) {
-    std::string given = load_text(thread, thread.argument(places.path), PATH_MAX);
-    int directory = places.directory == no_place ? AT_FDCWD : thread.argument(places.directory);
-    std::string real = real_path_for(thread, given, access, directory);
-    if (real != given) replace_argument(thread, places.path, stage(thread, real));
+inline void translate_path(Thread& thread, PathArguments indices, Access access) {
+    std::string given_path = load_string(thread, thread.argument(indices.path), PATH_MAX);
+    int directory = indices.directory == no_argument ? AT_FDCWD : thread.argument(indices.directory);
+    std::string real = real_path_for(thread, given_path, access, directory);
+    if (real != given_path) replace_argument(thread, indices.path, stage_argument(thread, real));
 }
 
 // The kernel follows links by itself, so an absolute target is stored as a real path. readlink translates it back.
@@ -36,21 +36,21 @@ inline void translate_link_target(Thread& thread) {
     if (load<char>(thread, thread.argument(0)) == '/') translate_path(thread, {0}, Access::read);
 }
 
-// getcwd and readlink, whose buffer is the argument `place`. The real path may not fit there, so they get a larger one.
-inline void translate_returned_path(Thread& thread, int place) {
-    Word buffer = thread.argument(place);
+// getcwd and readlink, whose buffer is the argument `index`. The real path may not fit there, so they get a larger one.
+inline void translate_returned_path(Thread& thread, int index) {
+    Word buffer = thread.argument(index);
     bool is_getcwd = thread.call() == SYS_getcwd;
-    int64_t capacity = is_getcwd ? thread.argument(place + 1) : int(thread.argument(place + 1));
+    int64_t capacity = is_getcwd ? thread.argument(index + 1) : int(thread.argument(index + 1));
     if (capacity <= 0) return;
-    std::string link = is_getcwd ? "" : load_text(thread, thread.argument(place - 1));
+    std::string link = is_getcwd ? "" : load_string(thread, thread.argument(index - 1));
     std::string folder = link == "/proc/self" || link == "/proc/thread-self" ? "/proc/" : "";
-    replace_argument(thread, place, address_for(thread, call_buffers->path));
-    replace_argument(thread, place + 1, sizeof call_buffers->path);
+    replace_argument(thread, index, address_for(thread, call_buffers->path));
+    replace_argument(thread, index + 1, sizeof call_buffers->path);
     translate_result(thread, [=, &thread](int64_t size) {
         std::string real(call_buffers->path, size - is_getcwd);
         std::string path = paths.to_virtual(folder + real).substr(folder.size());
         if (is_getcwd) path += '\0';
-        if (is_getcwd && int64_t(path.size()) > capacity) throw Refusal{ERANGE};
+        if (is_getcwd && int64_t(path.size()) > capacity) throw SyscallError{ERANGE};
         path = path.substr(0, capacity);
         store_bytes(thread, buffer, path);
         return path.size();
@@ -73,7 +73,7 @@ inline void hide_link_types(Thread& thread) {
 // Answers getdents64 for a folder of /proc. `renumber` converts each numeric name, or returns -1 to hide it.
 inline void list_renumbered(Thread& thread, const std::function<int(int)>& renumber) {
     constexpr off_t first_number_position = 1024;  // Other names come first, as on Linux.
-    Descriptor directory = copy_of(thread, thread.argument(0));
+    Descriptor directory = copy_fd(thread, thread.argument(0));
     off_t position = lseek(*directory, 0, SEEK_CUR), name_count = 0;
     std::map<off_t, std::string> records;
     for (auto& [hash, record] : entries_of(directory)) {
@@ -97,16 +97,16 @@ inline void list_renumbered(Thread& thread, const std::function<int(int)>& renum
         position = next_position;
     }
     lseek(*directory, position, SEEK_SET);
-    if (listed.empty() && !records.empty()) throw Refusal{EINVAL};
+    if (listed.empty() && !records.empty()) throw SyscallError{EINVAL};
     store_bytes(thread, thread.argument(1), listed);
-    answer(thread, listed.size());
+    set_result(thread, listed.size());
 }
 
 // Returns true if it has answered getdents64. `hidden_descriptor` is left out of /proc/ID/fd.
 inline bool translate_listing(Thread& thread, int hidden_descriptor) {
     std::string folder = directory_path(thread, thread.argument(0)), name = folder.substr(folder.rfind('/') + 1);
     if (paths.is_private(folder)) hide_link_types(thread);
-    if (!below("/proc", folder)) return false;
+    if (!path_below("/proc", folder)) return false;
     if (name == "fd" || name == "fdinfo") {
         list_renumbered(thread, [=](int descriptor) { return descriptor == hidden_descriptor ? -1 : descriptor; });
         return true;

@@ -15,12 +15,12 @@ enum class Access { read, write };
 
 struct PrivateFolder {
     std::string virtual_path, name;
-    std::optional<Contents> contents;  // none for the home
+    std::optional<FolderKind> kind;  // none for the home
 };
 
 inline const PrivateFolder private_folders[] = {
-    {"/tmp", "tmp", Contents::temporary_files},   {"/var/tmp", "var-tmp", Contents::temporary_files},
-    {"/run", "run", Contents::runtime_files},     {"/dev/shm", "shm", Contents::shared_memory},
+    {"/tmp", "tmp", FolderKind::temporary_files},    {"/var/tmp", "var-tmp", FolderKind::temporary_files},
+    {"/run", "run", FolderKind::runtime_files},      {"/dev/shm", "shm", FolderKind::shared_memory},
     {caller_folder + "/home", "home", std::nullopt},
 };
 
@@ -28,57 +28,58 @@ inline const std::string placeholder_mark = "/././.";
 
 // The real entry for which this path is a placeholder; empty if it is none.
 inline std::string placeholder_target(const std::string& path) {
-    std::string target = target_of(path);
-    return begins_with(target, placeholder_mark) ? target.substr(placeholder_mark.size()) : "";
+    std::string target = read_link(path);
+    return starts_with(target, placeholder_mark) ? target.substr(placeholder_mark.size()) : "";
 }
 
 // The real machine's sockets, pipes, runtime files and shared memory stay hidden.
-inline void add_placeholders(const PrivateFolder& folder, const std::string& real, const std::string& own) {
-    bool shows_files = !folder.contents || folder.contents == Contents::temporary_files;
-    for (const std::string& name : names_in(real)) {
+inline void add_placeholders(const PrivateFolder& folder, const std::string& real, const std::string& private_path) {
+    bool shows_files = !folder.kind || folder.kind == FolderKind::temporary_files;
+    for (const std::string& name : list_directory(real)) {
         std::string source = real + "/" + name;
         struct stat entry;
         if (lstat(source.c_str(), &entry) < 0) continue;
         if (S_ISDIR(entry.st_mode) || S_ISLNK(entry.st_mode) || (S_ISREG(entry.st_mode) && shows_files))
-            std::ignore = symlink((placeholder_mark + source).c_str(), (own + "/" + name).c_str());
+            std::ignore = symlink((placeholder_mark + source).c_str(), (private_path + "/" + name).c_str());
     }
 }
 
 inline bool needs_copy(const PrivateFolder& folder, const std::string& name, const struct stat& entry, Access access) {
-    if (S_ISLNK(entry.st_mode)) return access == Access::write || !folder.contents;
-    if (S_ISREG(entry.st_mode)) return access == Access::write || entry.st_size <= largest_copy;
-    return !folder.contents || (folder.contents == Contents::runtime_files && !is_lasting(name));
+    if (S_ISLNK(entry.st_mode)) return access == Access::write || !folder.kind;
+    if (S_ISREG(entry.st_mode)) return access == Access::write || entry.st_size <= max_copied_file_size;
+    return !folder.kind || (folder.kind == FolderKind::runtime_files && !is_persistent_run_folder(name));
 }
 
-inline void copy_entry(const PrivateFolder& folder, const std::string& real, const std::string& own,
+inline void copy_entry(const PrivateFolder& folder, const std::string& real, const std::string& private_path,
                        const struct stat& entry) {
-    unlink(own.c_str());
+    unlink(private_path.c_str());
     if (S_ISLNK(entry.st_mode)) {
-        std::ignore = symlink(target_of(real).c_str(), own.c_str());
+        std::ignore = symlink(read_link(real).c_str(), private_path.c_str());
     } else if (S_ISDIR(entry.st_mode)) {
-        mkdir(own.c_str(), entry.st_mode | S_IRWXU);
-        if (!folder.contents) add_placeholders(folder, real, own);
+        mkdir(private_path.c_str(), entry.st_mode | S_IRWXU);
+        if (!folder.kind) add_placeholders(folder, real, private_path);
     } else {
         Descriptor source(open(real.c_str(), O_RDONLY | O_CLOEXEC));
-        Descriptor copy(open(own.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, entry.st_mode & ACCESSPERMS));
-        while (uninterrupted([&] { return sendfile(*copy, *source, nullptr, INT32_MAX); }) > 0) continue;
+        Descriptor copy(
+            open(private_path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, entry.st_mode & ACCESSPERMS));
+        while (retry_on_eintr([&] { return sendfile(*copy, *source, nullptr, INT32_MAX); }) > 0) continue;
     }
     timespec times[] = {entry.st_atim, entry.st_mtim};
-    utimensat(AT_FDCWD, own.c_str(), times, AT_SYMLINK_NOFOLLOW);
+    utimensat(AT_FDCWD, private_path.c_str(), times, AT_SYMLINK_NOFOLLOW);
 }
 
-// Returns the real entry if `own` is a placeholder that needs no copy. Otherwise returns `own`, which then is none.
-inline std::string resolve_placeholder(const PrivateFolder& folder, const std::string& own, Access access) {
-    std::string real = placeholder_target(own);
-    if (real.empty()) return own;
+// Returns the real entry if `private_path` is a placeholder that needs no copy. Otherwise returns `private_path`, which then is none.
+inline std::string resolve_placeholder(const PrivateFolder& folder, const std::string& private_path, Access access) {
+    std::string real = placeholder_target(private_path);
+    if (real.empty()) return private_path;
     struct stat entry;
     if (lstat(real.c_str(), &entry) < 0)
-        unlink(own.c_str());
-    else if (needs_copy(folder, own.substr(own.rfind('/') + 1), entry, access))
-        copy_entry(folder, real, own, entry);
+        unlink(private_path.c_str());
+    else if (needs_copy(folder, private_path.substr(private_path.rfind('/') + 1), entry, access))
+        copy_entry(folder, real, private_path, entry);
     else
         return real;
-    return own;
+    return private_path;
 }
 
 }  // namespace tracer

@@ -10,7 +10,7 @@ inline void kill_descendants() {
     constexpr int parent_field = 4;
     const std::string own_id = std::to_string(getpid());
     while (waitpid(-1, nullptr, WNOHANG | __WALL) >= 0) {
-        for (const std::string& name : names_in("/proc")) {
+        for (const std::string& name : list_directory("/proc")) {
             if (!is_number(name) || stat_field(std::stoi(name), parent_field) != own_id) continue;
             kill(std::stoi(name), SIGKILL);
             waitpid(std::stoi(name), nullptr, __WALL);
@@ -20,19 +20,19 @@ inline void kill_descendants() {
 
 // Returns in a new process, which becomes the tracer. The caller stays behind, and ends the run at SIGTERM.
 inline void fork_supervised_tracer() {
-    constexpr auto problem = "the tracer cannot supervise its processes";
+    constexpr auto error_message = "the tracer cannot supervise its processes";
     sigset_t awaited, original;
     sigemptyset(&awaited);
     for (int number : {SIGCHLD, SIGTERM, SIGHUP, SIGINT}) sigaddset(&awaited, number);
     sigprocmask(SIG_BLOCK, &awaited, &original);
     pid_t tracer = check(fork(), "the tracer cannot start a process");
-    check(prctl(PR_SET_CHILD_SUBREAPER, 1), problem);
-    check(prctl(PR_SET_PDEATHSIG, tracer ? SIGTERM : SIGKILL), problem);
+    check(prctl(PR_SET_CHILD_SUBREAPER, 1), error_message);
+    check(prctl(PR_SET_PDEATHSIG, tracer ? SIGTERM : SIGKILL), error_message);
     if (!tracer) return void(sigprocmask(SIG_SETMASK, &original, nullptr));
 
     int status = 0;
     while (waitpid(tracer, &status, WNOHANG) == 0)
-        if (uninterrupted([&] { return sigwaitinfo(&awaited, nullptr); }) != SIGCHLD) kill(tracer, SIGKILL);
+        if (retry_on_eintr([&] { return sigwaitinfo(&awaited, nullptr); }) != SIGCHLD) kill(tracer, SIGKILL);
     kill_descendants();
     ipc_objects.remove_all();
     exit_like_tracer(status);

@@ -22,35 +22,35 @@ struct TranslatedCall {
 
 namespace steps {
 
-inline Handler reads(PathArguments places) {
-    return [=](Thread& thread) { translate_path(thread, places, Access::read); };
+inline Handler reads(PathArguments indices) {
+    return [=](Thread& thread) { translate_path(thread, indices, Access::read); };
 }
 
-inline Handler writes(PathArguments places) {
-    return [=](Thread& thread) { translate_path(thread, places, Access::write); };
+inline Handler writes(PathArguments indices) {
+    return [=](Thread& thread) { translate_path(thread, indices, Access::write); };
 }
 
 // The call writes if the argument after the path has one of these flags.
-inline Handler writes_if(Word flags, PathArguments places) {
+inline Handler writes_if(Word flags, PathArguments indices) {
     return [=](Thread& thread) {
-        translate_path(thread, places, thread.argument(places.path + 1) & flags ? Access::write : Access::read);
+        translate_path(thread, indices, thread.argument(indices.path + 1) & flags ? Access::write : Access::read);
     };
 }
 
-inline Handler returns_path(int place) {
-    return [=](Thread& thread) { translate_returned_path(thread, place); };
+inline Handler returns_path(int index) {
+    return [=](Thread& thread) { translate_returned_path(thread, index); };
 }
 
-inline Handler takes_id(int place) {
-    return [=](Thread& thread) { translate_id(thread, place); };
+inline Handler takes_id(int index) {
+    return [=](Thread& thread) { translate_id(thread, index); };
 }
 
 inline Handler takes_ipc_id(Word creator) {
     return [=](Thread& thread) { ipc_objects.translate_id(thread, creator); };
 }
 
-inline Handler takes_address(int place) {
-    return [=](Thread& thread) { unix_addresses.translate_argument(thread, place); };
+inline Handler takes_address(int index) {
+    return [=](Thread& thread) { unix_addresses.translate_argument(thread, index); };
 }
 
 inline void returns_address(Thread& thread) {
@@ -65,23 +65,23 @@ inline void returns_sender(Thread& thread) {
 // Like F_SETOWN, but with a pointer to the id.
 inline void takes_owner(Thread& thread) {
     pid_t owner = require_real_id(load<pid_t>(thread, thread.argument(2)));
-    replace_argument(thread, 2, stage(thread, bytes_of(owner)));
+    replace_argument(thread, 2, stage_argument(thread, bytes_of(owner)));
 }
 
 // In a container, even root may not read the memory of another user's process.
-inline void keeps_user(Thread& thread) {
+inline void rejects_user_switch(Thread& thread) {
     Word call = thread.call();
     int id_count = 3;
     if (call == SYS_setuid || call == SYS_setgid) id_count = 1;
     if (call == SYS_setreuid || call == SYS_setregid) id_count = 2;
-    int own = is_about_users(call) ? geteuid() : getegid();
-    for (int place = 0; place < id_count; place++)
-        if (int id = thread.argument(place); id != -1 && id != own && geteuid() == 0)
-            isolation->require_namespaces(name_of(thread.process.host) + " switched from root to another user");
+    int current_id = is_uid_call(call) ? geteuid() : getegid();
+    for (int index = 0; index < id_count; index++)
+        if (int id = thread.argument(index); id != -1 && id != current_id && geteuid() == 0)
+            isolation->require_namespaces(host_name(thread.process.host) + " switched from root to another user");
 }
 
-inline void changes_root(Thread& thread) {
-    isolation->require_namespaces(name_of(thread.process.host) + " used chroot");
+inline void rejects_chroot(Thread& thread) {
+    isolation->require_namespaces(host_name(thread.process.host) + " used chroot");
 }
 
 constexpr Word open_for_writing = O_WRONLY | O_RDWR | O_TRUNC;
@@ -107,10 +107,10 @@ inline const std::vector<TranslatedCall> translated_calls = {
     {{SYS_readlink}, {reads({0}), returns_path(1)}},
     {{SYS_readlinkat}, {reads({1, 0}), returns_path(2)}},
     {{SYS_getcwd}, {returns_path(0)}},
-    {{SYS_chroot}, {changes_root}},
+    {{SYS_chroot}, {rejects_chroot}},
 
-    {{SYS_getpid}, {[](Thread& thread) { answer(thread, process_ids.to_virtual(thread.process.id)); }}},
-    {{SYS_gettid}, {[](Thread& thread) { answer(thread, process_ids.to_virtual(thread.id)); }}},
+    {{SYS_getpid}, {[](Thread& thread) { set_result(thread, process_ids.to_virtual(thread.process.id)); }}},
+    {{SYS_gettid}, {[](Thread& thread) { set_result(thread, process_ids.to_virtual(thread.id)); }}},
     {{SYS_getppid, SYS_getpgrp, SYS_setsid, SYS_set_tid_address}, {translate_returned_id}},
     {{SYS_getpgid, SYS_getsid}, {takes_id(0), translate_returned_id}},
     {{SYS_setpgid}, {takes_id(0), [](Thread& thread) { translate_group_id(thread, 1, EPERM); }}},
@@ -129,10 +129,10 @@ inline const std::vector<TranslatedCall> translated_calls = {
     {{SYS_fcntl}, {translate_fcntl}, {1, {F_SETOWN, F_SETOWN_EX, F_GETOWN, F_GETOWN_EX, F_GETLK}}},
     {{SYS_ioctl}, {takes_owner}, {1, {FIOSETOWN, SIOCSPGRP}}},
     {{SYS_getsockopt}, {translate_peer_credentials}},
-    {{SYS_setuid, SYS_setgid, SYS_setreuid, SYS_setregid, SYS_setresuid, SYS_setresgid}, {keeps_user}},
+    {{SYS_setuid, SYS_setgid, SYS_setreuid, SYS_setregid, SYS_setresuid, SYS_setresgid}, {rejects_user_switch}},
     {{SYS_prctl}, {succeed}, {0, {PR_SET_DUMPABLE}}},  // The tracer could no longer read the program's memory.
 
-    {{SYS_bind}, {takes_address(1), [](Thread& thread) { unix_addresses.note_automatic_name(thread); }}},
+    {{SYS_bind}, {takes_address(1), [](Thread& thread) { unix_addresses.note_autobind(thread); }}},
     {{SYS_connect}, {takes_address(1)}},
     {{SYS_sendto}, {takes_address(4)}},
     {{SYS_sendmsg}, {[](Thread& thread) { unix_addresses.translate_sendmsg(thread); }}},
@@ -149,7 +149,7 @@ inline const std::vector<TranslatedCall> translated_calls = {
 
 inline bool matches(const Condition& condition, const Thread& thread) {
     auto& values = condition.values;
-    uint32_t value = thread.argument(condition.place) & condition.mask;
+    uint32_t value = thread.argument(condition.index) & condition.mask;
     return values.empty() || std::find(values.begin(), values.end(), value) != values.end();
 }
 

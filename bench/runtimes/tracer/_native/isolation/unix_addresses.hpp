@@ -7,32 +7,32 @@ namespace tracer {
 
 class UnixAddresses {
 public:
-    // bind, connect and sendto. The address is the argument `place`, and its size is the next one.
-    void translate_argument(Thread& thread, int place) {
-        auto real = to_real(thread, thread.argument(place), thread.argument(place + 1));
+    // bind, connect and sendto. The address is the argument `index`, and its size is the next one.
+    void translate_argument(Thread& thread, int index) {
+        auto real = to_real(thread, thread.argument(index), thread.argument(index + 1));
         if (!real) return;
-        replace_argument(thread, place, stage(thread, *real));
-        replace_argument(thread, place + 1, real->size());
+        replace_argument(thread, index, stage_argument(thread, *real));
+        replace_argument(thread, index + 1, real->size());
     }
 
     void translate_sendmsg(Thread& thread) {
         auto message = load<msghdr>(thread, thread.argument(1));
         auto real = to_real(thread, Word(message.msg_name), message.msg_namelen);
         if (!real) return;
-        message.msg_name = reinterpret_cast<void*>(stage(thread, *real));
+        message.msg_name = reinterpret_cast<void*>(stage_argument(thread, *real));
         message.msg_namelen = real->size();
-        replace_argument(thread, 1, stage(thread, bytes_of(message)));
+        replace_argument(thread, 1, stage_argument(thread, bytes_of(message)));
     }
 
     void check_sendmmsg(Thread& thread) {
         for (auto& [message, sent] : load_array<mmsghdr>(thread, thread.argument(1), unsigned(thread.argument(2))))
             if (to_real(thread, Word(message.msg_name), message.msg_namelen))
-                isolation->require_namespaces(name_of(thread.process.host) + " used sendmmsg with a Unix address");
+                isolation->require_namespaces(host_name(thread.process.host) + " used sendmmsg with a Unix address");
     }
 
     // The call stores an address at `pointer`, and its size at `size_pointer`.
     void translate_stored(Thread& thread, Word pointer, Word size_pointer) {
-        if (!pointer || !size_pointer || endpoint_of(Channel(thread))) return;
+        if (!pointer || !size_pointer || endpoint_of(OpenFile(thread))) return;
         socklen_t capacity = load<socklen_t>(thread, size_pointer);
         translate_result(thread, [this, &thread, pointer, size_pointer, capacity](int64_t result) {
             socklen_t size = std::min(capacity, load<socklen_t>(thread, size_pointer));
@@ -48,12 +48,12 @@ public:
     }
 
     // Records the name that the kernel chooses if bind is given none, so that others can reach it.
-    void note_automatic_name(Thread& thread) {
+    void note_autobind(Thread& thread) {
         if (socklen_t(thread.argument(2)) != name_offset) return;
         translate_result(thread, [this, &thread](int64_t result) {
             sockaddr_un address{};
             socklen_t size = sizeof address;
-            getsockname(*copy_of(thread, thread.argument(0)), reinterpret_cast<sockaddr*>(&address), &size);
+            getsockname(*copy_fd(thread, thread.argument(0)), reinterpret_cast<sockaddr*>(&address), &size);
             std::string name(address.sun_path, size - name_offset);
             abstract_names_[{thread.process.host, name}] = name;
             return result;
@@ -65,7 +65,7 @@ public:
         std::set<std::string> open_files;
         for (pid_t id : process_ids.processes_on(host)) {
             std::string folder = "/proc/" + std::to_string(id) + "/fd/";
-            for (const std::string& name : names_in(folder)) open_files.insert(target_of(folder + name));
+            for (const std::string& name : list_directory(folder)) open_files.insert(read_link(folder + name));
         }
         std::istringstream rows(read_file("/proc/self/net/unix"));
         std::string table, row;
@@ -100,7 +100,7 @@ private:
 
     // The table shows the zeros of an abstract name as "@".
     std::string virtual_table_name(const std::string& real) const {
-        auto found = virtual_names_.find(begins_with(real, "@") ? '\0' + real.substr(1) : real);
+        auto found = virtual_names_.find(starts_with(real, "@") ? '\0' + real.substr(1) : real);
         std::string name = found == virtual_names_.end() ? real : found->second;
         std::replace(name.begin(), name.end(), '\0', '@');
         return name;
@@ -127,10 +127,10 @@ private:
         if (path.size() <= sizeof(sockaddr_un::sun_path)) return path;
         size_t last_slash = path.rfind('/');
         Descriptor folder(open(path.substr(0, last_slash).c_str(), O_PATH | O_CLOEXEC));
-        if (!folder) throw Refusal{errno};
+        if (!folder) throw SyscallError{errno};
         ino_t inode = inode_of(folder);
-        int kept = *folders_.try_emplace(inode, std::move(folder)).first->second;
-        return "/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(kept) + path.substr(last_slash);
+        int folder_fd = *folders_.try_emplace(inode, std::move(folder)).first->second;
+        return "/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(folder_fd) + path.substr(last_slash);
     }
 };
 

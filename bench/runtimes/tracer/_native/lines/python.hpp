@@ -11,22 +11,22 @@ namespace tracer {
 constexpr int python_buffer_descriptor = 0x5b5b5b5b;
 
 // Says whether it has handled the thread's call.
-inline bool serves_python_hook(Thread& thread) {
+inline bool try_serve_python_hook(Thread& thread) {
     if (!thread.process.lines.awaits_python_hook) return false;
     if (thread.call() == SYS_readv && int(thread.argument(0)) == python_buffer_descriptor) {
         thread.process.lines.python_buffer = Word(load<iovec>(thread, thread.argument(1)).iov_base);
         thread.process.lines.awaits_python_hook = false;
-        throw Refusal{EBADF};
+        throw SyscallError{EBADF};
     }
     if (thread.call() != SYS_open && thread.call() != SYS_openat) return false;
-    int place = thread.call() == SYS_openat;
-    std::string path = load_text(thread, thread.argument(place), PATH_MAX);
+    int index = thread.call() == SYS_openat;
+    std::string path = load_string(thread, thread.argument(index), PATH_MAX);
     size_t package = path.rfind("/encodings/");
     if (package == path.npos) return false;
     // The module's bytecode must be neither read nor overwritten.
-    if (path.find("/aliases.cpython-", package) != path.npos) throw Refusal{ENOENT};
+    if (path.find("/aliases.cpython-", package) != path.npos) throw SyscallError{ENOENT};
     if (path.substr(package) != "/encodings/aliases.py") return false;
-    open_text(thread, place, read_file(path) + ask_bench("lines.hook"));
+    open_with_content(thread, index, read_file(path) + ask_bench("lines.hook"));
     return true;
 }
 
@@ -40,8 +40,8 @@ inline void drain_python_lines(Thread& thread) {
     auto bytes = load_array<char>(thread, buffer + sizeof size, size);
     std::istringstream entries(std::string(bytes.begin(), bytes.end()));
     std::string text;
-    for (std::string entry; std::getline(entries, entry);) text += outer_path(entry) + '\n';
-    line_recording.add(Mark::python_lines, thread.id, 0, text.size());
+    for (std::string entry; std::getline(entries, entry);) text += path_outside_container(entry) + '\n';
+    line_recording.add(LineEvent::python_lines, thread.id, 0, text.size());
     line_recording.records += text;
 }
 

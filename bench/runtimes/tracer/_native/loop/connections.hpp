@@ -11,52 +11,52 @@ public:
 
     // The tracer has filled the connecting program's socket to make it unwritable. Reading the filler establishes the
     // connection; closing the end before that refuses it.
-    void dial(End near, End far, size_t filler, Time sent) {
-        near.filler = filler;
-        End& end = add(std::move(near), std::move(far));
-        watch(end);
-        end.timeouts.dialled = sent;
-        plan_timeout(end);
-        send(end, Flag::syn, sent);
+    void dial(End client, End server, size_t filler_size, Time sent_at) {
+        client.filler_size = filler_size;
+        End& end = add(std::move(client), std::move(server));
+        update_epoll(end);
+        end.timeouts.connect_started = sent_at;
+        schedule_timeout(end);
+        send(end, PacketType::syn, sent_at);
     }
 
-    // Collect the data sent in a slice that ends at time `sent`. Return false as soon as a tracer handover is pending.
+    // Collect the data sent in a slice that ends at time `sent_at`. Return false as soon as a tracer handover is pending.
     // It must be handled first, because socket options determine the effect of a close.
-    bool collect(Time sent) {
+    bool collect(Time sent_at) {
         for (std::vector<int64_t> ready; !(ready = ready_ends()).empty();) {
-            if (std::count(ready.begin(), ready.end(), handovers)) return false;
+            if (std::count(ready.begin(), ready.end(), handover_key)) return false;
             for (int64_t number : ready)
-                if (End* end = find_open(number)) serve(*end, sent);
+                if (End* end = find_open(number)) on_socket_event(*end, sent_at);
         }
         return true;
     }
 
     void set_options(End& end, const tracer::BenchOptions& options) {
         end.timeouts.options = options;
-        plan_timeout(end);
+        schedule_timeout(end);
         flush(end);
     }
 
     // Deliver a packet that has passed all faults.
     void deliver(Wire& wire, Packet packet) {
-        arrivals.record(now(), wire, {reinterpret_cast<char*>(&packet.flag), 1}, packet.data);
+        arrivals.record(now(), wire, {reinterpret_cast<char*>(&packet.type), 1}, packet.data);
         End* end = find(packet.receiver);
         if (wire.is_tapped) notify(wire, "tap", packet, !end || end->drops_data());
-        if (end) receive(*end, packet.flag, std::move(packet.data));
+        if (end) receive(*end, packet.type, std::move(packet.data));
     }
 
     // Deliver a packet of a type that TCP does not retransmit.
-    void deliver_signal(End& end, Flag flag) {
-        if (flag == Flag::rst) return receive(end, flag, "");
-        if (flag == Flag::probe && end.is_closed()) return reset(end, now());
-        end.timeouts.hear(now());
-        if (flag == Flag::probe) signal(end, Flag::ack);
+    void deliver_signal(End& end, PacketType type) {
+        if (type == PacketType::rst) return receive(end, type, "");
+        if (type == PacketType::probe && end.is_closed()) return reset(end, now());
+        end.timeouts.on_peer_activity(now());
+        if (type == PacketType::probe) send_control(end, PacketType::ack);
     }
 
     // Silently drop a powered-off host's connections to other hosts. Call this after killing its programs.
     void cut_power(uint32_t host) {
         for (End* end : open_ends())
-            if (end->port.first == host && end->peer->port.first != host && end->is_orphan()) forget(*end);
+            if (end->port.first == host && end->peer->port.first != host && end->is_orphan()) drop_silently(*end);
         free_ports(host);
     }
 
@@ -70,21 +70,21 @@ public:
     }
 
 private:
-    static constexpr Time syn_again = tracer::second;  // if the listener had a full backlog
+    static constexpr Time syn_retry_delay = tracer::second;  // if the listener had a full backlog
 
     std::map<Route, Time> last_contacts_;
 
     Time now() const { return timers_.now(); }
 
     void note_contact(const End& end) {
-        const End& near = end.dials ? end : *end.peer;
-        last_contacts_[{near.machine ? near.machine->number : -1, near.port.first, near.peer->port}] = now();
+        const End& client = end.is_client ? end : *end.peer;
+        last_contacts_[{client.machine ? client.machine->number : -1, client.port.first, client.peer->port}] = now();
     }
 
     template <class... More>
     static Value notify(Wire& wire, const char* hook, const Packet& packet, More... more) {
         std::string_view data = packet.data;
-        return call_method(wire.hooks, hook, packet.receiver, to_python(packet.flag), data, packet.sent, more...);
+        return call_method(wire.hooks, hook, packet.receiver, to_python(packet.type), data, packet.sent_at, more...);
     }
 
     void wake(End& end) {
@@ -94,150 +94,152 @@ private:
     // Sending
 
     // Schedule a packet's arrival, preserving the order within its connection.
-    void send(End& end, Flag flag, Time sent, std::string data = "") {
+    void send(End& end, PacketType type, Time sent_at, std::string data = "") {
         Wire& wire = end.wire;
-        Packet packet{end.peer->number, flag, std::move(data), sent};
-        Time due = sent;
-        if (wire.disturbs) {
-            if (Value leaves = notify(wire, "depart", packet); leaves.is_none())
-                packet = {packet.receiver, Flag::rst};
+        Packet packet{end.peer->number, type, std::move(data), sent_at};
+        Time due = sent_at;
+        if (wire.intercepts_departure) {
+            if (Value departure = notify(wire, "depart", packet); departure.is_none())
+                packet = {packet.receiver, PacketType::rst};
             else
-                due = leaves.as<Time>();
+                due = departure.as<Time>();
         }
-        Time& latest = end.peer->latest;
-        latest = std::max({latest, clamped(__int128(due) + wire.latency()), sent});
-        timers_.schedule(latest - now(), [this, &wire, packet = std::move(packet)]() mutable {
-            wire.holds ? void(notify(wire, "arrive", packet)) : deliver(wire, std::move(packet));
+        Time& last_arrival = end.peer->last_arrival;
+        last_arrival = std::max({last_arrival, saturate(__int128(due) + wire.latency()), sent_at});
+        timers_.schedule(last_arrival - now(), [this, &wire, packet = std::move(packet)]() mutable {
+            wire.intercepts_arrival ? void(notify(wire, "arrive", packet)) : deliver(wire, std::move(packet));
         });
     }
 
-    void signal(End& end, Flag flag) { call_method(end.wire.hooks, "signal", end.peer->number, to_python(flag)); }
+    void send_control(End& end, PacketType type) {
+        call_method(end.wire.hooks, "signal", end.peer->number, to_python(type));
+    }
 
     // Handle an epoll event on the end's socket.
-    void serve(End& end, Time sent) {
-        if (!end.is_established) return reset(end, sent);  // the program has closed its socket while it dials
-        if (end.reads()) read(end, sent);
+    void on_socket_event(End& end, Time sent_at) {
+        if (!end.is_established) return reset(end, sent_at);  // the program has closed its socket while it dials
+        if (end.can_read()) read(end, sent_at);
         flush(end);
     }
 
     // Takes one packet from the program.
-    void read(End& end, Time sent) {
-        ssize_t count = recv(*end.socket, block_.data(), block_.size(), 0);
+    void read(End& end, Time sent_at) {
+        ssize_t count = recv(*end.socket, buffer_.data(), buffer_.size(), 0);
         if (count < 0 && errno == EAGAIN) return;
-        if (count < 0 && is_broken()) return reset(end, sent);  // it has closed its socket with unread data
+        if (count < 0 && is_reset_errno()) return reset(end, sent_at);  // it has closed its socket with unread data
         size_t size = or_raise(count);
-        if (!size && end.timeouts.options.resets_at_close && end.is_orphan()) return reset(end, sent);
-        if (end.was_stopped) wake(end);
-        end.peer->under_way += size;
-        end.was_stopped = end.peer->under_way > window;
+        if (!size && end.timeouts.options.resets_at_close && end.is_orphan()) return reset(end, sent_at);
+        if (end.was_window_full) wake(end);
+        end.peer->bytes_in_flight += size;
+        end.was_window_full = end.peer->bytes_in_flight > window_size;
         end.has_sent_fin = !size;
-        if (!size && !end.has_got_fin) end.closed_first = sent;
-        end.timeouts.send(size ? size : 1, sent);
-        plan_timeout(end);
-        send(end, size ? Flag::data : Flag::fin, sent, {block_.data(), size});
+        if (!size && !end.has_received_fin) end.active_close_at = sent_at;
+        end.timeouts.send(size ? size : 1, sent_at);
+        schedule_timeout(end);
+        send(end, size ? PacketType::data : PacketType::fin, sent_at, {buffer_.data(), size});
     }
 
-    static bool is_broken() { return errno == ECONNRESET || errno == EPIPE; }
+    static bool is_reset_errno() { return errno == ECONNRESET || errno == EPIPE; }
 
     // Receiving
 
-    void receive(End& end, Flag flag, std::string data) {
-        if (flag == Flag::syn) {
-            call_listener(end);
-        } else if (flag == Flag::ack) {
-            acknowledged(end);
+    void receive(End& end, PacketType type, std::string data) {
+        if (type == PacketType::syn) {
+            connect_to_listener(end);
+        } else if (type == PacketType::ack) {
+            on_ack(end);
         } else if (end.is_closed()) {
-            if (flag != Flag::rst) reset(end, now());
-        } else if (flag == Flag::syn_ack) {
-            end_handshake(end);
+            if (type != PacketType::rst) reset(end, now());
+        } else if (type == PacketType::syn_ack) {
+            complete_handshake(end);
             establish(end);
-            watch(end);
+            update_epoll(end);
             wake(end);
-        } else if (flag == Flag::rst || !end.has_gap) {
-            if (flag != Flag::rst) acknowledge(end, data.empty() ? 1 : data.size());
+        } else if (type == PacketType::rst || !end.has_gap) {
+            if (type != PacketType::rst) acknowledge(end, data.empty() ? 1 : data.size());
             if (!data.empty()) note_contact(end);
-            end.arrived.push_back({flag, std::move(data)});
+            end.receive_queue.push_back({type, std::move(data)});
             flush(end);
         }
     }
 
-    void call_listener(End& end) {
+    void connect_to_listener(End& end) {
         if (end.is_closed()) return;
         std::string name = requests_.query({Command::listener}, std::to_string(end.number)).output;
         sockaddr_un address{AF_UNIX};
         socklen_t size = offsetof(sockaddr_un, sun_path) + name.copy(address.sun_path, sizeof address.sun_path);
         if (name.empty()) return reset(end, now());
         if (connect(*end.socket, reinterpret_cast<sockaddr*>(&address), size) < 0)
-            return errno == EAGAIN ? schedule(end, syn_again, [this](End& end) { call_listener(end); })
+            return errno == EAGAIN ? schedule(end, syn_retry_delay, [this](End& end) { connect_to_listener(end); })
                                    : reset(end, now());
         establish(end);
         note_contact(end);
-        send(end, Flag::syn_ack, now());
-        watch(end);
+        send(end, PacketType::syn_ack, now());
+        update_epoll(end);
         wake(end);
     }
 
     // Tell the connecting program that the handshake is complete.
-    void end_handshake(End& end) {
+    void complete_handshake(End& end) {
         if (end.is_inline()) return void(call_method(end.machine->hooks, "establish", end.number));
-        std::string filler(end.filler, 0);
+        std::string filler(end.filler_size, 0);
         or_raise(recv(*end.socket, filler.data(), filler.size(), 0));
     }
 
     void establish(End& end) {
         end.is_established = true;
-        end.timeouts.dialled.reset();
-        end.timeouts.hear(now());
-        plan_timeout(end);
+        end.timeouts.connect_started.reset();
+        end.timeouts.on_peer_activity(now());
+        schedule_timeout(end);
     }
 
     // An ACK is sent as a packet only if the wire is blocked. Otherwise it takes effect immediately.
     void acknowledge(End& end, size_t size) {
         end.received += size;
-        end.timeouts.hear(now());
-        end.wire.is_blocked ? send(end, Flag::ack, now()) : acknowledged(*end.peer);
+        end.timeouts.on_peer_activity(now());
+        end.wire.is_blocked ? send(end, PacketType::ack, now()) : on_ack(*end.peer);
     }
 
-    void acknowledged(End& end) {
+    void on_ack(End& end) {
         end.timeouts.acknowledge(end.peer->received, now());
-        plan_timeout(end);
+        schedule_timeout(end);
     }
 
     // Pass queued packets to the program while its socket has room.
     void flush(End& end) {
-        while (end.writes()) {
-            auto& [flag, data] = end.arrived.front();
-            if (flag == Flag::data) {
+        while (end.can_write()) {
+            auto& [type, data] = end.receive_queue.front();
+            if (type == PacketType::data) {
                 if (!write(end, data)) break;
-            } else if (flag == Flag::fin) {
-                end.has_got_fin = true;
+            } else if (type == PacketType::fin) {
+                end.has_received_fin = true;
                 shutdown(*end.socket, SHUT_WR);
                 wake(end);
             } else {
                 // Without the error, the program sees a refusal, or a broken pipe.
-                if (end.is_established && !end.has_got_fin) give_error(end, ECONNRESET);
+                if (end.is_established && !end.has_received_fin) report_error(end, ECONNRESET);
                 reset(end, now());
                 wake(end);
             }
-            end.arrived.pop_front();
+            end.receive_queue.pop_front();
         }
-        if (end.has_got_fin && end.has_sent_fin && !end.is_closed()) {
-            if (end.closed_first) keep_port(end);
+        if (end.has_received_fin && end.has_sent_fin && !end.is_closed()) {
+            if (end.active_close_at) enter_time_wait(end);
             close(end);
         }
-        watch(end);
-        watch(*end.peer);
+        update_epoll(end);
+        update_epoll(*end.peer);
     }
 
     // Write as much as fits, leave the rest in `data`, and return whether everything was consumed.
     bool write(End& end, std::string& data) {
         ssize_t count = ::send(*end.socket, data.data(), data.size(), MSG_NOSIGNAL);
         if (count < 0 && errno == EAGAIN) return data.empty();
-        if (count < 0 && is_broken()) {
+        if (count < 0 && is_reset_errno()) {
             if (end.is_orphan()) reset(end, now());
             count = data.size();  // a program that has only shut down its reading may still write
         }
-        end.under_way -= or_raise(count);
+        end.bytes_in_flight -= or_raise(count);
         wake(end);
         return data.erase(0, count).empty();
     }
@@ -245,45 +247,45 @@ private:
     // Ending
 
     // The program gets the error once the end is closed.
-    void give_error(End& end, int error) {
+    void report_error(End& end, int error) {
         if (end.is_inline()) return void(call_method(end.machine->hooks, "fail", end.number, int64_t{error}));
         requests_.query({Command::reset}, std::to_string(end.number) + '\0' + std::to_string(error) + '\0');
     }
 
     // Close this end immediately, and send RST to the peer.
-    void reset(End& end, Time sent) {
+    void reset(End& end, Time sent_at) {
         close(end);
-        if (!end.peer->is_closed()) send(end, Flag::rst, sent);
+        if (!end.peer->is_closed()) send(end, PacketType::rst, sent_at);
     }
 
     // Drop the connection silently. The peer is reset once one of its packets arrives.
-    void forget(End& end) {
+    void drop_silently(End& end) {
         close(end);
         call_method(end.wire.hooks, "lose_unsent", end.peer->number);
-        if (end.peer->timeouts.awaits_acknowledgement()) send(*end.peer, Flag::data, now());  // its retransmissions
+        if (end.peer->timeouts.awaits_acknowledgement()) send(*end.peer, PacketType::data, now());  // its retransmissions
     }
 
-    void plan_timeout(End& end) {
+    void schedule_timeout(End& end) {
         Time due = end.is_closed() ? never : end.timeouts.due();
-        if (due >= end.rings) return;
-        end.rings = due;
+        if (due >= end.timeout_at) return;
+        end.timeout_at = due;
         schedule(end, std::max<Time>(0, due - now()), [this, due](End& end) {
-            if (end.rings == due) ring(end);
+            if (end.timeout_at == due) on_timeout(end);
         });
     }
 
-    void ring(End& end) {
-        end.rings = never;
-        if (end.is_closed() || end.timeouts.due() > now()) return plan_timeout(end);
-        if (end.timeouts.gives_up(now())) {
-            give_error(end, ETIMEDOUT);
-            forget(end);
-            signal(end, Flag::rst);
+    void on_timeout(End& end) {
+        end.timeout_at = never;
+        if (end.is_closed() || end.timeouts.due() > now()) return schedule_timeout(end);
+        if (end.timeouts.should_abort(now())) {
+            report_error(end, ETIMEDOUT);
+            drop_silently(end);
+            send_control(end, PacketType::rst);
             wake(end);
         } else {
             end.timeouts.probe(now());
-            signal(end, Flag::probe);
-            plan_timeout(end);
+            send_control(end, PacketType::probe);
+            schedule_timeout(end);
         }
     }
 };

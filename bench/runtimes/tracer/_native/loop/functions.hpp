@@ -16,7 +16,7 @@ using tracer::never;
 using tracer::Time;
 
 // Python's numbers have no limit. A time that does not fit here is never reached.
-inline Time clamped(__int128 time) { return std::clamp<__int128>(time, -never, never); }
+inline Time saturate(__int128 time) { return std::clamp<__int128>(time, -never, never); }
 
 inline Ref to_python(Ref value) { return value; }
 inline Ref to_python(bool value) { return Ref(PyBool_FromLong(value)); }

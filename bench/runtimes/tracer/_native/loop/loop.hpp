@@ -9,7 +9,7 @@ class Loop {
 public:
     Loop(int socket, int replies, Ref choose_processor, Ref fail)
         : requests_(socket, replies, std::move(choose_processor), std::move(fail)) {
-        machines_.collect = [this](Machine& machine, Time sent) { collect(machine.number, sent); };
+        machines_.collect = [this](Machine& machine, Time sent_at) { collect(machine.number, sent_at); };
     }
 
     Ref query(Command command, int64_t node, Time time, Time wall_origin, uint64_t seed, std::string data) {
@@ -30,13 +30,13 @@ public:
     void schedule(Time delay, Ref function, Ref arguments) {
         timers_.schedule(delay, [this, function = std::move(function), arguments = std::move(arguments)] {
             Ref result(PyObject_CallObject(function, arguments));
-            machines_.has_news = true;
+            machines_.should_return = true;
         });
     }
 
     bool step(Ref until) {
         Time end = until == Py_None ? never : Value(std::move(until)).as<Time>();
-        for (machines_.has_news = false; !machines_.has_news;) {
+        for (machines_.should_return = false; !machines_.should_return;) {
             handle_signals();
             connections_.sweep();
             if (!timers_.step(end)) return false;
@@ -59,18 +59,18 @@ public:
     int64_t count_slices(int64_t machine) { return machines_[machine].slices; }
     void report_all(int64_t machine, bool all) { machines_[machine].reports_all = all; }
 
-    void watch(int64_t machine, int descriptor, Ref hear) {
-        machines_[machine].watched = descriptor;
-        machines_[machine].hear = std::move(hear);
+    void watch(int64_t machine, int descriptor, Ref on_readable) {
+        machines_[machine].watched_fd = descriptor;
+        machines_[machine].on_readable = std::move(on_readable);
     }
 
-    void start(int64_t machine, Time lead) { machines_.start(machines_[machine], lead); }
+    void start(int64_t machine, Time start_delay) { machines_.start(machines_[machine], start_delay); }
     void kill(int64_t machine) { machines_.kill(machines_[machine]); }
     void set_paused(int64_t machine, bool is_paused) { machines_[machine].is_paused = is_paused; }
     void wake(int64_t machine) { machines_.wake(machines_[machine]); }
-    void drift(int64_t machine, Time gain) { machines_.drift(machines_[machine], gain); }
-    Time time_of(int64_t machine) { return machines_[machine].clock.shows(timers_.now()); }
-    void skip(int64_t machine, Time time) { add(machines_[machine].clock.shown, time); }
+    void drift(int64_t machine, Time drift_ppb) { machines_.drift(machines_[machine], drift_ppb); }
+    Time time_of(int64_t machine) { return machines_[machine].clock.read(timers_.now()); }
+    void skip(int64_t machine, Time time) { add(machines_[machine].clock.base_reading, time); }
     void jump(int64_t machine, Time step) { add(machines_[machine].wall_origin, step); }
 
     void run(int64_t machine, std::string input) {
@@ -91,18 +91,19 @@ public:
         take_handover_ = Ref();
     }
 
-    void collect(int64_t machine, Time sent) {
-        while (take_handover_ && !connections_.collect(sent)) call(take_handover_, machine, sent);
+    void collect(int64_t machine, Time sent_at) {
+        while (take_handover_ && !connections_.collect(sent_at)) call(take_handover_, machine, sent_at);
     }
 
-    int64_t add_wire(Ref hooks, std::string label, Ref random, Time fastest, Time slowest, bool is_tapped) {
-        wires_.push_back({std::move(hooks), label, std::move(random), fastest, slowest, is_tapped});
+    int64_t add_wire(Ref hooks, std::string label, Ref random, Time min_latency, Time max_latency, bool is_tapped) {
+        wires_.push_back({std::move(hooks), label, std::move(random), min_latency, max_latency, is_tapped});
         return wires_.size() - 1;
     }
 
-    void set_faults(int64_t number, bool is_blocked, bool disturbs, bool holds) {
+    void set_faults(int64_t number, bool is_blocked, bool intercepts_departure, bool intercepts_arrival) {
         Wire& wire = wires_.at(number);
-        std::tie(wire.is_blocked, wire.disturbs, wire.holds) = std::tie(is_blocked, disturbs, holds);
+        std::tie(wire.is_blocked, wire.intercepts_departure, wire.intercepts_arrival) =
+            std::tie(is_blocked, intercepts_departure, intercepts_arrival);
     }
 
     Time latency(int64_t wire) { return wires_.at(wire).latency(); }
@@ -115,9 +116,9 @@ public:
         return connections_.arrivals.count;
     }
 
-    void dial(Ref near, Ref far, int64_t filler, Time sent) {
-        End dialling = end_of(near, true);
-        connections_.dial(std::move(dialling), end_of(far, false), filler, sent);
+    void dial(Ref client, Ref server, int64_t filler_size, Time sent_at) {
+        End client_end = parse_end(client, true);
+        connections_.dial(std::move(client_end), parse_end(server, false), filler_size, sent_at);
     }
 
     void set_options(std::string records) {
@@ -126,16 +127,16 @@ public:
                 connections_.set_options(*end, tracer::value_at<tracer::BenchOptions>(records, at + sizeof(uint32_t)));
     }
 
-    void deliver(int64_t wire, int64_t receiver, Flag flag, std::string data, Time sent) {
-        connections_.deliver(wires_.at(wire), {receiver, flag, std::move(data), sent});
+    void deliver(int64_t wire, int64_t receiver, PacketType type, std::string data, Time sent_at) {
+        connections_.deliver(wires_.at(wire), {receiver, type, std::move(data), sent_at});
     }
 
-    void deliver_signal(int64_t receiver, Flag flag) {
-        if (End* end = connections_.find(receiver)) connections_.deliver_signal(*end, flag);
+    void deliver_signal(int64_t receiver, PacketType type) {
+        if (End* end = connections_.find(receiver)) connections_.deliver_signal(*end, type);
     }
 
     void reset_sender(int64_t receiver) {
-        if (End* end = connections_.find(receiver)) connections_.deliver_signal(*end->peer, Flag::rst);
+        if (End* end = connections_.find(receiver)) connections_.deliver_signal(*end->peer, PacketType::rst);
     }
 
     void leave_gap(int64_t receiver) {
@@ -158,15 +159,15 @@ private:
     Connections connections_{timers_, requests_, machines_};
     Ref take_handover_;
 
-    static void add(Time& time, Time more) { time = clamped(__int128(time) + more); }
+    static void add(Time& time, Time delta) { time = saturate(__int128(time) + delta); }
 
     // `fields` is an `End` of ../_tracer.pyi.
-    End end_of(PyObject* fields, bool dials) {
-        auto field = [&](int place) { return Value(Ref(PySequence_GetItem(fields, place))); };
+    End parse_end(PyObject* fields, bool is_client) {
+        auto field = [&](int index) { return Value(Ref(PySequence_GetItem(fields, index))); };
         Port port{field(1).as<uint32_t>(), field(2).as<uint16_t>()};
         Machine* machine = field(5).is_none() ? nullptr : &machines_[field(5).as<int64_t>()];
         tracer::Descriptor socket(field(3).as<int>());
-        return {field(0).as<int64_t>(), port, std::move(socket), wires_.at(field(4).as<int64_t>()), machine, dials};
+        return {field(0).as<int64_t>(), port, std::move(socket), wires_.at(field(4).as<int64_t>()), machine, is_client};
     }
 };
 

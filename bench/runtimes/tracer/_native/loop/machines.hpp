@@ -7,22 +7,25 @@
 
 namespace bench {
 
-// A machine's monotonic clock, which gains `gain` parts per billion. It rounds as ../../../nodes/clock.py does.
+// A machine's monotonic clock, which gains `drift_ppb` parts per billion. It rounds as ../../../nodes/clock.py does.
 struct Clock {
     static constexpr Time billion = tracer::second;
 
-    Time since, shown, gain = 0;
+    Time base_time, base_reading, drift_ppb = 0;
 
-    Time shows(Time now) const {
-        return clamped(__int128(shown) + (now - since) + floored(__int128(now - since) * gain, billion));
+    Time read(Time now) const {
+        return saturate(__int128(base_reading) + (now - base_time) +
+                        floor_divide(__int128(now - base_time) * drift_ppb, billion));
     }
 
-    // The simulation time until this clock reads `time`, given that it reads `present` now.
-    Time delay(Time time, Time present) const {
-        return time <= present ? 0 : clamped(-floored((__int128(present) - time) * billion, billion + gain));
+    // The simulation time until this clock reads `time`, given that it reads `current` now.
+    Time delay(Time time, Time current) const {
+        return time <= current ? 0 : saturate(-floor_divide((__int128(current) - time) * billion, billion + drift_ppb));
     }
 
-    static __int128 floored(__int128 dividend, Time divisor) { return dividend / divisor - (dividend % divisor < 0); }
+    static __int128 floor_divide(__int128 dividend, Time divisor) {
+        return dividend / divisor - (dividend % divisor < 0);
+    }
 };
 
 // Time fields are on the machine's clock.
@@ -33,18 +36,18 @@ struct Machine {
     Clock clock;
     Time wall_origin;
     bool reports_all = !is_on_network;  // whether Python is notified of every slice, or only of notable ones
-    int watched = -1;                   // if this descriptor is readable at the end of a slice, `hear` is called
-    Ref hear;
+    int watched_fd = -1;                // if this descriptor is readable at the end of a slice, `on_readable` is called
+    Ref on_readable;
 
     bool is_inline = false;  // it has `InlineHooks`, and no traced program
     bool is_up = false, is_paused = false;
     uint64_t starts = 0;
     int64_t slices = 0;
     std::string input;
-    Time free = 0;                  // when its last slice ends, or its programs begin
-    std::optional<Time> wakes;      // when its next slice is scheduled
-    bool is_before_moment = false;  // its last slice ends at a disk event that is still in the future
-    bool is_due = false;            // a slice was deferred until that event
+    Time busy_until = 0;              // when its last slice ends, or its programs begin
+    std::optional<Time> wake_at;      // when its next slice is scheduled
+    bool awaits_disk_event = false;   // its last slice ends at a disk event that is still in the future
+    bool has_deferred_slice = false;  // a slice was deferred until that event
 };
 
 class Machines {
@@ -52,133 +55,136 @@ public:
     // Is called after each slice of a machine on the network, with the time at which the slice ends.
     std::function<void(Machine&, Time)> collect;
     // Set after a callback that Python may be waiting for.
-    bool has_news = false;
+    bool should_return = false;
 
     Machines(Timers& timers, Requests& requests) : timers_(timers), requests_(requests) {}
 
     Machine& add(Ref hooks, bool is_on_network, Time wall_origin) {
         Clock clock{timers_.now(), timers_.now()};
-        return all_.emplace_back(Machine{int64_t(all_.size()), std::move(hooks), is_on_network, clock, wall_origin});
+        return machines_.emplace_back(
+            Machine{int64_t(machines_.size()), std::move(hooks), is_on_network, clock, wall_origin});
     }
 
-    Machine& operator[](int64_t number) { return all_.at(number); }
+    Machine& operator[](int64_t number) { return machines_.at(number); }
 
-    // A program has been prepared, and begins after `lead`.
-    void start(Machine& machine, Time lead) {
+    // A program has been prepared, and begins after `start_delay`.
+    void start(Machine& machine, Time start_delay) {
         machine.is_up = true;
         machine.starts++;
-        machine.free = time_of(machine) + lead;
+        machine.busy_until = time_of(machine) + start_delay;
     }
 
     void kill(Machine& machine) {
-        machine.is_up = machine.is_paused = machine.is_before_moment = false;
-        machine.wakes.reset();
+        machine.is_up = machine.is_paused = machine.awaits_disk_event = false;
+        machine.wake_at.reset();
         machine.input.clear();
     }
 
-    void drift(Machine& machine, Time gain) {
-        if (gain <= -Clock::billion) throw std::invalid_argument("a clock cannot stand still");
-        machine.clock = {timers_.now(), time_of(machine), gain};
+    void drift(Machine& machine, Time drift_ppb) {
+        if (drift_ppb <= -Clock::billion) throw std::invalid_argument("a clock cannot stand still");
+        machine.clock = {timers_.now(), time_of(machine), drift_ppb};
     }
 
     // Schedule a slice as soon as possible.
     void wake(Machine& machine) {
-        Time present = time_of(machine);
-        schedule(machine, std::max(present, machine.free), present);
+        Time current = time_of(machine);
+        schedule(machine, std::max(current, machine.busy_until), current);
     }
 
     // Run one slice, and schedule the next. Its effects must not reach other machines before it ends.
     void run(Machine& machine) {
-        machine.wakes.reset();
+        machine.wake_at.reset();
         if (!machine.is_up || machine.is_paused) return;
         if (machine.is_inline) return run_inline(machine);
-        if (machine.is_before_moment) {  // that event may trigger a kill
-            machine.is_due = true;
+        if (machine.awaits_disk_event) {  // that event may trigger a kill
+            machine.has_deferred_slice = true;
             return;
         }
-        Time present = time_of(machine);
-        bool was_at_file = false;
-        Time begin = std::max(present, machine.free);
+        Time current = time_of(machine);
+        bool had_file_query = false;
+        Time begin = std::max(current, machine.busy_until);
         tracer::Request request{Command::advance, machine.number, 0, begin, machine.wall_origin};
-        Reply done = requests_.query(request, std::exchange(machine.input, {}), [&](std::string_view step, Time time) {
-            was_at_file |= step.substr(0, step.find('\0')) == "file";
-            Time delay = machine.clock.delay(time, present);
-            return call_method(machine.hooks, "on_query", step, time, delay).as<std::string>();
-        });
-        machine.free = done.time;
+        Reply reply =
+            requests_.query(request, std::exchange(machine.input, {}), [&](std::string_view query, Time time) {
+                had_file_query |= query.substr(0, query.find('\0')) == "file";
+                Time delay = machine.clock.delay(time, current);
+                return call_method(machine.hooks, "on_query", query, time, delay).as<std::string>();
+            });
+        machine.busy_until = reply.time;
         machine.slices++;
-        Time lasts = machine.clock.delay(done.time, present);
-        if (machine.reports_all || was_at_file || is_notable(done)) notify(machine, "end_slice", done.fields(), lasts);
-        if (machine.watched >= 0) timers_.schedule(lasts, [this, &machine] { look_at_watched(machine); });
-        if (machine.is_on_network) collect(machine, timers_.now() + lasts);
-        wake_others(done.woken, lasts);
-        if (done.moment != Moment::none) await_moment(machine, done.moment, lasts);
-        if (done.next != never) schedule(machine, done.next, present);
+        Time duration = machine.clock.delay(reply.time, current);
+        if (machine.reports_all || had_file_query || is_notable(reply))
+            notify(machine, "end_slice", reply.fields(), duration);
+        if (machine.watched_fd >= 0) timers_.schedule(duration, [this, &machine] { poll_watched(machine); });
+        if (machine.is_on_network) collect(machine, timers_.now() + duration);
+        wake_others(reply.woken, duration);
+        if (reply.slice_end != SliceEnd::none) await_disk_event(machine, reply.slice_end, duration);
+        if (reply.next != never) schedule(machine, reply.next, current);
     }
 
     void close() {
-        for (Machine& machine : all_) {
+        for (Machine& machine : machines_) {
             kill(machine);
             machine.hooks = Ref();
-            machine.hear = Ref();
+            machine.on_readable = Ref();
         }
     }
 
 private:
     Timers& timers_;
     Requests& requests_;
-    std::deque<Machine> all_;  // a deque keeps references valid
+    std::deque<Machine> machines_;  // a deque keeps references valid
 
     // The slice takes some time, so that a client whose requests fail at once cannot stop the clock.
     void run_inline(Machine& machine) {
-        machine.free = timers_.now() + 5 * tracer::microsecond;
+        machine.busy_until = timers_.now() + 5 * tracer::microsecond;
         Time next = call_method(machine.hooks, "run").as<Time>();
-        has_news = true;
-        collect(machine, machine.free);
+        should_return = true;
+        collect(machine, machine.busy_until);
         if (next != never) schedule(machine, next, timers_.now());
     }
 
-    static bool is_notable(const Reply& done) {
-        return done.status >= 0 || done.moment != Moment::none || done.was_forced || done.has_written ||
-               !done.remarks.empty();
+    static bool is_notable(const Reply& reply) {
+        return reply.status >= 0 || reply.slice_end != SliceEnd::none || reply.was_preempted || reply.has_written ||
+               !reply.warnings.empty();
     }
 
-    Time time_of(const Machine& machine) const { return machine.clock.shows(timers_.now()); }
+    Time time_of(const Machine& machine) const { return machine.clock.read(timers_.now()); }
 
     template <class... Arguments>
     void notify(Machine& machine, const char* hook, Arguments&&... arguments) {
         call_method(machine.hooks, hook, std::forward<Arguments>(arguments)...);
-        has_news = true;
+        should_return = true;
     }
 
-    void schedule(Machine& machine, Time time, Time present) {
-        if (machine.wakes && time >= *machine.wakes) return;
-        machine.wakes = time;
-        timers_.schedule(machine.clock.delay(time, present), [this, &machine, time] {
-            if (machine.wakes == time) run(machine);
+    void schedule(Machine& machine, Time time, Time current) {
+        if (machine.wake_at && time >= *machine.wake_at) return;
+        machine.wake_at = time;
+        timers_.schedule(machine.clock.delay(time, current), [this, &machine, time] {
+            if (machine.wake_at == time) run(machine);
         });
     }
 
-    void look_at_watched(Machine& machine) {
-        if (!tracer::is_ready(machine.watched, POLLIN)) return;
-        call(machine.hear);
-        has_news = true;
+    void poll_watched(Machine& machine) {
+        if (!tracer::is_ready(machine.watched_fd, POLLIN)) return;
+        call(machine.on_readable);
+        should_return = true;
     }
 
     void wake_others(const std::string& numbers, Time delay) {
         if (numbers.empty()) return;
         std::istringstream words(numbers);
-        for (int64_t number; words >> number;) timers_.schedule(delay, [this, number] { wake(all_.at(number)); });
+        for (int64_t number; words >> number;) timers_.schedule(delay, [this, number] { wake(machines_.at(number)); });
     }
 
-    void await_moment(Machine& machine, Moment moment, Time delay) {
-        machine.is_before_moment = true;
-        machine.is_due = false;
-        timers_.schedule(delay, [this, &machine, moment, starts = machine.starts] {
+    void await_disk_event(Machine& machine, SliceEnd slice_end, Time delay) {
+        machine.awaits_disk_event = true;
+        machine.has_deferred_slice = false;
+        timers_.schedule(delay, [this, &machine, slice_end, starts = machine.starts] {
             if (!machine.is_up || machine.starts != starts) return;
-            machine.is_before_moment = false;
-            notify(machine, "on_disk_event", int64_t(moment));
-            if (machine.is_due) run(machine);
+            machine.awaits_disk_event = false;
+            notify(machine, "on_disk_event", int64_t(slice_end));
+            if (machine.has_deferred_slice) run(machine);
         });
     }
 };

@@ -6,15 +6,15 @@
 namespace bench {
 
 using tracer::Command;
-using tracer::Moment;
+using tracer::SliceEnd;
 
 struct Reply : tracer::Reply {
-    std::string output, remarks, woken;
+    std::string output, warnings, woken;
 
     // `Reply` in ../_tracer.pyi
     Ref fields() const {
-        return tuple_of(time, next, status, int64_t(moment), bool(is_closed), bool(was_forced), bool(has_written),
-                        std::string_view(output), std::string_view(remarks));
+        return tuple_of(time, next, status, int64_t(slice_end), bool(is_closed), bool(was_preempted), bool(has_written),
+                        std::string_view(output), std::string_view(warnings));
     }
 };
 
@@ -26,16 +26,16 @@ public:
 
     int socket() const { return socket_; }
 
-    // `stops` receives each tracer query (../points.hpp) with the node's time, and returns the reply.
-    template <class Stops>
-    Reply query(tracer::Request request, const std::string& data, Stops stops) {
-        if (count_++ % stay == 0 || socket_ < 0) processor_ = call(choose_processor_).as<int64_t>();
+    // `on_query` receives each tracer query (../points.hpp) with the node's time, and returns the reply.
+    template <class Handler>
+    Reply query(tracer::Request request, const std::string& data, Handler on_query) {
+        if (count_++ % requests_per_cpu_choice == 0 || socket_ < 0) processor_ = call(choose_processor_).as<int64_t>();
         request.processor = processor_;
         request.size = data.size();
         send_all(tracer::bytes_of(request) + data);
         Reply reply = next_reply();
-        for (; reply.moment == Moment::question; reply = next_reply()) {
-            std::string response = stops(reply.output, reply.time);
+        for (; reply.slice_end == SliceEnd::query; reply = next_reply()) {
+            std::string response = on_query(reply.output, reply.time);
             send_all(tracer::bytes_of(uint64_t{response.size()}) + response);
         }
         return reply;
@@ -52,7 +52,7 @@ public:
     }
 
 private:
-    static constexpr uint64_t stay = 500;  // the number of requests between CPU choices
+    static constexpr uint64_t requests_per_cpu_choice = 500;  // the number of requests between CPU choices
 
     int socket_, replies_;
     Ref choose_processor_, fail_;
@@ -81,17 +81,18 @@ private:
 
     std::string receive(size_t size) const {
         std::string bytes(size, 0);
-        for (size_t got = 0; got < size;) {
-            ssize_t count = or_raise(blocking([&] { return read(replies_, bytes.data() + got, size - got); }));
+        for (size_t received = 0; received < size;) {
+            ssize_t count =
+                or_raise(blocking([&] { return read(replies_, bytes.data() + received, size - received); }));
             if (!count) call(fail_);
-            got += count;
+            received += count;
         }
         return bytes;
     }
 
     Reply next_reply() const {
-        auto head = tracer::value_at<tracer::Reply>(receive(sizeof(tracer::Reply)), 0);
-        return {head, receive(head.output_size), receive(head.remarks_size), receive(head.woken_size)};
+        auto header = tracer::value_at<tracer::Reply>(receive(sizeof(tracer::Reply)), 0);
+        return {header, receive(header.output_size), receive(header.warnings_size), receive(header.woken_size)};
     }
 };
 

@@ -9,31 +9,31 @@ namespace bench {
 
 // The state of the timers of one end.
 struct Timeouts {
-    static constexpr Time retransmissions = 924'600 * tracer::millisecond;  // as long as Linux tries (tcp_retries2)
-    static constexpr int longest_pause = 120;  // connect retry intervals double from 1 up to this many seconds
+    static constexpr Time retransmission_limit = 924'600 * tracer::millisecond;  // as long as Linux tries (tcp_retries2)
+    static constexpr int max_syn_backoff = 120;         // connect retry intervals double from 1 up to this many seconds
 
     tracer::BenchOptions options = tracer::options_for_bench({});
-    std::optional<Time> dialled;           // when the handshake began, until it ends
+    std::optional<Time> connect_started;   // when the handshake began, until it ends
     uint64_t sent = 0, acknowledged = 0;   // in bytes; a FIN counts as one
-    Time progressed = 0;                   // when the current wait for an acknowledgement began
+    Time unacked_since = 0;                // when the current wait for an acknowledgement began
     Time last_heard = 0, last_probed = 0;  // when the latest packet came, and when it has last probed
     int unanswered_probes = 0;
 
     bool awaits_acknowledgement() const { return acknowledged < sent; }
 
     void send(size_t size, Time time) {
-        if (!awaits_acknowledgement()) progressed = time;
+        if (!awaits_acknowledgement()) unacked_since = time;
         sent += size;
     }
 
     // Record that the peer has received `total` bytes so far.
     void acknowledge(uint64_t total, Time now) {
         acknowledged = total;
-        progressed = now;
-        hear(now);
+        unacked_since = now;
+        on_peer_activity(now);
     }
 
-    void hear(Time now) {
+    void on_peer_activity(Time now) {
         last_heard = now;
         unanswered_probes = 0;
     }
@@ -45,16 +45,17 @@ struct Timeouts {
 
     // Return the next timeout. Keep-alive is inactive while data is unacknowledged, hence TCP_USER_TIMEOUT.
     Time due() const {
-        if (dialled) return *dialled + std::min(time_of_attempts(), user_timeout() ? user_timeout() : never);
-        if (awaits_acknowledgement()) return progressed + (user_timeout() ? user_timeout() : retransmissions);
-        if (!options.keeps_alive) return never;
+        if (connect_started)
+            return *connect_started + std::min(connect_timeout(), user_timeout() ? user_timeout() : never);
+        if (awaits_acknowledgement()) return unacked_since + (user_timeout() ? user_timeout() : retransmission_limit);
+        if (!options.keep_alive) return never;
         if (unanswered_probes) return last_probed + options.interval * tracer::second;
         return last_heard + options.idle * tracer::second;
     }
 
     // Whether an expired timeout aborts the connection, instead of sending a probe.
-    bool gives_up(Time now) const {
-        if (dialled || awaits_acknowledgement()) return true;
+    bool should_abort(Time now) const {
+        if (connect_started || awaits_acknowledgement()) return true;
         if (!user_timeout()) return unanswered_probes >= options.probes;
         return unanswered_probes && now - last_heard >= user_timeout();
     }
@@ -62,11 +63,11 @@ struct Timeouts {
 private:
     Time user_timeout() const { return options.user_timeout * tracer::millisecond; }
 
-    Time time_of_attempts() const {
+    Time connect_timeout() const {
         Time seconds = 0;
-        for (int attempt = 0, pause = 1; attempt <= options.syn_count; attempt++) {
-            seconds += pause;
-            pause = std::min(2 * pause, longest_pause);
+        for (int attempt = 0, backoff = 1; attempt <= options.syn_count; attempt++) {
+            seconds += backoff;
+            backoff = std::min(2 * backoff, max_syn_backoff);
         }
         return seconds * tracer::second;
     }

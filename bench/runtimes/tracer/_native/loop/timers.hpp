@@ -16,7 +16,7 @@ public:
     void schedule(Time delay, Action action) {
         if (is_closed_) return;
         auto event = std::make_unique<EventOf<Action>>(std::move(action));
-        heap_.push_back({clamped(__int128(now_) + delay), order_++, std::move(event)});
+        heap_.push_back({saturate(__int128(now_) + delay), next_sequence_++, std::move(event)});
         std::push_heap(heap_.begin(), heap_.end(), is_later);
     }
 
@@ -30,7 +30,7 @@ public:
         Entry next = std::move(heap_.back());
         heap_.pop_back();
         now_ = std::max(now_, next.time);
-        next.event->happen();
+        next.event->run();
         return true;
     }
 
@@ -44,29 +44,29 @@ private:
     // Unlike std::function, this can hold move-only Python references.
     struct Event {
         virtual ~Event() = default;
-        virtual void happen() = 0;
+        virtual void run() = 0;
     };
 
     template <class Action>
     struct EventOf : Event {
         Action action;
-        explicit EventOf(Action given) : action(std::move(given)) {}
-        void happen() override { action(); }
+        explicit EventOf(Action callback) : action(std::move(callback)) {}
+        void run() override { action(); }
     };
 
     struct Entry {
         Time time;
-        uint64_t order;
+        uint64_t sequence;
         std::unique_ptr<Event> event;
     };
 
     std::vector<Entry> heap_;
     Time now_ = 0;
-    uint64_t order_ = 0;
+    uint64_t next_sequence_ = 0;
     bool is_closed_ = false;
 
     static bool is_later(const Entry& one, const Entry& other) {
-        return std::tie(one.time, one.order) > std::tie(other.time, other.order);
+        return std::tie(one.time, one.sequence) > std::tie(other.time, other.sequence);
     }
 };
 

@@ -11,9 +11,9 @@ struct LoopObject {
 
 inline Loop& loop_of(PyObject* object) { return *reinterpret_cast<LoopObject*>(object)->loop; }
 
-template <class Result, class... Parameters, size_t... places>
-Ref invoke(Loop& loop, Result (Loop::*member)(Parameters...), PyObject* const* given, std::index_sequence<places...>) {
-    std::tuple<Loop&, Parameters...> arguments{loop, Value(Ref::to(given[places])).as<Parameters>()...};
+template <class Result, class... Parameters, size_t... indices>
+Ref invoke(Loop& loop, Result (Loop::*member)(Parameters...), PyObject* const* args, std::index_sequence<indices...>) {
+    std::tuple<Loop&, Parameters...> arguments{loop, Value(Ref::to(args[indices])).as<Parameters>()...};
     if constexpr (std::is_void_v<Result>)
         return std::apply(member, std::move(arguments)), Ref::to(Py_None);
     else
@@ -21,16 +21,16 @@ Ref invoke(Loop& loop, Result (Loop::*member)(Parameters...), PyObject* const* g
 }
 
 template <class Result, class... Parameters>
-Ref invoke(Loop& loop, Result (Loop::*member)(Parameters...), PyObject* const* given, size_t count) {
+Ref invoke(Loop& loop, Result (Loop::*member)(Parameters...), PyObject* const* args, size_t count) {
     if (count != sizeof...(Parameters)) throw std::invalid_argument("the number of arguments is wrong");
-    return invoke(loop, member, given, std::index_sequence_for<Parameters...>{});
+    return invoke(loop, member, args, std::index_sequence_for<Parameters...>{});
 }
 
 // A method that converts its arguments to the types of the member's parameters.
 template <auto member>
 PyMethodDef method(const char* name) {
-    auto function = +[](PyObject* self, PyObject* const* given, Py_ssize_t count) {
-        return splitbrain::guarded([&] { return invoke(loop_of(self), member, given, count).release(); });
+    auto function = +[](PyObject* self, PyObject* const* args, Py_ssize_t count) {
+        return splitbrain::guarded([&] { return invoke(loop_of(self), member, args, count).release(); });
     };
     return {name, reinterpret_cast<PyCFunction>(reinterpret_cast<void (*)()>(function)), METH_FASTCALL, nullptr};
 }
@@ -41,8 +41,8 @@ inline PyObject* new_loop(PyTypeObject* type, PyObject* arguments, PyObject*) {
     if (!PyArg_ParseTuple(arguments, "iiOO", &socket, &replies, &choose_processor, &fail)) return nullptr;
     return splitbrain::guarded([&] {
         Ref object(PyType_GenericAlloc(type, 0));
-        auto* made = reinterpret_cast<LoopObject*>(static_cast<PyObject*>(object));
-        made->loop = new Loop(socket, replies, Ref::to(choose_processor), Ref::to(fail));
+        auto* instance = reinterpret_cast<LoopObject*>(static_cast<PyObject*>(object));
+        instance->loop = new Loop(socket, replies, Ref::to(choose_processor), Ref::to(fail));
         return object.release();
     });
 }

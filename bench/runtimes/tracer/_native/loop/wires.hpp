@@ -4,34 +4,34 @@
 
 namespace bench {
 
-// The TCP packet types, as in `Flag` in ../../wire.py.
-enum class Flag : char { syn = 'S', syn_ack = 'A', data = 'D', fin = 'F', rst = 'R', ack = 'K', probe = 'P' };
+// The TCP packet types, as in `PacketType` in ../../wire.py.
+enum class PacketType : char { syn = 'S', syn_ack = 'A', data = 'D', fin = 'F', rst = 'R', ack = 'K', probe = 'P' };
 
-inline Ref to_python(Flag flag) { return to_python(int64_t(flag)); }
+inline Ref to_python(PacketType type) { return to_python(int64_t(type)); }
 
 struct Packet {
     int64_t receiver;  // the number of an end
-    Flag flag;
+    PacketType type;
     std::string data;
-    Time sent = 0;
+    Time sent_at = 0;
 };
 
 struct Wire {
     Ref hooks;  // `WireHooks` in ../_tracer.pyi
     std::string label;
     Ref random;  // returns a number in [0, 1); None for a wire within one machine
-    Time fastest, slowest;
-    bool is_tapped;           // Python is told of each packet that is delivered
-    bool is_blocked = false;  // nothing passes, so acknowledgements have to be packets
-    bool disturbs = false;    // Python decides when a packet may leave
-    bool holds = false;       // Python decides when a packet that has arrived is delivered
-    int64_t packets = 0;      // the number that have arrived
+    Time min_latency, max_latency;
+    bool is_tapped;                     // Python is told of each packet that is delivered
+    bool is_blocked = false;            // nothing passes, so acknowledgements have to be packets
+    bool intercepts_departure = false;  // Python decides when a packet may leave
+    bool intercepts_arrival = false;    // Python decides when a packet that has arrived is delivered
+    int64_t packets = 0;                // the number that have arrived
 
     Time latency() const {
         if (random == Py_None) return 0;
         // A fused multiplication and addition would round differently on some processors.
-        volatile double part = (slowest - fastest) * call(random).as<double>();
-        return fastest + part;
+        volatile double jitter = (max_latency - min_latency) * call(random).as<double>();
+        return min_latency + jitter;
     }
 };
 
@@ -41,11 +41,11 @@ public:
     int64_t count = 0;
     Ref hash;  // takes the bytes
 
-    void record(Time now, Wire& wire, std::string_view head, std::string_view data = "") {
+    void record(Time now, Wire& wire, std::string_view header, std::string_view data = "") {
         count++;
         wire.packets++;
-        unhashed_.append(std::to_string(now)).append(" ").append(wire.label).append(" ").append(head).append(data);
-        if (unhashed_.size() > batch) flush();
+        unhashed_.append(std::to_string(now)).append(" ").append(wire.label).append(" ").append(header).append(data);
+        if (unhashed_.size() > batch_size) flush();
     }
 
     void flush() {
@@ -54,7 +54,7 @@ public:
     }
 
 private:
-    static constexpr size_t batch = 1 << 15;
+    static constexpr size_t batch_size = 1 << 15;
 
     std::string unhashed_;
 };

@@ -24,19 +24,19 @@ constexpr char smaps_start[] = "00400000-1000000000000 ---p 00000000 00:00 0 [ro
 
 constexpr bool has_features_in_auxv = true;
 
-inline Word shown_auxv_value(Word type, Word value) {
+inline Word masked_auxv_value(Word type, Word value) {
     constexpr Word at_hwcap3 = 29, at_hwcap4 = 30;
-    constexpr Word named = (Word{1} << std::size(hwcap_names)) - 1;
+    constexpr Word known_bits = (Word{1} << std::size(hwcap_names)) - 1;
     constexpr Word cpuid = 1 << 11;  // permits reading the ID registers, which name the core and all its features
     constexpr Word sve = 1 << 22;    // is hidden for the same reason as SME
-    if (type == AT_HWCAP) return value & named & ~(cpuid | sve);
+    if (type == AT_HWCAP) return value & known_bits & ~(cpuid | sve);
     return type == AT_HWCAP2 || type == at_hwcap3 || type == at_hwcap4 ? 0 : value;
 }
 
 inline const std::initializer_list<std::string_view> cpuinfo_fields = {"CPU "};
 
-inline std::string shown_cpuinfo(std::string lines) {
-    Word hwcap = shown_auxv_value(AT_HWCAP, getauxval(AT_HWCAP));
+inline std::string masked_cpuinfo(std::string lines) {
+    Word hwcap = masked_auxv_value(AT_HWCAP, getauxval(AT_HWCAP));
     std::string features;
     for (size_t bit = 0; bit < std::size(hwcap_names); bit++)
         if (hwcap >> bit & 1) features += std::string(" ") + hwcap_names[bit];

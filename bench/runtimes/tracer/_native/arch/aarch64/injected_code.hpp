@@ -12,14 +12,14 @@ asm(R"(
 vdso_code:
 vdso_seconds:                       // takes a clock in w9; gives seconds in x12 and nanoseconds in x11
     adr x10, vdso_code + 2048       // the page
-    ldr x11, [x10, 8]               // looks_left
+    ldr x11, [x10, 8]               // clock_reads_left
     subs x11, x11, 1
     str x11, [x10, 8]
     b.pl 1f
     mov x8, 124                     // sched_yield, because the thread waits by watching the clock
 vdso_call:
     svc 0
-1:  ldr x11, [x10, 16]              // look_takes
+1:  ldr x11, [x10, 16]              // clock_read_cost
     ldp x12, x13, [x10, 32]         // looks, depth
     cbnz x11, 2f
     mov x14, sp                     // while Python loads, only reads from one depth of the stack count as a loop
@@ -31,7 +31,7 @@ vdso_call:
     sub x12, x12, 17                // after 16 reads without a call, the next 128 take longer
     cmp x12, 128
     b.hs 3f
-    ldr x11, [x10, 24]              // look_in_loop
+    ldr x11, [x10, 24]              // looped_read_cost
 3:  ldr x12, [x10]                  // now
     add x11, x11, x12
     str x11, [x10]
@@ -73,7 +73,7 @@ vdso_end:
 asm(R"(
     .pushsection .rodata
     .balign 8
-counter_code:                       // changes only x16 and x17, as any call may; the fields of `Counter` follow it
+counter_code:                       // changes only x16 and x17, as any call may; the fields of `SpinCounter` follow it
     ldr x16, counter_code_end + 20  // count_address
     ldr x17, [x16]
     sub x17, x17, 1
@@ -98,7 +98,7 @@ constexpr VdsoSymbol vdso_symbols[] = {
     {"__kernel_gettimeofday", vdso_gettimeofday},
 };
 
-struct __attribute__((packed)) Counter {
+struct __attribute__((packed)) SpinCounter {
     uint32_t instruction = 0xd503201f;  // nop
     uint32_t load = 0x58000051;         // ldr x17, function
     uint32_t jump = 0xd61f0220;         // br x17, which a `bti c` landing pad accepts
@@ -108,11 +108,11 @@ struct __attribute__((packed)) Counter {
 
 // The function begins with `ldr x16, [x28, 16]`. Nothing fits below the program, so the counter lies above it, near the
 // end of a branch's range of 128 MB.
-inline std::optional<Detour> select_detour(Word select, Word start) {
+inline std::optional<Detour> select_detour(Word select, Word first_bytes) {
     constexpr Word load_stack_guard = 0xf9400b90, branch = 0x14000000, distance = 127 << 20;
-    if (uint32_t(start) != load_stack_guard) return std::nullopt;
+    if (uint32_t(first_bytes) != load_stack_guard) return std::nullopt;
     Word address = (select + distance) / page_size * page_size;
-    Word second_instruction = start & 0xffff'ffff'0000'0000;
+    Word second_instruction = first_bytes & 0xffff'ffff'0000'0000;
     return Detour{address, second_instruction | branch | (address - select) / 4};
 }
 

@@ -43,10 +43,10 @@ struct Registers {
     Word sp() const { return raw.sp; }
 
     Word call() const { return call_; }
-    Word argument(int place) const { return raw.regs[place]; }
+    Word argument(int index) const { return raw.regs[index]; }
     int64_t result() const { return raw.regs[0]; }
     void set_call(Word number) { call_ = number; }
-    void set_argument(int place, Word value) { raw.regs[place] = value; }
+    void set_argument(int index, Word value) { raw.regs[index] = value; }
     void set_result(int64_t value) { raw.regs[0] = value; }
 
     void set_next_call(Word number) {

@@ -2,7 +2,7 @@
 #pragma once
 #include "../common.hpp"
 
-// The functions of ../../vdso.hpp. The offsets from r8 are the fields of `Page`.
+// The functions of ../../vdso.hpp. The offsets from r8 are the fields of `SharedPage`.
 asm(R"(
     .pushsection .rodata
 vdso_code:
@@ -86,7 +86,7 @@ vdso_end:
 
 asm(R"(
     .pushsection .rodata
-counter_code:                       # changes no register; the fields of `Counter` follow it
+counter_code:                       # changes no register; the fields of `SpinCounter` follow it
     push %rax
     mov counter_code_end+22(%rip), %rax
     decq (%rax)
@@ -133,18 +133,18 @@ constexpr VdsoSymbol vdso_symbols[] = {
 };
 
 // The end of a spin counter (../../spinning/counters.hpp), which follows `counter_code`.
-struct __attribute__((packed)) Counter {
+struct __attribute__((packed)) SpinCounter {
     Word instruction = 0x9090909090909090;  // nops, or the function's first instruction if a jump replaced it
     uint8_t jump[6] = {0xff, 0x25};         // to `function`
     Word function = 0;
     Word count_address = 0;
 };
 
-// Plan the detour of Go's runtime.selectgo, whose first eight bytes are `start`. It must begin with the expected
+// Plan the detour of Go's runtime.selectgo, whose first eight bytes are `first_bytes`. It must begin with the expected
 // instruction, which can run anywhere: `lea N(%rsp), %r12`.
-inline std::optional<Detour> select_detour(Word select, Word start) {
+inline std::optional<Detour> select_detour(Word select, Word first_bytes) {
     constexpr Word below_program = 0x1f0000, lea = 0x24a48d4c, jump = 0xe9, size_of_jump = 5;
-    if (uint32_t(start) != lea) return std::nullopt;
+    if (uint32_t(first_bytes) != lea) return std::nullopt;
     return Detour{below_program, jump | (below_program - select - size_of_jump) << 8};
 }
 

@@ -31,11 +31,11 @@ inline Emulated emulate(Registers& registers, uint32_t code, Word cycles) {
     constexpr uint32_t cpuid = 0xa20f, rdtsc = 0x310f, rdtscp = 0xf9010f;
     user_regs_struct& raw = registers.raw;
     if (uint16_t(code) == cpuid) {
-        Cpuid shown = shown_cpuid(raw.rax, raw.rcx);
-        raw.rax = shown.eax;
-        raw.rbx = shown.ebx;
-        raw.rcx = shown.ecx;
-        raw.rdx = shown.edx;
+        Cpuid result = masked_cpuid(raw.rax, raw.rcx);
+        raw.rax = result.eax;
+        raw.rbx = result.ebx;
+        raw.rcx = result.ecx;
+        raw.rdx = result.edx;
         raw.rip += 2;
         return Emulated::processor_query;
     }

@@ -22,10 +22,10 @@ struct Registers {
 
     // The system call that the thread is in.
     Word call() const { return raw.orig_rax; }
-    Word argument(int place) const { return raw.*argument_registers[place]; }
+    Word argument(int index) const { return raw.*argument_registers[index]; }
     int64_t result() const { return raw.rax; }
     void set_call(Word number) { raw.orig_rax = number; }
-    void set_argument(int place, Word value) { raw.*argument_registers[place] = value; }
+    void set_argument(int index, Word value) { raw.*argument_registers[index] = value; }
     void set_result(int64_t value) { raw.rax = value; }
 
     // Skip the current call, and set the number for the next system call instruction.
