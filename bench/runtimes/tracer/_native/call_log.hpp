@@ -31,7 +31,7 @@ public:
         if (buffer_.size() == batch_size) flush();
     }
 
-    // The paths of servers start with a plus sign.
+    // Log a file that a program opens or executes, once. A leading plus sign marks a server's file.
     void add_path(const Thread& thread, const std::string& real_path) {
         std::string path = path_outside_container(isolation->virtual_path(real_path));
         if (path[0] != '/') return;
@@ -83,7 +83,8 @@ inline uint32_t hash_of_written(const Thread& thread) {
     }
 }
 
-// Calls that take no time are skipped: they depend on search paths, and so differ between otherwise identical runs.
+// Calls that take no virtual time, such as open and stat, are skipped. Their number depends on search paths, and so
+// differs between otherwise identical runs.
 inline void log_call(const Thread& thread, Time duration) {
     if (duration && !call_log.is_full()) call_log.add_call(thread, hash_of_written(thread));
 }

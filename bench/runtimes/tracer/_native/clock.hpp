@@ -21,7 +21,7 @@ struct SignalAction {
     Word handler, flags, restorer, mask;
 };
 
-// A "look" is a clock read. The assembly code in arch/ depends on the offsets of the first seven fields.
+// The vDSO's assembly code in arch/ depends on the offsets of the first seven fields.
 struct SharedPage {
     Time now;                   // the running node's time
     int64_t clock_reads_left;   // clock reads until the thread yields
@@ -49,7 +49,7 @@ inline bool is_wall_clock(clockid_t clock) {
            clock == CLOCK_TAI;
 }
 
-// Clock ids outside the table are CPU-time clocks.
+// A clock's value at time 0. Ids outside the table are CPU-time clocks.
 inline Time clock_origin(clockid_t clock) {
     return shared_page->origins[Word(clock) < clock_count ? clock : CLOCK_THREAD_CPUTIME_ID];
 }
@@ -78,11 +78,13 @@ struct Deadline {
 
 inline Deadline deadline_after(Time duration) { return {duration == never ? never : now() + duration}; }
 
+// The deadline at which `clock` reads this value.
 inline Deadline deadline_at(clockid_t clock, Time clock_value) {
     return clock_value == never ? Deadline{} : Deadline{clock_value - clock_origin(clock), is_wall_clock(clock)};
 }
 
-// Negative for a value that the kernel refuses. Times after the year 2160 are never reached.
+// Convert to nanoseconds, or return -1 for an invalid time. Times after the year 2160 become `never`, to avoid
+// overflow.
 inline Time from_parts(int64_t seconds, int64_t fraction, Time unit) {
     if (seconds < 0 || fraction < 0 || fraction >= second / unit) return -1;
     return seconds > 6'000'000'000 ? never : seconds * second + fraction * unit;

@@ -23,6 +23,7 @@ class DataFlow {
 public:
     // Call before the node's disk is mounted again.
     void note_start(int64_t node, const Disk& disk) {
+        // `disk.mapped` says, by inode number, whether a file's mapped writes have escaped the undo log.
         for (auto& [id, content] : contents_) {
             auto mapping = disk.mapped.find(id.first.second);
             if (mapping != disk.mapped.end() && mapping->second) content.is_untracked = true;
@@ -48,7 +49,8 @@ public:
         report(thread, "updated", file, thread.node().number);
     }
 
-    // The file was written, or has replaced another one. Reports a name that changes after several inputs.
+    // The file was written, or has replaced another one. Report it only if it also changed before the latest input,
+    // because a file that is written just once is unlikely to hold the server's state.
     void note_update(const Thread& thread, const Descriptor& file) {
         if (!is_serving(thread)) return;
         ServerState& server = servers_[thread.node().number];
@@ -105,6 +107,7 @@ private:
         return {inode, nanoseconds(timespec{status.stx_btime.tv_sec, status.stx_btime.tv_nsec})};
     }
 
+    // Whether the thread belongs to a server that has received input since its start.
     bool is_serving(const Thread& thread) { return disk_of(thread.node()) && servers_[thread.node().number].inputs; }
 
     Content* content_of(const Descriptor& file) {
@@ -128,6 +131,7 @@ private:
         return root == "/run" || root == "/dev/shm" || root == tracer_folder ? "" : "outside";
     }
 
+    // Tell the bench about each distinct use of a file once per server start.
     void report(const Thread& thread, const std::string& use, const Descriptor& file, int64_t writer) {
         if (!disk_of(thread.node())) return;
         std::string location = location_of(thread, file), path = virtual_path_of(file);

@@ -1,7 +1,9 @@
-// An undo log of the unsynced changes under a node's directory. To "keep" a change means to make it durable.
+// An undo log of the unsynced changes under a node's directory. Persisting a change drops it from the log.
 //
 // The real files always hold what programs see. Only after a power failure does the bench fetch the log and undo the
 // lost changes (../power_cut.py). A write therefore costs a copy of the overwritten bytes until it is synced.
+//
+// `is_legacy` selects the rules of earlier releases, so that their stored runs still replay.
 #pragma once
 #include <array>
 #include <climits>
@@ -35,7 +37,7 @@ inline Word next_sequence() {
 
 inline std::string removed_path(Word change) { return std::string(removed_files) + "/" + std::to_string(change); }
 
-// A write of `count` bytes, or a change of the size.
+// A write of `count` bytes at `start`. With a count of 0, it is a truncation or extension to the size `start`.
 struct Write {
     ino_t file;
     Word start, count, size_before;
@@ -92,7 +94,7 @@ struct DiskErrors {
     Word syncs = 0, writes = 0, count = 0;
 };
 
-// The path by which the tracer can open the file of one of its descriptors anew.
+// The path through which the tracer can reopen one of its descriptors.
 inline std::string proc_fd_path(const Descriptor& file) { return "/proc/self/fd/" + std::to_string(*file); }
 
 // Return /proc/self/fd. A lookup relative to it is several times faster than a full path.
@@ -117,7 +119,7 @@ public:
     Time blocked_until = 0;   // changes of files and names wait until this time
     Time syncs_until = 0;     // when the last sync that has begun will end
     SliceEnd slice_end = SliceEnd::none;
-    std::set<pid_t> retrying_threads;  // the threads that were held before a call, and now repeat it
+    std::set<pid_t> retrying_threads;  // the threads that retry a call after a delay
     std::map<ino_t, bool> mapped;      // files with shared mappings, and whether their mapped writes are untracked
 
     void add(Write write) {
@@ -231,9 +233,9 @@ public:
         return !by_file_.count(inode) && !mapped.count(inode) && !(covers_entries && !directory_changes_.empty());
     }
 
-    // Complete a sync, which covers only the changes before `start_sequence`. It commits the journal only if its inode needs
-    // that, so syncing a plain overwrite makes no directory change durable. Directory changes newer than the inode's
-    // own change may also be lost, because the kernel may have committed between them.
+    // Complete a sync, which covers only the changes before `start_sequence`. It commits the journal only if its inode
+    // needs that, so syncing a plain overwrite makes no directory change durable. Directory changes newer than the
+    // inode's own change may also be lost, because the kernel may have committed between them.
     void finish_sync(ino_t inode, bool is_directory, Word start_sequence, Range range = {}) {
         bool covers_entries = sync_scope == SyncScope::directory ? is_directory : is_in_journal(inode);
         std::vector<Word> changes = covered_writes(inode, start_sequence, range);
@@ -364,6 +366,7 @@ private:
         return pages;
     }
 
+    // Persist the oldest changes until the log is within its limits.
     void write_back() {
         while (writes_.size() + directory_changes_.size() > max_unsynced_changes || bytes_ > max_unsynced_bytes) {
             auto oldest = [](const auto& changes) { return changes.empty() ? UINT64_MAX : changes.begin()->first; };
@@ -393,6 +396,7 @@ private:
         }
     }
 
+    // Remove a hidden link. If it was the file's last link, the file's writes can never be undone.
     void drop_link(Inode file, const std::string& path) {
         if (struct stat status; lstat(path.c_str(), &status) == 0 && status.st_nlink == 1) {
             persist_writes(file.second);
@@ -417,7 +421,7 @@ inline std::string real_path(const Descriptor& file) {
     ssize_t size = readlinkat(proc_self_fd(), std::to_string(*file).c_str(), text, sizeof text);
     std::string path(text, std::max<ssize_t>(0, size));
     std::string outer = path_outside_container(path);
-    if (outer == path || outer.rfind("/sys/", 0)) return path;
+    if (outer == path || outer.rfind("/sys/", 0) != 0) return path;  // Node directories are below /sys.
     // A file that was opened outside, such as the log, may only seem to be in a volume.
     struct stat by_descriptor, by_path;
     if (fstat(*file, &by_descriptor) < 0) return path;

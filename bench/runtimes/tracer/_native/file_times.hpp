@@ -18,7 +18,7 @@ struct FileTimes {
 };
 
 inline std::map<Inode, FileTimes> file_times;
-inline bool has_changed_file = false;  // in the present slice
+inline bool has_changed_file = false;  // in the current slice
 
 inline FileTimes& times_of(const struct stat& file) { return file_times[{file.st_dev, file.st_ino}]; }
 

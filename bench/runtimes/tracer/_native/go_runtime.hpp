@@ -24,14 +24,14 @@ inline bool is_go_poll_stop(Thread& thread, int status) {
 // Go's monitor thread (sysmon) repeatedly sleeps this long. It looks for a thread blocked in a system call, and moves
 // its goroutines to another thread, which takes two rounds. The monitor is left asleep while no thread is blocked.
 constexpr Time sysmon_period = 20 * microsecond;
-constexpr int sysmon_rounds = 3;
+constexpr int sysmon_rounds = 3;  // short sleeps after a thread blocks
 // The monitor also preempts goroutines that never wait. While all threads wait, it has only housekeeping to do, such as
 // a garbage collection every two minutes.
 constexpr Time sysmon_idle_sleep = 500 * millisecond;
 
 // Go's linker puts a note near the start of the file.
 inline bool is_written_in_go(const Process& process) {
-    constexpr std::string_view note("\4\0\0\0Go\0\0", 8);
+    constexpr std::string_view note("\4\0\0\0Go\0\0", 8);  // the build ID note's type and name
     Descriptor file(open(("/proc/" + std::to_string(process.id) + "/exe").c_str(), O_RDONLY | O_CLOEXEC));
     std::string start(8192, 0);
     return read(*file, start.data(), start.size()) > 0 && start.find(note) != std::string::npos;
@@ -53,6 +53,7 @@ inline bool is_sysmon_sleep(const Thread& thread, Deadline deadline) {
     return thread.process.is_go && thread.call() == SYS_nanosleep && deadline.remaining() == sysmon_period;
 }
 
+// Replace the monitor's short sleep with the longest one that all threads of its process allow.
 inline Wait& park_sysmon(Thread& sysmon) {
     int rounds = sysmon.polling.short_sleeps + 1;
     Time sleep_time = sysmon_idle_sleep;

@@ -1,5 +1,5 @@
 // Hands connections and datagrams over to the bench, which carries them between machines in virtual time.
-// They travel over the request socket. ../relay.py is the other side.
+// They travel over the request socket, which is the tracer's standard input. ../relay.py is the other side.
 #pragma once
 #include <sys/socket.h>
 
@@ -23,8 +23,8 @@ struct [[gnu::packed]] Handover {
     uint32_t host = 0;  // the machine from which it comes
     uint16_t source_port = 0;
     IpPort to;
-    uint32_t end = 0;   // the number of a connection's dialling end; the other end has the next number
-    uint32_t size = 0;  // of a connection's filler, or of the bytes that follow
+    uint32_t end = 0;   // the number of a connection's client end; the server end has the next number
+    uint32_t size = 0;  // the bytes that follow, or the filler that keeps a connecting socket unwritable
 };
 
 // The kernel's usual default, in bytes. It is set explicitly, because it varies by host and would change runs.
@@ -35,11 +35,14 @@ inline void set_default_send_buffer(int socket) {
     setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &half, sizeof half);
 }
 
+constexpr size_t buffer_overhead = 1024;  // roughly what the kernel charges per write, in addition to its data
+
 // Record a socket write, including its buffer overhead.
-inline void note_sent(Node& node, size_t bytes) { node.sent += bytes + 1024; }
+inline void note_sent(Node& node, size_t bytes) { node.sent += bytes + buffer_overhead; }
 
 // Whether the node may have filled a socket since the last call. A Unix socket is unwritable once its buffer is a
 // quarter full. The bench drains the sockets after each slice, and the node must run again to notice.
+// The threshold is half of that, because `sent` is only an estimate.
 inline bool may_have_filled_socket(Node& node) { return std::exchange(node.sent, 0) > send_buffer_size / 8; }
 
 // If the socket to the bench is full, make the thread wait and retry its call, and return true.

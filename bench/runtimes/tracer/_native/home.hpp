@@ -16,7 +16,7 @@ inline bool has_mounts_below(const Descriptor& folder) {
     return false;
 }
 
-// Replaces the link to the user's home (caller.hpp) in the present mount namespace. Where no overlay can be mounted,
+// Replaces the link to the user's home (caller.hpp) in the current mount namespace. Where no overlay can be mounted,
 // the link stays, and outside.hpp warns of changes.
 inline void mount_home_overlay(PrivateMounts& mounts) {
     const std::string home = caller_folder + "/home";

@@ -11,7 +11,8 @@ namespace tracer {
 struct Host {
     bool has_network = false;
     Word boots = 0;
-    Descriptor bench_listener, raw_socket;  // the tracer's sockets in this network (calls/connections.hpp, calls/datagrams.hpp)
+    Descriptor bench_listener;  // accepts the bench's end of each outgoing connection (calls/connections.hpp)
+    Descriptor raw_socket;      // injects incoming datagrams (calls/datagrams.hpp)
 };
 
 inline std::map<uint32_t, Host> hosts;  // by their addresses
@@ -32,6 +33,7 @@ inline void enter_network(uint32_t host) {
     hosts[host].has_network = true;
 }
 
+// The machine whose mounts a host uses. Clients have none of their own, and share the tracer's (`no_host`).
 inline uint32_t mount_owner(uint32_t host) { return client_hosts.count(host) ? no_host : host; }
 
 // Make the tracer resolve paths as the programs on this machine, or in one of its containers, do.

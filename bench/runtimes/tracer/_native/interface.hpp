@@ -38,7 +38,7 @@ inline std::string link_description(const std::string& name, int index) {
 // Create a veth pair, and return whether that succeeded. The peer goes to the namespace `outside`. If both had the same
 // index, the kernel would take up to a second to detect their carrier.
 inline bool make_veth_pair(const std::string& name, const std::string& peer, const Descriptor& outside) {
-    constexpr int index = 100;
+    constexpr int index = 100;  // fixed, so that programs see the same one in every run
     static int peer_index = index;
     std::string peer_link =
         link_description(peer, ++peer_index) + netlink_attribute(IFLA_NET_NS_FD, bytes_of(*outside));
@@ -61,6 +61,7 @@ public:
     explicit Interface(std::string name)
         : name_(std::move(name)), socket_(check(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), interface_error)) {}
 
+    // The netmask is that of 198.18.0.0/15, which contains all simulated machines.
     void set_address(uint32_t address) const {
         for (auto [request, value] : {std::pair{SIOCSIFADDR, address}, {SIOCSIFNETMASK, inet_addr("255.254.0.0")}}) {
             sockaddr_in socket_address{AF_INET, 0, {value}};
@@ -73,7 +74,7 @@ public:
     // The kernel would pick a random MAC address, and programs derive ids from it.
     void set_hardware_address(uint32_t address) const {
         ifreq change{};
-        change.ifr_hwaddr = {ARPHRD_ETHER, {2, 0}};
+        change.ifr_hwaddr = {ARPHRD_ETHER, {2, 0}};  // 02:00 (locally administered), then the IPv4 address
         std::memcpy(change.ifr_hwaddr.sa_data + 2, &address, sizeof address);
         send_ioctl(SIOCSIFHWADDR, change);
     }
@@ -119,7 +120,7 @@ inline void make_network(uint32_t address, const Descriptor& outside) {
     disable_ipv6();
     check(unshare(CLONE_NEWNET), "this machine or container allows no further network namespace");
     disable_ipv6();
-    write_sysctl("net/ipv6/conf/lo/disable_ipv6", is_legacy ? "1" : "0");
+    write_sysctl("net/ipv6/conf/lo/disable_ipv6", is_legacy ? "1" : "0");  // Old stored runs had no ::1.
     bring_up_loopback();
     if (!make_veth_pair("eth0", inet_ntoa({address}), outside)) return Interface("lo:1").set_address(address);
     Interface eth0("eth0");

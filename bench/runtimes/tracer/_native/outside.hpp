@@ -1,4 +1,4 @@
-// Notices when a server changes a real file or uses a real local socket. Adapters may rely on that, so it only warns.
+// Notices when a server changes a real file or uses a real Unix socket. Adapters may rely on that, so it only warns.
 #pragma once
 #include <sys/un.h>
 
@@ -26,6 +26,7 @@ inline void warn_if_outside_run(const Thread& thread, const char* action, const 
     if (log_inodes.count({status.st_dev, status.st_ino})) return;
     std::string real = real_path(file), path = isolation->virtual_path(real);
     if (!name.empty()) path += path == "/" ? name : "/" + name;
+    // The run's own files are below /sys. Pipes and anonymous files have no absolute path.
     bool is_inside_run = path[0] != '/' || path.rfind("/sys/", 0) == 0 || path.rfind("/proc/", 0) == 0;
     if (is_inside_run || isolation->is_private(thread.process.host, real, status.st_dev)) return;
     std::replace(path.begin(), path.end(), '\n', ' ');

@@ -29,9 +29,10 @@ inline std::string relative_path(const Disk& disk, const Descriptor& file, const
     return path.size() > disk.directory.size() ? path.substr(disk.directory.size()) : ".";
 }
 
-// Whether the thread stops before its call. Then the slice ends, and the thread repeats the call later.
+// Whether the thread stops before its call. Then the slice ends, and the thread retries the call later.
 inline bool stops_at_fault_point(Thread& thread, const std::string& kind, const std::string& details) {
     if (!enabled_queries.count(kind) || std::exchange(thread.is_past_fault_point, false)) return false;
+    // The source line trace, if one is recorded, also shows file changes.
     if (kind == "file") line_recording.add(LineEvent::file, thread.lines.task);
     if (ask_bench(kind + '\0' + details).empty()) return false;
     thread.node().is_at_fault_point = true;
@@ -45,8 +46,8 @@ inline bool stops_at_fault_point(Thread& thread, const std::string& kind, const 
     return true;
 }
 
-// Like `stops_at_fault_point`, for a file system call. All file changes are blocked until the call is retried. For a write,
-// `flag` means that the file is empty; for a sync, that other files have unsynced writes.
+// Like `stops_at_fault_point`, for a file system call. All file changes are blocked until the call is retried. For a
+// write, `flag` means that the file is empty; for a sync, that other files have unsynced writes.
 inline bool stops_at_file_point(Thread& thread, Disk& disk, std::string call, const std::string& path,
                                 bool flag = false, const std::string& new_path = "", const Extent& extent = {}) {
     if (&disk != disk_of(thread.node())) return false;
@@ -58,7 +59,7 @@ inline bool stops_at_file_point(Thread& thread, Disk& disk, std::string call, co
 
 inline bool stops_before_write(Thread& thread, Disk& disk, const Descriptor& file, const struct stat& status,
                                const Extent& extent = {}) {
-    if (!status.st_nlink) return false;  // it is lost in any case
+    if (!status.st_nlink) return false;  // An unlinked file does not survive a crash anyway.
     return stops_at_file_point(thread, disk, "write", relative_path(disk, file), !status.st_size, "", extent);
 }
 

@@ -21,7 +21,7 @@ struct Quota {
     }
 };
 
-// The sum of these rows of a file in /proc, in bytes.
+// The sum of these rows of a file in /proc, converted from kB to bytes.
 inline Word sum_proc_fields(const Process& process, const char* file, std::initializer_list<std::string_view> rows) {
     std::string text = read_file("/proc/" + std::to_string(process.id) + "/" + file);
     Word sum = 0;
@@ -43,7 +43,7 @@ inline Word bytes_below(const std::string& directory) {
     sum = 0;
     auto add = [](const char*, const struct stat* file, int kind, FTW*) {
         if (kind != FTW_NS)
-            sum += std::max<Word>(file->st_blocks * 512 / std::max<Word>(file->st_nlink, 1), file_page_size);
+            sum += std::max<Word>(file->st_blocks * S_BLKSIZE / std::max<Word>(file->st_nlink, 1), file_page_size);
         return 0;
     };
     nftw(directory.c_str(), add, max_descriptors, FTW_PHYS);
@@ -52,7 +52,7 @@ inline Word bytes_below(const std::string& directory) {
 
 class Quotas {
 public:
-    // Throws a Failure that names the node and its limit.
+    // Throws a FatalError that names the node and its limit.
     void enforce(const std::map<int64_t, Node>& nodes) {
         for (auto& [number, node] : nodes) limit_log(node);
         check_real_disk();
@@ -61,12 +61,14 @@ public:
         limit_files();
         limit_memory(nodes);
         Time cost = read_clock(CLOCK_THREAD_CPUTIME_ID) - start_time;
+        // Scans are expensive. Cheap ones may use 1/400 of the time, and slow ones up to a tenth, to stay frequent.
         next_scan_ = read_clock(CLOCK_MONOTONIC) + std::min(400 * cost, second / 2 + 10 * cost);
     }
 
 private:
     static constexpr Word min_free_bytes = 50 * megabyte;  // of the real disk, for the report and for others
 
+    static constexpr Word notable_bytes = min_free_bytes / 5;  // A node with less is not blamed for a full disk.
     Quota log_{"SPLITBRAIN_MAX_LOG"}, files_{"SPLITBRAIN_MAX_FILES"}, memory_{"SPLITBRAIN_MAX_MEMORY"};
     Descriptor workspace_{open(isolation->real_path(no_host, workspace).c_str(), O_PATH | O_CLOEXEC)};
     Time next_scan_ = 0;  // in real time, of which a run on a busy machine gets only a part
@@ -93,7 +95,7 @@ private:
         Word size = node.log ? size_of_file(node.log) : 0;
         if (size > log_.bytes) std::ignore = ftruncate(*node.log, log_.bytes);
         log_.require(size, name(node) + " has printed", "to its log");
-        if (size < min_free_bytes / 5 || free_bytes(node.log) > min_free_bytes) return;
+        if (size < notable_bytes || free_bytes(node.log) > min_free_bytes) return;
         std::ignore = ftruncate(*node.log, size / 2);  // makes room for the report
         throw FatalError("the log of " + name(node) + " has nearly filled the real disk: choose a larger --runs-dir");
     }
@@ -102,7 +104,7 @@ private:
     void check_real_disk() const {
         if (free_bytes(workspace_) > min_free_bytes) return;
         for (auto& [number, disk] : disks)
-            if (Word bytes = bytes_below(disk.directory); bytes > min_free_bytes / 5)
+            if (Word bytes = bytes_below(disk.directory); bytes > notable_bytes)
                 throw FatalError("the files of " + owner_of(disk) + " (" + std::to_string(bytes / megabyte) +
                                  " MB) have nearly filled the real disk: set TMPDIR to a larger one");
     }

@@ -29,11 +29,13 @@ inline std::string release(Node& node) {
     Word all_signals = -1;
     for (Thread& thread : node.threads) {
         checked_ptrace(PTRACE_SETSIGMASK, thread.id, sizeof all_signals, &all_signals);
+        // Replace the pending call with a harmless one, and make it look interrupted.
         if (thread.is_at_entry) {
             execute(thread, SYS_getpid);
             set_result(thread, -EINTR);
         }
         read_registers(thread);
+        // Prepare each process once, by injecting calls into one of its waiting threads.
         if (!thread.wait || !prepared.insert(thread.process.id).second) continue;
         leave_reservations_out_of_core(thread);
         isolation->allow_debugger(thread);

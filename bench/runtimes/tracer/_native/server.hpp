@@ -22,7 +22,7 @@ struct Request {
     Word seed, size;
 };
 
-// Followed by the node's output or the request's result, the remarks (one per line), and the woken nodes' numbers.
+// Followed by the node's output or the request's result, the warnings (one per line), and the woken nodes' numbers.
 // Queries (points.hpp) may precede it; the bench replies to each with a size and that many bytes.
 struct Reply {
     Time time = 0, next = never;
@@ -98,6 +98,7 @@ private:
                 {variables, command}, {command, words.end()}};
     }
 
+    // The numbers of the other nodes that this slice has woken through a shared socket or futex.
     std::string woken_by(const Node& node) {
         std::string numbers;
         if (!nodes_share_sockets) return numbers;
@@ -116,6 +117,7 @@ private:
         hand_over_options(node);
         node.load.add_sent(node.sent);
         if (node.load.is_too_high(node.time)) node.warnings.insert("overloaded");
+        // Run again at once: the bench now drains the node's sockets, which may unblock a writer.
         if (may_have_filled_socket(node) && node.is_on_network) next = node.time;
         std::string warnings;
         for (const std::string& warning : std::exchange(node.warnings, {})) warnings += warning + "\n";
@@ -157,15 +159,15 @@ private:
                 mount_disk(disks[request.node], words.at(0), SyncScope(std::stoi(words.at(1))), request.seed);
                 return encode_reply({});
             }
-            case Command::ask_at:
+            case Command::ask_at:  // Enable a kind of fault point.
                 enabled_queries.insert(data);
                 return encode_reply({});
             case Command::end_stall:
                 return encode_reply({}, end_suspension(nodes_.at(request.node), std::stoll(data)) ? "1" : "");
-            case Command::stall:
+            case Command::stall:  // No sync returns from now on.
                 disks.at(request.node).is_stalled = true;
                 return encode_reply({});
-            case Command::block:
+            case Command::block:  // Delay file changes for `request.time`.
                 disks.at(request.node).blocked_until = nodes_.at(request.node).time + request.time;
                 return encode_reply({});
             case Command::sync:
@@ -174,19 +176,19 @@ private:
             case Command::unsynced:
                 disks.at(request.node).persist_older(request.time);
                 return encode_reply({}, disks.at(request.node).encoded());
-            case Command::mapped: {
+            case Command::mapped: {  // List the files whose mapped writes cannot be undone.
                 std::string inodes;
                 for (auto [inode, is_untracked] : disks.at(request.node).mapped)
                     if (is_untracked) inodes += std::to_string(inode) + " ";
                 return encode_reply({}, inodes);
             }
-            case Command::fail: {
+            case Command::fail: {  // Set the failure rates of syncs and writes.
                 std::vector<std::string> words = split_arguments(data);
                 DiskErrors& errors = disks.at(request.node).errors;
                 errors = {std::stoull(words.at(0)), std::stoull(words.at(1)), errors.count};
                 return encode_reply({}, std::to_string(errors.count));
             }
-            case Command::reset: {
+            case Command::reset: {  // A connection end fails with an errno.
                 std::vector<std::string> words = split_arguments(data);
                 note_reset(std::stoul(words.at(0)), std::stoi(words.at(1)), nodes_);
                 return encode_reply({});
@@ -198,7 +200,7 @@ private:
                 return encode_reply({}, listener_for(std::stoul(data)));
             case Command::deliver:
                 return encode_reply({}, deliver(value_at<uint32_t>(data, 0), data.substr(sizeof(uint32_t))) ? "1" : "");
-            case Command::clear_memory:
+            case Command::clear_memory:  // The host reboots.
                 isolation->clear_volatile_folders(parse_address(data));
                 hosts[parse_address(data)].boots++;
                 return encode_reply({});
@@ -207,7 +209,7 @@ private:
                 localhost_owners[htons(std::stoi(words.at(0)))] = parse_address(words.at(1));
                 return encode_reply({});
             }
-            case Command::name_hosts: {
+            case Command::name_hosts: {  // Each host has a name, an address and a role.
                 std::vector<std::string> words = split_arguments(data);
                 host_names.clear();
                 for (size_t at = 0; at < words.size(); at += 3) {

@@ -84,6 +84,7 @@ inline Time first_idle_check(const Node& node) {
 // Wait until the thread stops, and return its status. Only computing and sleeping count toward the limit, so host load
 // does not trigger it. A forced interruption advances virtual time by about the limit.
 inline int wait_for_stop(Thread& thread, WatchdogState& watchdog) {
+    // After one preemption, the run is irreproducible anyway, so later ones need not wait long.
     Time limit = thread.node().was_preempted ? watchdog_period : first_preemption_limit;
     auto& [next_idle_check, start_time, slept, is_preempted] = watchdog;
     int status;
@@ -98,7 +99,7 @@ inline int wait_for_stop(Thread& thread, WatchdogState& watchdog) {
         if (is_preempted) continue;
         if (used - start_time + slept < limit) {
             if (used - start_time <= next_idle_check || state != 'R') continue;
-            next_idle_check = (used - start_time) * 3 / 2;
+            next_idle_check = (used - start_time) * 3 / 2;  // exponential backoff
             ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
             continue;
         }

@@ -103,6 +103,7 @@ inline SocketAddress load_address(const Thread& thread, int family) {
     return load_address(thread, family, thread.argument(1), thread.argument(2));
 }
 
+// Return an address as accept and getsockname do: argument 1 is the buffer, and argument 2 points to its size.
 inline void store_address(const Thread& thread, const SocketAddress& address) {
     if (!thread.argument(1)) return;
     size_t capacity = std::min(load<socklen_t>(thread, thread.argument(2)), address.size());

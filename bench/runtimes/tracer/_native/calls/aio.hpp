@@ -107,6 +107,7 @@ inline void require_valid(Thread& thread, const OpenFile& file, const iocb& requ
     if (request.aio_offset < 0) throw SyscallError{EINVAL};
 }
 
+// Perform the I/O of the `iocb` at this address now, and queue its completion.
 inline void submit(Thread& thread, AioContext& context, Word address) {
     auto request = load<iocb>(thread, address);
     auto file = std::make_shared<OpenFile>(copy_fd(thread, request.aio_fildes));
@@ -127,6 +128,7 @@ inline void submit(Thread& thread, AioContext& context, Word address) {
         }
         if (is_read(request)) pending.event.res = aio_read(thread, *file, request);
         if (is_write(request)) pending.event.res = aio_write(thread, *file, request, flags);
+        // A sync of another node's file is not simulated. Persisting everything avoids a false alarm.
         if (syncs && owner && owner != disk) owner->persist_all();
         if (syncs && disk) {
             data_flow.note_sync(thread, file->fd);
@@ -166,7 +168,7 @@ inline void on_io_submit(Thread& thread) {
     try {
         for (Word address : addresses) submit(thread, context, address), count++;
     } catch (SyscallError) {
-        if (!count) throw;
+        if (!count) throw;  // As on Linux, only an error in the first request fails the call.
     }
     set_result(thread, count);
     yield_thread(thread);

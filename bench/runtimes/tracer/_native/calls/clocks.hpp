@@ -6,12 +6,12 @@ namespace tracer {
 
 constexpr Time short_sleep_limit = 2 * timer_slack;
 
-// A nap is a very short sleep. Consecutive naps count as polling, and lengthen like polling pauses (waits.hpp).
+// Consecutive very short sleeps are a form of polling, so they get longer and longer (../waits.hpp).
 inline Wait& short_sleep(Thread& thread, Deadline deadline) {
     Polling polling = std::move(thread.polling);
     Time duration = std::max(deadline.remaining(), pause_after(++polling.short_sleeps));
     Wait& wait = block(thread, deadline_after(duration));
-    thread.polling = {0, polling.short_sleeps, polling.paused};
+    thread.polling = {0, polling.short_sleeps, polling.paused};  // `block` has reset these counts.
     note_pause(thread, duration - deadline.remaining(), "slept for a few microseconds");
     return wait;
 }
@@ -19,6 +19,7 @@ inline Wait& short_sleep(Thread& thread, Deadline deadline) {
 // `remainder` is the address that receives the remaining time if a signal interrupts the sleep.
 inline void sleep_until(Thread& thread, Deadline deadline, Word remainder) {
     bool is_short = deadline.time > now() && deadline.remaining() < short_sleep_limit;
+    // Go's monitor thread (sysmon) may sleep longer than it asks, which saves ptrace stops.
     Wait& wait = is_sysmon_sleep(thread, deadline) ? park_sysmon(thread)
                  : is_short                     ? short_sleep(thread, deadline)
                                               : block(thread, deadline);
@@ -45,7 +46,9 @@ inline void on_clock_nanosleep(Thread& thread) {
 }
 
 inline void on_sched_yield(Thread& thread) {
-    bool is_from_spin_counter = shared_page->locks_left < 0;  // spinning/counters.hpp
+    // The tracer's injected code yields after very many lock calls (../spinning/counters.hpp). Such a yield counts as
+    // enough polls to double the thread's pause.
+    bool is_from_spin_counter = shared_page->locks_left < 0;
     thread.polling.spins += is_from_spin_counter ? spins_per_doubling : 1;
     yield_thread(thread, is_from_spin_counter ? "took locks" : "yielded or read the clock").on_timeout = returning(0);
 }
@@ -57,7 +60,7 @@ inline void on_clock_gettime(Thread& thread) {
 
 inline void on_gettimeofday(Thread& thread) {
     store(thread, thread.argument(0), to_timeval(virtual_time_ns(CLOCK_REALTIME)));
-    store(thread, thread.argument(1), Word{0});
+    store(thread, thread.argument(1), Word{0});  // the time zone: UTC
     set_result(thread, 0);
 }
 

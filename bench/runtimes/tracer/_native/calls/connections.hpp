@@ -1,8 +1,9 @@
 // TCP connections. Each passes through the bench, which moves its bytes in virtual time:
 //
-//     the caller's endpoint <-> near end   (the bench)   far end <-> the accepted endpoint
+//     the connecting endpoint <-> client end   (the bench)   server end <-> the accepted endpoint
 //
-// The bench gets both ends at `connect`. It connects the far end to the listener when the handshake arrives there.
+// The bench gets both ends at `connect`. It connects the server end to the listener when the handshake arrives there.
+// An `Endpoint` is a program's Unix socket that emulates a TCP socket.
 #pragma once
 #include "ports.hpp"
 #include "replacement.hpp"
@@ -14,7 +15,7 @@ struct PendingConnection {
     IpPort from, to;
 };
 
-inline std::map<uint32_t, PendingConnection> pending_connections;    // not yet accepted, by far end number
+inline std::map<uint32_t, PendingConnection> pending_connections;    // not yet accepted, by server end id
 inline std::unordered_map<uint32_t, Endpoint*> endpoints_by_end_id;  // by the bench's end number
 
 inline void make_endpoint(Thread& thread) {
@@ -32,7 +33,7 @@ inline void attach_to_end(Endpoint& endpoint, uint32_t number, State state) {
 
 // Requests from the bench
 
-// Return the Unix address of the listener for this far end; "" if there is none.
+// Return the Unix address of the listener for this server end; "" if there is none.
 inline std::string listener_for(uint32_t server_end) {
     const PendingConnection& pending = pending_connections.at(server_end);
     const Endpoint* listener = listener_at(pending.host, pending.to);
@@ -40,7 +41,7 @@ inline std::string listener_for(uint32_t server_end) {
     return listener ? AbstractAddress(listener->address_id).path() : "";
 }
 
-// Copy the holder's descriptor. The result is invalid if the process has exited or closed it.
+// Copy a socket from the process that last used it. The result is invalid if that process has exited or closed it.
 inline Descriptor copy_from(Holder holder, const std::map<int64_t, Node>& nodes) {
     try {
         for (auto& [number, node] : nodes)
@@ -82,18 +83,20 @@ inline Descriptor connect_to_bench(uint32_t host, const Descriptor& socket) {
 
 // Start a connection. Filler bytes keep the socket unwritable until the bench reads them to complete the handshake.
 inline void start_connect(Thread& thread, OpenFile& socket, Endpoint& endpoint, const SocketAddress& address) {
-    static const std::string filler(send_buffer_size / 4 + 1, 0);
+    static const std::string filler(send_buffer_size / 4 + 1, 0);  // A quarter-full Unix socket is unwritable.
     uint32_t host = thread.process.host;
-    IpPort requested = destination_address(address, is_v6_only(endpoint)), to = route_localhost(host, requested),
-           from = source_address(host, endpoint.local, requested);
+    IpPort requested = destination_address(address, is_v6_only(endpoint));
+    IpPort to = route_localhost(host, requested);
+    IpPort from = source_address(host, endpoint.local, requested);
     if (!from.port) from.port = allocate_port(host);
     Descriptor client_side = connect_to_bench(host, socket.fd);
-    uint32_t client_end = next_socket_id(), server_end = next_socket_id(),
-             server_host = has_network(to.address) ? to.address : host;
+    uint32_t client_end = next_socket_id(), server_end = next_socket_id();
+    uint32_t server_host = has_network(to.address) ? to.address : host;
     Descriptor server_side = new_unix_socket(server_host);
     set_default_send_buffer(*server_side);
     bind_abstract(server_side, server_end);
-    IpPort client = to.address == requested.address ? from : IpPort{host, from.port};  // Two loopbacks may use one port.
+    // A rerouted loopback connection comes from the host's address, because two loopbacks may use the same port.
+    IpPort client = to.address == requested.address ? from : IpPort{host, from.port};
     pending_connections[server_end] = {is_loopback(to.address) ? host : to.address, client, to};
     endpoint.local = from;
     endpoint.peer = requested;
@@ -105,7 +108,7 @@ inline void start_connect(Thread& thread, OpenFile& socket, Endpoint& endpoint, 
     hand_over(thread.node(), connection, {*client_side, *server_side});
 }
 
-// Dials for a client that runs in the bench (../../inline_machine.py), which makes the near end itself.
+// Connect for a client that runs in the bench (../../inline_machine.py), which creates the client end itself.
 inline void connect_inline_client(uint32_t host, IpPort to) {
     IpPort from = source_address(host, {0, allocate_port(host)}, to);
     uint32_t client_end = next_socket_id(), server_end = next_socket_id();
@@ -113,7 +116,7 @@ inline void connect_inline_client(uint32_t host, IpPort to) {
     set_default_send_buffer(*server_side);
     bind_abstract(server_side, server_end);
     pending_connections[server_end] = {to.address, from, to};
-    static Node bench;
+    static Node bench;  // a dummy, since no node is charged for the message
     hand_over(bench, {Handover::connection, host, from.port, to, client_end}, {*server_side});
 }
 

@@ -118,12 +118,12 @@ inline void on_chroot(Thread& thread) {
 inline bool try_open_container_output(Thread& thread) {
     static const std::set<std::string> names = {"/dev/stdout", "/dev/stderr", "/proc/self/fd/1", "/proc/self/fd/2",
                                                 "/dev/fd/1",   "/dev/fd/2"};
-    int index = thread.call() == SYS_openat;
+    int index = thread.call() == SYS_openat;  // of the path argument
     Word flags = thread.argument(index + 1);
     if (!thread.process.container || thread.call() == SYS_creat || (flags & O_ACCMODE) == O_RDONLY) return false;
     Word path = thread.argument(index);
     std::string name = load_string(thread, path);
-    if (!is_legacy && (name == "/proc/1/fd/1" || name == "/proc/1/fd/2")) {  // Here the tracer is the process 1.
+    if (!is_legacy && (name == "/proc/1/fd/1" || name == "/proc/1/fd/2")) {  // PID 1 is the tracer here.
         std::strcpy(shared_page->path,
                     ("/proc/" + std::to_string(thread.process.root_pid) + "/fd/" + name.back()).c_str());
         path = shared_address(shared_page->path);
@@ -168,7 +168,7 @@ inline void emulate_getid(Thread& thread) {
 
 // Report the owner set by chown. By default, the calling user's files appear to belong to the querying process.
 inline void apply_emulated_owner(const Process& process, Inode inode, uint32_t& user, uint32_t& group) {
-    if (!process.container || user) return;
+    if (!process.container || user) return;  // The calling user is root in the namespace.
     auto found = file_times.find(inode);
     FileTimes known = found == file_times.end() ? FileTimes() : found->second;
     user = known.user.value_or(process.user.effective);

@@ -45,6 +45,7 @@ inline void bind_datagram_socket(Thread& thread, OpenFile& socket) {
     IpPort bound = to_ip_port(socket, getsockname);
     if (address.v4.sin_port) note_udp_binding(thread, bound);
     Port port{thread.process.host, uint16_t(bound.port)};
+    // The kernel would choose among the port's sockets at random.
     if (socket.option<int>(SO_REUSEPORT)) attach_reuseport_filter(socket, port);
     set_result(thread, 0);
 }
@@ -97,6 +98,7 @@ inline bool deliver(uint32_t host, const std::string& packet) {
         return true;
     }
     SocketAddress address = to_sockaddr(to, AF_INET);
+    // If the port can be bound, no program is receiving on it.
     Descriptor probe(ip.protocol == IPPROTO_UDP ? socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1);
     if (probe && bind(*probe, &address.any, sizeof address) == 0) return false;
     Descriptor& raw = hosts[host].raw_socket;
@@ -106,6 +108,7 @@ inline bool deliver(uint32_t host, const std::string& packet) {
     return true;
 }
 
+// 198.19.255.255 is the broadcast address of the simulated subnet.
 inline bool is_multicast_or_broadcast(uint32_t address) {
     return IN_MULTICAST(ntohl(address)) || address == INADDR_BROADCAST || address == inet_addr("198.19.255.255");
 }

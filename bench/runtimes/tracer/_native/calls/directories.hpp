@@ -21,6 +21,7 @@ inline std::multimap<off_t, std::string> entries_of(const Descriptor& directory)
         for (char* at = block; at < block + size;) {
             auto& entry = *reinterpret_cast<dirent64*>(at);
             std::string_view name = entry.d_name;
+            // "." and ".." come first, at positions 1 and 2. Other names are hashed into the remaining positions.
             entry.d_off = name == "." ? 1 : name == ".." ? 2 : 3 + hash_of(name) % (after_last_entry - 3);
             entries.emplace(entry.d_off, std::string(at, entry.d_reclen));
             at += entry.d_reclen;
@@ -28,6 +29,7 @@ inline std::multimap<off_t, std::string> entries_of(const Descriptor& directory)
     return entries;
 }
 
+// The kernel handles /proc, and reports the errors for non-directories and removed directories.
 inline bool is_listed_by_kernel(const Descriptor& file) {
     struct stat status;
     struct statfs file_system;

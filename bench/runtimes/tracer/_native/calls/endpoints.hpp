@@ -1,4 +1,4 @@
-// An endpoint is a Unix ("local") socket that emulates a TCP socket. Kernel TCP is nondeterministic because it has
+// An endpoint is a Unix socket that emulates a TCP socket. Kernel TCP is nondeterministic because it has
 // real-time timers; Unix sockets have none. The tracer adds the missing addresses, options and errors.
 #pragma once
 #include <sys/un.h>
@@ -50,8 +50,8 @@ inline Endpoint& add_endpoint(const Thread& thread, int descriptor) {
     return endpoints[inode] = {inode, {thread.process.id, descriptor}};
 }
 
-// Detect a completed handshake or a reset. The bench refuses a connection by closing its end without reading the filler
-// (connections.hpp).
+// Detect a completed handshake or a reset. Filler bytes keep a connecting socket unwritable. The bench reads them to
+// accept the connection, or closes its end to refuse it. `is_ready(0)` tests for that hangup.
 inline void refresh_state(const OpenFile& socket, Endpoint& endpoint) {
     if (auto reset = resets.extract(endpoint.end_id)) endpoint.error = reset.mapped();
     if (endpoint.state != State::connecting || !socket.fd.is_ready(POLLOUT)) return;
@@ -77,12 +77,13 @@ inline int tcp_state(const OpenFile& socket, Endpoint& endpoint) {
     return socket.fd.is_ready(POLLRDHUP) ? TCP_CLOSE_WAIT : TCP_ESTABLISHED;
 }
 
-// Local sockets
+// The underlying Unix sockets
 
-// An abstract address, unique even without network namespaces. Only `Host::bench_listener` sockets share a number across hosts.
+// An abstract address, unique even without network namespaces. Only `Host::bench_listener` sockets share a number
+// across hosts.
 struct AbstractAddress {
     sa_family_t family = AF_UNIX;
-    char prefix[38] = {};
+    char prefix[38] = {};  // a NUL, the 36 characters below, and their terminator
     uint32_t number;
 
     explicit AbstractAddress(uint32_t number = 0, uint32_t host = no_host) : number(number) {

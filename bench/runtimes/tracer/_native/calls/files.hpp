@@ -58,7 +58,7 @@ inline bool throttle_path_polling(Thread& thread, const std::string& path) {
         polling.paths.push_back(hash);
         polling.path_accesses = 0;
     }
-    bool is_retry = ++polling.path_accesses % 2;
+    bool is_retry = ++polling.path_accesses % 2;  // A paused call comes here twice, and must pass the second time.
     if (polling.path_accesses <= max_undelayed_accesses || is_retry) return false;
     polling.spins++;
     retry_call(thread);
@@ -96,6 +96,7 @@ inline void on_stat(Thread& thread) {
     auto [modified, accessed] = virtual_times(file.st_mode, {file.st_dev, file.st_ino}, file.st_mtim);
     file.st_ctim = file.st_mtim = modified;
     file.st_atim = accessed;
+    // Hide the links by which the simulated disk preserves removed files.
     file.st_nlink -= hidden_links_of({file.st_dev, file.st_ino});
     apply_emulated_owner(thread.process, {file.st_dev, file.st_ino}, file.st_uid, file.st_gid);
     store(thread, address, file);
@@ -167,6 +168,7 @@ inline void on_open(Thread& thread, const std::string& path) {
     int descriptor = execute(thread, thread.call());
     if (descriptor < 0) return;
     const CachedFd& file = cached_fd(thread, descriptor);
+    // An empty file may just have been created or truncated.
     if (file.status.st_size) return;
     update_mtime(file.status);
     // ext4 flushes a truncated file at its next close. Closing it while it is still empty avoids that cost.

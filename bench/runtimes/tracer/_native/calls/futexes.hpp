@@ -79,6 +79,7 @@ inline void futex_wake(Thread& thread, Futex futex) {
     int count = wake(thread.process, futex, std::max(1, int(thread.argument(2))));
     if (futex.is_shared && thread.process.host) shared_wakes.insert({thread.process.host, futex.address % page_size});
     set_result(thread, count);
+    // A wait that is already woken lets the scheduler choose another thread.
     if (count && thread.node().schedule.next() % wakes_per_switch == 0) thread.wait.emplace().is_woken = true;
 }
 
@@ -117,6 +118,7 @@ inline void futex_unlock(Thread& thread, Futex futex) {
     set_result(thread, 0);
 }
 
+// futex(address, operation, value, timeout or requeue limit, second address, bitset or expected value)
 inline void on_futex(Thread& thread) {
     int flags = thread.argument(1), operation = flags & FUTEX_CMD_MASK;
     Futex futex{thread.argument(0), FUTEX_BITSET_MATCH_ANY, !(flags & FUTEX_PRIVATE_FLAG)};

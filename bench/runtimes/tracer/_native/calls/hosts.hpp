@@ -46,6 +46,7 @@ inline std::vector<HostName> with_shuffled_replicas(std::vector<HostName> names,
 // Return the simulated content if `path` configures name resolution. Only containers use DNS (../../name_server.py).
 inline std::optional<std::string> resolver_file(const Process& process, std::string_view path) {
     if (!process.host) return std::nullopt;
+    // 127.0.0.11 is Docker's embedded DNS server. `is_legacy` keeps the files as old stored runs saw them.
     bool has_dns = process.container && !is_legacy;
     if (path == "/etc/resolv.conf")
         return std::string("nameserver ") + (has_dns ? "127.0.0.11" : "127.0.0.1") + "\noptions attempts:1\n";

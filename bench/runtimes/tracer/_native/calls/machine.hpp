@@ -59,8 +59,9 @@ inline void on_open_files_limit(Thread& thread) {
 // fail its first allocation.
 inline void on_limit(Thread& thread) {
     bool is_prlimit = thread.call() == SYS_prlimit64;
+    // The resource is argument 1 of prlimit, and argument 0 of the other calls.
     if (int(thread.argument(is_prlimit)) == RLIMIT_NOFILE) return on_open_files_limit(thread);
-    if (is_prlimit) execute(thread, SYS_prlimit64, {{2, 0}});
+    if (is_prlimit) execute(thread, SYS_prlimit64, {{2, 0}});  // without the new limit
     if (thread.call() == SYS_setrlimit) set_result(thread, 0);
 }
 

@@ -15,7 +15,7 @@ inline bool is_named_pipe(const struct stat& file) {
 }
 
 inline bool has_other_end(const Descriptor& end, int mode) {
-    if (mode == O_WRONLY) return !end.is_ready(0);
+    if (mode == O_WRONLY) return !end.is_ready(0);  // A pipe without readers polls as an error.
     char byte;
     return unread_bytes(end) || read(*end, &byte, 1) < 0;  // an empty pipe without writers gives 0
 }
@@ -47,11 +47,12 @@ inline bool try_open_named_pipe(Thread& thread, const std::string& given_path) {
     }
     if (descriptor < 0) return true;
     Inode pipe{file.st_dev, file.st_ino};
+    // Wake the threads that have waited for this end.
     if (mode != O_WRONLY) fifo_waiters.erase({pipe, O_RDONLY});
     if (mode != O_RDONLY) fifo_waiters.erase({pipe, O_WRONLY});
     Descriptor end = copy_fd(thread, descriptor);
     if (may_wait && !has_other_end(end, mode)) await_other_end(thread, pipe, mode, descriptor);
-    fcntl(*end, F_SETFL, flags);
+    fcntl(*end, F_SETFL, flags);  // removes the added O_NONBLOCK
     return true;
 }
 

@@ -6,7 +6,8 @@
 namespace tracer {
 
 constexpr int no_argument = -1;
-constexpr size_t removed_directory_cost = 1 << 20;  // so that the tracer holds few descriptors of removed directories
+// Charged against the undo log's size limit, so that the tracer keeps few removed directories open.
+constexpr size_t removed_directory_cost = 1 << 20;
 
 // The argument indices of a path and of the directory descriptor that it is relative to.
 struct PathArguments {
@@ -116,9 +117,11 @@ inline bool stops_before_entry_change(Thread& thread, const DirectoryEntry& targ
 inline void change_entries(Thread& thread, const DirectoryEntry& target, const DirectoryEntry* source = nullptr) {
     if (!target.directory || (source && !source->directory)) return;                  // the call fails
     if (source && source->disk != target.disk) {                                     // a file enters or leaves the disk
+        // `separates_file_systems` is off only for stored runs of earlier releases.
         if (separates_file_systems && !source->exists()) throw SyscallError{ENOENT};  // Namespaces would give EXDEV.
         execute_entry_change(thread, target, source);
         if (separates_file_systems && result_of(thread) < 0) return;
+        // The undo log cannot express such a move, so everything becomes durable, and the bench is told.
         for (Disk* disk : {source->disk, target.disk})
             if (disk) disk->persist_all();
         if (disk_of(thread.node())) ask_bench("flushed");
@@ -212,6 +215,7 @@ inline void on_open_or_create(Thread& thread, const std::string& given_path) {
     entry.disk->forget(created);
     entry.disk->add(next_sequence(), std::move(update));
     entry.disk->note_allocation(created);  // after its name, so that any sync of the file covers the name
+    // Changes to another node's disk are not simulated, and count as durable.
     if (entry.disk != disk_of(thread.node())) entry.disk->persist_all();
 }
 

@@ -7,7 +7,7 @@ namespace tracer {
 
 inline Time from_milliseconds(int timeout) { return timeout < 0 ? never : timeout * millisecond; }
 
-// Whether the call can go to the kernel as it is, because it does not wait.
+// Whether the call can go to the kernel unchanged. A thread that polls in a busy loop must yield first.
 inline bool returns_at_once(Thread& thread, Time timeout) { return timeout == 0 && !is_spinning(thread); }
 
 // `finish` performs the call without blocking. `signal_mask` is the address of the mask that applies during the wait.
@@ -30,6 +30,7 @@ void await_with_time_left(Thread& thread, std::vector<Watch> watches, Word signa
     Word address = thread.argument(index);
     Time timeout = load_time<Value>(thread, address);
     auto store_time_left = [=](Thread& thread, Wait& wait) {
+        // `block` has added the timer slack to the deadline.
         store(thread, address, convert(std::max<Time>(0, wait.deadline.remaining() - timer_slack)));
     };
     Wait& wait = await_events(thread, std::move(watches), timeout, signal_mask, [=](Thread& thread, Wait& wait) {
@@ -40,6 +41,7 @@ void await_with_time_left(Thread& thread, std::vector<Watch> watches, Word signa
     if (!timeout) return;
     wait.on_signal = [=](Thread& thread, Wait& wait) {
         store_time_left(thread, wait);
+        // The program's timeout now holds the remaining time, so a plain restart is correct.
         if (wait.restart == Restart::with_time_left) wait.restart = Restart::if_no_handler;
         interrupt(thread, wait);
     };
@@ -77,6 +79,7 @@ inline void on_poll(Thread& thread) {
         await_with_time_left(thread, std::move(watches), thread.argument(3), 2, to_timespec);
 }
 
+// The descriptors in the three bit sets of select: readable, writable and exceptional.
 inline std::vector<Watch> select_watches(const Thread& thread) {
     int count = thread.argument(0);
     if (count < 0) throw SyscallError{EINVAL};

@@ -86,7 +86,7 @@ inline void note_connection(uint32_t host, const Endpoint& endpoint) {
     uses_by_connections[{host, uint16_t(endpoint.local.port)}].insert({endpoint, endpoint.local.address});
 }
 
-// The bench writes to the pipe if a connection uses the port. If none does, the thread repeats its call.
+// The bench writes to the pipe if a connection uses the port. If none does, the thread retries its call.
 inline void ask_about_connections(Thread& thread, Port port) {
     if (wait_if_bench_socket_full(thread)) return;
     Pipe reply;
@@ -144,6 +144,7 @@ inline const Endpoint* listener_at(uint32_t host, IpPort ip_port) {
         }
         if (!found.empty()) return found[found.size() == 1 ? 0 : Random{counter++}.next() % found.size()];
     }
+    // A connection that `route_localhost` has redirected also reaches a listener on the owner's loopback.
     if (ip_port.address == host && localhost_owner(ip_port.port) == host)
         for (const Endpoint* endpoint : bound_to({host, uint16_t(ip_port.port)}))
             if (endpoint->state == State::listening) return endpoint;

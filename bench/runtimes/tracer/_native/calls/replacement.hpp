@@ -43,7 +43,7 @@ inline void replace_with_unix_socket(Thread& thread, int descriptor, const Descr
     inject_after_call(thread, SYS_dup3, {Word(new_fd), target_fd, closes_at_exec ? Word{O_CLOEXEC} : 0});
     inject_after_call(thread, SYS_close, {Word(new_fd)});
     for (auto& [epoll_fd, event] : registrations) {
-        std::memcpy(shared_page->path, &event, sizeof event);
+        std::memcpy(shared_page->path, &event, sizeof event);  // scratch memory that the program can read
         inject_after_call(thread, SYS_epoll_ctl,
                           {Word(epoll_fd), EPOLL_CTL_ADD, target_fd, shared_address(shared_page->path)});
     }

@@ -7,7 +7,8 @@
 
 namespace tracer {
 
-// No call shows that a process has ended with SEM_UNDO, or that a worker of the adapter has changed a semaphore.
+// Waiters also retry periodically, because two changes wake nobody: SEM_UNDO at a process's exit, and an operation by
+// another node.
 constexpr Time semop_retry_interval = 100 * millisecond;
 
 // semget, shmget and msgget. All machines share the IPC namespace that holds the clock page, so keys are remapped for
@@ -35,6 +36,7 @@ inline void finish_semop(Thread& thread, int64_t result, Time deadline) {
         auto arguments = {thread.argument(0), thread.argument(1), thread.argument(2),
                           shared_address(&shared_page->zero_timeout)};
         int64_t result = inject_after_call(thread, SYS_semtimedop, arguments);
+        // The id was valid before the wait, so EINVAL means that the set has been removed.
         finish_semop(thread, result == -EINVAL ? -EIDRM : result, deadline);
     };
 }

@@ -14,7 +14,7 @@ inline void on_signalfd(Thread& thread) {
     Word mask = load<Word>(thread, thread.argument(1));
     int descriptor = thread.argument(0);
     thread.node().has_signals = true;
-    if (descriptor == -1) {
+    if (descriptor == -1) {  // Create a signalfd. Otherwise, the call changes the mask of an existing one.
         Word flags = thread.call() == SYS_signalfd4 ? thread.argument(3) : 0;
         descriptor = execute(thread, SYS_eventfd2, {{0, 0}, {1, flags}});
         if (descriptor >= 0)
@@ -37,6 +37,7 @@ inline signalfd_siginfo to_signalfd_siginfo(const siginfo_t& signal) {
     record.ssi_pid = with_virtual_sender(signal).si_pid;
     record.ssi_uid = signal.si_uid;
     if (signal.si_signo == SIGCHLD) record.ssi_status = signal.si_status;
+    // A negative code marks a signal from sigqueue or a timer, which carries a value.
     if (signal.si_code < 0) record.ssi_int = record.ssi_ptr = Word(signal.si_ptr);
     return record;
 }

@@ -46,8 +46,8 @@ inline Dispositions dispositions(const Thread& thread) {
         if (at == std::string::npos) throw Killed{};
         return Word(std::strtoull(&status[at + 1 + name.size()], nullptr, 16));
     };
-    Word caught = field("SigCgt:"),
-         ignored_by_default = signal_bit(SIGCHLD) | signal_bit(SIGCONT) | signal_bit(SIGURG) | signal_bit(SIGWINCH);
+    Word caught = field("SigCgt:");
+    Word ignored_by_default = signal_bit(SIGCHLD) | signal_bit(SIGCONT) | signal_bit(SIGURG) | signal_bit(SIGWINCH);
     return {caught, field("SigIgn:") | (ignored_by_default & ~caught)};
 }
 
@@ -72,7 +72,7 @@ inline void on_kill(Thread& thread) {
     int signal = thread.argument(has_tgid ? 2 : 1);
     if (signal != SIGKILL && (!signal || is_for_thread || thread.id == thread.process.id)) return;
     execute(thread, thread.call());
-    thread.wait.emplace().is_woken = true;
+    thread.wait.emplace().is_woken = true;  // Return to the scheduler, but stay runnable.
 }
 
 // pause and sigsuspend.

@@ -5,7 +5,7 @@
 
 namespace tracer {
 
-constexpr int segment_size = 1448;
+constexpr int segment_size = 1448;  // the MSS on Ethernet with TCP timestamps
 
 // Linux's defaults. Other options default to 0.
 inline const Options default_options = {
@@ -124,7 +124,7 @@ inline void set_endpoint_option(Thread& thread, OpenFile&, Endpoint& endpoint) {
     set_result(thread, 0);
 }
 
-// Counters are read as zeros.
+// TCP_INFO, with the typical values of a new connection on a LAN. All counters are zero.
 inline std::string tcp_info_of(const OpenFile& socket, Endpoint& endpoint) {
     constexpr size_t size = 232;  // that of Linux 5.6; the C library knows only the first fields
     tcp_info info{};
@@ -140,6 +140,7 @@ inline std::string tcp_info_of(const OpenFile& socket, Endpoint& endpoint) {
 inline std::string option_bytes(const OpenFile& socket, Endpoint& endpoint, int level, int name) {
     if (level == IPPROTO_IPV6 && family_of(endpoint) != AF_INET6) throw SyscallError{EOPNOTSUPP};
     if (level == IPPROTO_TCP && name == TCP_INFO) return tcp_info_of(socket, endpoint);
+    // The name is padded to TCP_CA_NAME_MAX, which is 16 bytes.
     if (level == IPPROTO_TCP && name == TCP_CONGESTION) return "cubic" + std::string(11, 0);
     if (level == IPPROTO_IP && name == IP_OPTIONS) return "";
     return bytes_of(level == SOL_SOCKET && name == SO_ERROR ? take_error(socket, endpoint)

@@ -1,5 +1,5 @@
-// Simulates /proc/net/tcp, tcp6 and unix, which `ss`, `lsof` and `netstat` read. The kernel lists endpoints as Unix
-// sockets, so their rows are moved to the TCP tables.
+// Simulates /proc/net/tcp, tcp6 and unix, which `ss`, `lsof` and `netstat` read. Each TCP socket is emulated by a
+// Unix socket (an `Endpoint`), so its row is moved from the kernel's Unix table to a TCP table.
 #pragma once
 #include "ports.hpp"
 
@@ -47,7 +47,7 @@ inline std::string tcp_table(std::vector<const Endpoint*> sockets, int family) {
 // Perform an open or openat if it names one of the tables, and return whether it does.
 inline bool try_open_socket_table(Thread& thread, const std::string& given_path) {
     if (!thread.process.host || thread.call() == SYS_creat) return false;
-    int index = thread.call() == SYS_openat;
+    int index = thread.call() == SYS_openat;  // of the path argument
     std::string name = given_path.substr(given_path.rfind('/') + 1);
     if (name != "tcp" && name != "tcp6" && name != "unix") return false;
     std::string path = full_path(thread, given_path);
@@ -56,7 +56,8 @@ inline bool try_open_socket_table(Thread& thread, const std::string& given_path)
     std::vector<const Endpoint*> sockets;
     std::string others;
     for (std::string row; std::getline(rows, row);) {
-        // The binary number in a `AbstractAddress` may break its row in two.
+        // Hide the bench's own sockets. Their names end with a binary number, in which a newline byte may split the
+        // row.
         bool is_bench_socket = row.find("@splitbrain") != std::string::npos || row.size() < sizeof(uint32_t);
         if (const Endpoint* endpoint = endpoint_in(row))
             sockets.push_back(endpoint);

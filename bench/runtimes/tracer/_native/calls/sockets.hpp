@@ -58,7 +58,7 @@ inline void connect_unix_socket(Thread& thread, const OpenFile& socket) {
     note_unix_connection(thread, listener);
     auto& processes = thread.node().processes;
     auto is_listener = [&](const Process& process) { return process.id == listener; };
-    bool is_in_run = isolation->virtual_id(listener);
+    bool is_in_run = isolation->virtual_id(listener);  // 0 for a process outside the run
     if (is_in_run && std::none_of(processes.begin(), processes.end(), is_listener)) nodes_share_sockets = true;
 }
 

@@ -25,7 +25,7 @@ inline Time draw_sync_duration(Disk& disk) {
     return duration;
 }
 
-// Ends the node's slice, and holds the thread for some time. As in a wait for a real disk, no signal wakes it.
+// Ends the node's slice, and blocks the thread for some time. As in a wait for a real disk, no signal wakes it.
 inline Wait& wait_for_disk(Thread& thread, Disk& disk, SliceEnd slice_end, Time time) {
     disk.slice_end = slice_end;
     Wait& wait = thread.wait.emplace();
@@ -48,7 +48,8 @@ inline void maybe_fail_sync(Disk& disk, const Descriptor& file) {
     throw SyscallError{EIO};
 }
 
-// Holds the thread for the time of a sync. `finish` gets the number of the first change that the sync does not cover.
+// Block the thread for the duration of a sync. `finish` gets the sequence number of the first change that the sync does
+// not cover.
 inline void start_sync(Thread& thread, Disk& disk, std::function<void(Word)> finish, int64_t result = 0) {
     Word start_sequence = next_sequence();
     wait_for_disk(thread, disk, SliceEnd::sync_start, draw_sync_duration(disk)).on_timeout = [=, &disk](Thread& thread,
@@ -71,6 +72,7 @@ inline void on_fsync(Thread& thread) {
     if (!file->is_file()) return;
     data_flow.note_sync(thread, file->fd);
     Disk *file_disk = disk_containing(file->fd), *node_disk = disk_of(thread.node());
+    // A sync of another node's file is not simulated. Persisting everything avoids a false alarm.
     if (file_disk && file_disk != node_disk) file_disk->persist_all();
     // A container file outside any disk may happen to share its inode number with a tracked file.
     ino_t inode = file_disk || !thread.process.container ? file->status.st_ino : 0;
@@ -99,6 +101,7 @@ inline void on_sync_file_range(Thread& thread) {
     if (OpenFile(thread).is_file()) set_result(thread, 0);
 }
 
+// Writes through a mapping make no system call, so the disk takes a snapshot to compare the file with later.
 inline void on_shared_mmap(Thread& thread) {
     auto [file, status] = OpenFile(thread, 4);
     Disk* disk = disk_containing(file);
@@ -118,7 +121,8 @@ struct MappedRange {
     std::string path;
 };
 
-// The parts of files that are mapped at these addresses. A line of `maps` is "7f00-7f80 rw-s 00001000 fe:00 1234 /path".
+// The parts of files that have shared mappings at these addresses.
+// A line of `maps` is "7f00-7f80 rw-s 00001000 fe:00 1234 /path".
 inline std::vector<MappedRange> mapped_at(const Thread& thread, Range addresses) {
     std::vector<MappedRange> found;
     std::istringstream lines(read_file("/proc/" + std::to_string(thread.id) + "/maps"));
@@ -136,10 +140,12 @@ inline std::vector<MappedRange> mapped_at(const Thread& thread, Range addresses)
 
 // Only MS_SYNC is a sync. With MS_ASYNC, Linux does nothing.
 inline void on_msync(Thread& thread) {
+    // The length is rounded up to whole pages.
     Word start = thread.argument(0), length = Range{thread.argument(1) + file_page_size - 1}.first_page();
     bool is_sync = thread.argument(2) & MS_SYNC;
     Disk* disk = disk_of(thread.node());
-    if (execute(thread, SYS_msync, {{2, MS_ASYNC}}) < 0 || !is_sync || !disk) return;  // the kernel checks the addresses
+    // With MS_ASYNC, the kernel only validates the addresses.
+    if (execute(thread, SYS_msync, {{2, MS_ASYNC}}) < 0 || !is_sync || !disk) return;
     std::vector<MappedRange> parts = mapped_at(thread, {start, start + length});
     for (const MappedRange& part : parts) {
         disk->note_mapped_writes(part.file, part.range);

@@ -102,6 +102,7 @@ inline Timer& alarm_of(Process& process) {
 
 inline void on_alarm(Thread& thread) {
     Timer& alarm = alarm_of(thread.process);
+    // As on Linux, round to the nearest second, but never report 0 for a pending alarm.
     set_result(thread, (time_left(alarm, second) + second / 2) / second);
     set_timer(alarm, uint32_t(thread.argument(0)) * second, 0);
 }
@@ -183,7 +184,7 @@ inline void on_timer_getoverrun(Thread& thread) {
 }
 
 inline void on_timer_delete(Thread& thread) {
-    timer_of(thread);
+    timer_of(thread);  // validates the id
     thread.process.timers.erase(thread.argument(0));
     set_result(thread, 0);
 }

@@ -32,6 +32,7 @@ struct OpenFile {
     bool is_file() const { return S_ISREG(status.st_mode) || S_ISDIR(status.st_mode); }
     bool is_socket() const { return S_ISSOCK(status.st_mode); }
 
+    // Whether it is /dev/random or /dev/urandom.
     bool is_random() const {
         return S_ISCHR(status.st_mode) && (status.st_rdev == makedev(1, 8) || status.st_rdev == makedev(1, 9));
     }
@@ -110,7 +111,7 @@ inline std::string load_bytes(const Thread& thread, const std::vector<iovec>& bu
     return bytes;
 }
 
-// If the thread has to wait, its wait takes the channel's descriptor.
+// Make the thread wait until the file is ready, if its call would block. The wait then takes over `file.fd`.
 inline void await_ready(Thread& thread, OpenFile& file, short events) {
     if (file.fd.is_ready(events)) return note_progress(thread);
     if (!file.is_socket() && file.is_wrong_end(events)) return;
@@ -136,6 +137,7 @@ inline void on_getrandom(Thread& thread) {
     return_random_bytes(thread, {{reinterpret_cast<void*>(thread.argument(0)), thread.argument(1)}});
 }
 
+// A `read` of zero bytes never blocks.
 inline void await_input(Thread& thread, OpenFile& file) {
     if (thread.call() != SYS_read || thread.argument(2)) await_ready(thread, file, POLLIN);
 }
@@ -190,7 +192,7 @@ inline void await_more(Thread& thread, OpenFile& file) {
     Descriptor arrivals(check(epoll_create1(EPOLL_CLOEXEC), "a socket cannot be watched"));
     epoll_event edge{EPOLLIN | EPOLLET};
     epoll_ctl(*arrivals, EPOLL_CTL_ADD, *file.fd, &edge);
-    epoll_wait(*arrivals, &edge, 1, 0);
+    epoll_wait(*arrivals, &edge, 1, 0);  // consumes the event for the bytes that are already there
     Wait& wait = block(thread, file.deadline(POLLIN));
     wait.watches.push_back({std::move(arrivals), POLLIN});
     wait.watches.push_back({std::move(file.fd), 0});
@@ -260,14 +262,14 @@ inline void write_part(Thread& thread, std::shared_ptr<LongWrite> data, Descript
     wait.ignored_signals = dispositions(thread).ignored;
 }
 
-// Returns the disk that has the file, if any.
+// Record a write for timestamps, data flow and quotas. Return the simulated disk that contains the file, if any.
 inline Disk* account_file_write(Thread& thread, const OpenFile& file) {
     thread.polling.path_accesses = 0;
     update_mtime(file.status);
     data_flow.note_write(thread, file.fd, file.status);
     Disk* disk = disk_containing(file.fd);
     if (!disk) warn_if_outside_run(thread, "changed", file.fd);
-    if (Word bytes = file.status.st_blocks * 512; bytes > largest_written.bytes)
+    if (Word bytes = file.status.st_blocks * S_BLKSIZE; bytes > largest_written.bytes)
         largest_written = {bytes, thread.process.host ? host_name(thread.process.host) : "a node", real_path(file.fd)};
     return disk;
 }

@@ -1,5 +1,5 @@
-// A Unix stream socket whose path is a server's endpoint, such as "198.18.0.2:7000", travels over the simulated network.
-// It becomes an `Endpoint` when it is bound or connected, and has no file. Other Unix sockets stay the kernel's.
+// A Unix stream socket whose path is an address and a port, such as "198.18.0.2:7000", uses the simulated network. It
+// becomes an `Endpoint` when it is bound or connected, and has no file. The kernel handles other Unix sockets.
 #pragma once
 #include "connections.hpp"
 

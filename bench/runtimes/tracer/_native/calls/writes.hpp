@@ -8,9 +8,9 @@
 namespace tracer {
 
 constexpr Time shortest_delay = 10 * microsecond;
-constexpr Word changes_per_delay = 16;
+constexpr Word changes_per_delay = 16;  // One in this many changes is delayed at random.
 
-// Holds the thread before its call, which it then repeats.
+// Delay the thread before its call, which it then retries.
 inline void delay_call(Thread& thread, Disk& disk, SliceEnd slice_end, Time time) {
     wait_for_disk(thread, disk, slice_end, time).on_timeout = [&disk](Thread& thread, Wait&) {
         disk.retrying_threads.insert(thread.id);
@@ -58,6 +58,7 @@ inline void note_write(Thread& thread, Disk& disk, const Descriptor& file, Word 
     Word size = status.st_size, replaced = std::min(end, size) - std::min(start, size);
     auto mapping = disk.mapped.find(status.st_ino);
     bool has_untracked_writes = mapping != disk.mapped.end() && mapping->second;
+    // A write that cannot be undone makes the file durable, which avoids a false alarm.
     if (has_untracked_writes || &disk != disk_of(thread.node()) || replaced > max_unsynced_bytes)
         return persist_file(status);
     Write write{status.st_ino, start, count, size, "", bool(fcntl(*file, F_GETFL) & O_DIRECT)};
@@ -129,6 +130,7 @@ inline void write_regular_file(Thread& thread, OpenFile& file) {
     int flags = flags_of_write(file, thread.call() == SYS_pwritev2 ? thread.argument(5) : 0);
     Range range = range_of_write(thread, file, flags);
     ino_t inode = file.status.st_ino;
+    // A retried call has already passed this random check.
     if (!disk->retrying_threads.count(thread.id)) require_space(*disk, file, range);
     if (maybe_delay_change(thread, *disk) || range.start == range.end) return;
     bool syncs = flags & O_DSYNC && disk == disk_of(thread.node());
@@ -173,11 +175,13 @@ inline void on_fallocate(Thread& thread) {
         if (allocates) require_space(*disk, file, range);
         if (mode & ~FALLOC_FL_KEEP_SIZE) persist_file(file.status);  // this mode moves or zeroes bytes
         disk->note_allocation(file.status.st_ino);
+        // Mode 0 may extend the file, so record its current size.
         if (!mode) note_truncation(thread, *disk, file.fd, file.status.st_size);
     }
     if (allocates && execute(thread, SYS_fallocate) == 0) reserve(file.status, range);
 }
 
+// Off for stored runs of earlier releases, in which copied data was durable at once.
 inline const bool tracks_copies = !getenv("SPLITBRAIN_DURABLE_COPIES");
 
 // Record a copy from another descriptor. Without a range, the file's content is treated as durable. Return false

@@ -64,6 +64,7 @@ public:
                 if (first == channel_fd || second == channel_fd) throw SyscallError{EBADF};
                 return;
             case SYS_close_range:
+                // Split the range around the socket: an injected call closes the upper part.
                 if (first > channel_fd || second < channel_fd) return;
                 fd_cache.drop_all();
                 if (second > channel_fd)

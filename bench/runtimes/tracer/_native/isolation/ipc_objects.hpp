@@ -22,7 +22,7 @@ public:
         first_key_ = 1 + run_token() % (UINT32_MAX - max_keys);
     }
 
-    // Carries out shmget, semget or msgget.
+    // Performs shmget, semget or msgget.
     void get(Thread& thread) {
         Word call = thread.call();
         int flags_index = call == SYS_msgget ? 1 : 2;

@@ -16,7 +16,7 @@ class Isolation {
 public:
     virtual ~Isolation() = default;
 
-    // Throws a Failure if there are no namespaces. `action` is a clause such as "n1 used UDP".
+    // Throws a FatalError if there are no namespaces. `action` is a clause such as "n1 used UDP".
     virtual void require_namespaces(const std::string& action) const {}
 
     // Machines

@@ -19,11 +19,13 @@ struct NetworkInterface {
     }
     int mtu() const { return is_loopback() ? 65536 : 1500; }
     uint16_t hardware_type() const { return is_loopback() ? ARPHRD_LOOPBACK : ARPHRD_ETHER; }
+    // eth0 has the locally administered prefix 02:00, followed by its IPv4 address.
     std::string hardware_address() const {
         return is_loopback() ? std::string(6, '\0') : std::string{2, 0} + bytes_of(address);
     }
 };
 
+// As with namespaces, eth0 has index 100 and is in 198.18.0.0/15.
 inline std::vector<NetworkInterface> interfaces_of(uint32_t host) {
     std::vector<NetworkInterface> interfaces{{"lo", 1, htonl(INADDR_LOOPBACK), 8}};
     if (host) interfaces.push_back({"eth0", 100, host, 15});
@@ -77,7 +79,7 @@ inline std::optional<std::string> netlink_dump(uint32_t host, const std::string&
     std::string response;
     for (const NetworkInterface& link : interfaces_of(host))
         for (const std::string& record : netlink_records(link, type, family))
-            response += message(type - RTM_GETLINK + RTM_NEWLINK, record);
+            response += message(type - RTM_GETLINK + RTM_NEWLINK, record);  // RTM_GETx becomes RTM_NEWx.
     return response + message(NLMSG_DONE, bytes_of(0));
 }
 

@@ -11,7 +11,7 @@ namespace tracer {
 
 class OfflineSockets {
 public:
-    // Returns true if it has carried out the call `socket`.
+    // Returns true if it has handled this `socket` call.
     bool create(Thread& thread) {
         constexpr int flag_bits = SOCK_NONBLOCK | SOCK_CLOEXEC;
         int family = thread.argument(0), type = thread.argument(1) & ~flag_bits, protocol = thread.argument(2);
@@ -29,7 +29,7 @@ public:
         return true;
     }
 
-    // Returns true if the call is on an offline socket, and has been answered.
+    // Returns true if the call is on an offline socket, and has been handled.
     bool handle(Thread& thread) {
         static const std::set<Word> socket_calls = {
             SYS_bind,  SYS_connect, SYS_listen, SYS_getsockname, SYS_getpeername, SYS_setsockopt, SYS_getsockopt,

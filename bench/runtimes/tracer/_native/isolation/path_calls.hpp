@@ -1,4 +1,5 @@
 // Translates the paths in system calls, and the directory listings that would show real ids or placeholders.
+// A placeholder is a symbolic link in a server's private folder that stands for a real file until it is copied.
 #pragma once
 #include "../calls/directories.hpp"
 #include "../calls/names.hpp"
@@ -43,11 +44,12 @@ inline void translate_returned_path(Thread& thread, int index) {
     int64_t capacity = is_getcwd ? thread.argument(index + 1) : int(thread.argument(index + 1));
     if (capacity <= 0) return;
     std::string link = is_getcwd ? "" : load_string(thread, thread.argument(index - 1));
+    // These two links have relative targets, such as "12/task/13", whose ids are recognized only below /proc.
     std::string folder = link == "/proc/self" || link == "/proc/thread-self" ? "/proc/" : "";
     replace_argument(thread, index, address_for(thread, call_buffers->path));
     replace_argument(thread, index + 1, sizeof call_buffers->path);
     translate_result(thread, [=, &thread](int64_t size) {
-        std::string real(call_buffers->path, size - is_getcwd);
+        std::string real(call_buffers->path, size - is_getcwd);  // getcwd counts the final NUL.
         std::string path = paths.to_virtual(folder + real).substr(folder.size());
         if (is_getcwd) path += '\0';
         if (is_getcwd && int64_t(path.size()) > capacity) throw SyscallError{ERANGE};
@@ -70,7 +72,7 @@ inline void hide_link_types(Thread& thread) {
     });
 }
 
-// Answers getdents64 for a folder of /proc. `renumber` converts each numeric name, or returns -1 to hide it.
+// Emulates getdents64 for a folder of /proc. `renumber` converts each numeric name, or returns -1 to hide it.
 inline void list_renumbered(Thread& thread, const std::function<int(int)>& renumber) {
     constexpr off_t first_number_position = 1024;  // Other names come first, as on Linux.
     Descriptor directory = copy_fd(thread, thread.argument(0));
@@ -87,7 +89,7 @@ inline void list_renumbered(Thread& thread, const std::function<int(int)>& renum
             entry.d_off = ++name_count;
         }
         size_t size = offsetof(dirent64, d_name) + std::strlen(entry.d_name);
-        entry.d_reclen = size + sizeof(Word) - size % sizeof(Word);
+        entry.d_reclen = size + sizeof(Word) - size % sizeof(Word);  // with a NUL, padded to whole words
         if (entry.d_off > position) records[entry.d_off] = bytes_of(entry).substr(0, entry.d_reclen);
     }
     std::string listed;
@@ -102,7 +104,7 @@ inline void list_renumbered(Thread& thread, const std::function<int(int)>& renum
     set_result(thread, listed.size());
 }
 
-// Returns true if it has answered getdents64. `hidden_descriptor` is left out of /proc/ID/fd.
+// Returns true if it has handled getdents64. `hidden_descriptor` is left out of /proc/ID/fd.
 inline bool translate_listing(Thread& thread, int hidden_descriptor) {
     std::string folder = directory_path(thread, thread.argument(0)), name = folder.substr(folder.rfind('/') + 1);
     if (paths.is_private(folder)) hide_link_types(thread);

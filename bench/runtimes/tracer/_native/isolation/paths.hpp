@@ -94,12 +94,13 @@ private:
     std::string workspace_, sys_, hosts_, network_;
     std::map<std::string, std::string> prepared_;  // the virtual path of each private folder that exists
 
+    // Create a server's private folder on first use. It starts with placeholders: links to the real folder's entries.
     std::string ensure_folder(uint32_t host, const PrivateFolder& folder) {
         std::string private_path = folder_of(host) + "/" + folder.name;
         if (!prepared_.emplace(private_path, folder.virtual_path).second) return private_path;
         mkdir(folder_of(host).c_str(), 0755);
         check(mkdir(private_path.c_str(), 0700), private_path + " cannot be created");
-        if (folder.kind) chmod(private_path.c_str(), 01777);
+        if (folder.kind) chmod(private_path.c_str(), 01777);  // like /tmp; only the home has no kind
         add_placeholders(folder, to_real(no_host, folder.virtual_path, Access::read), private_path);
         return private_path;
     }

@@ -24,7 +24,7 @@ inline const PrivateFolder private_folders[] = {
     {caller_folder + "/home", "home", std::nullopt},
 };
 
-inline const std::string placeholder_mark = "/././.";
+inline const std::string placeholder_mark = "/././.";  // a prefix that does not change the link's destination
 
 // The real entry for which this path is a placeholder; empty if it is none.
 inline std::string placeholder_target(const std::string& path) {
@@ -44,6 +44,8 @@ inline void add_placeholders(const PrivateFolder& folder, const std::string& rea
     }
 }
 
+// Files are copied if they are small or written. Folders become private in the home and in most of /run, and are shared
+// elsewhere.
 inline bool needs_copy(const PrivateFolder& folder, const std::string& name, const struct stat& entry, Access access) {
     if (S_ISLNK(entry.st_mode)) return access == Access::write || !folder.kind;
     if (S_ISREG(entry.st_mode)) return access == Access::write || entry.st_size <= max_copied_file_size;
@@ -68,7 +70,8 @@ inline void copy_entry(const PrivateFolder& folder, const std::string& real, con
     utimensat(AT_FDCWD, private_path.c_str(), times, AT_SYMLINK_NOFOLLOW);
 }
 
-// Returns the real entry if `private_path` is a placeholder that needs no copy. Otherwise returns `private_path`, which then is none.
+// If `private_path` is a placeholder that needs no copy, return its real entry. Otherwise replace or remove any
+// placeholder there, and return `private_path`.
 inline std::string resolve_placeholder(const PrivateFolder& folder, const std::string& private_path, Access access) {
     std::string real = placeholder_target(private_path);
     if (real.empty()) return private_path;

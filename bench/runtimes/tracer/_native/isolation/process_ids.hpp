@@ -23,6 +23,7 @@ public:
 
     // Returns the new virtual id.
     pid_t add(const Thread& thread) {
+        // Both the real and the virtual id may have belonged to an exited thread, whose entries are dropped.
         if (auto reused = virtual_ids_.extract(thread.id)) entries_.erase(reused.mapped());
         do last_++;
         while (to_real(last_) || group_to_real(last_));

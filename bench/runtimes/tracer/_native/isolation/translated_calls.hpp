@@ -86,6 +86,8 @@ inline void rejects_chroot(Thread& thread) {
 
 constexpr Word open_for_writing = O_WRONLY | O_RDWR | O_TRUNC;
 
+// Each row has the call numbers, their translation steps, and optionally the values that one argument must have. Steps
+// take argument indices: {1, 0} is a path in argument 1, relative to the directory descriptor in argument 0.
 inline const std::vector<TranslatedCall> translated_calls = {
     {{SYS_open}, {writes_if(open_for_writing, {0})}},
     {{SYS_openat}, {writes_if(open_for_writing, {1, 0})}},
@@ -155,7 +157,7 @@ inline bool matches(const Condition& condition, const Thread& thread) {
 
 inline void translate_call(Thread& thread) {
     static const auto by_number = [] {
-        std::array<const TranslatedCall*, 512> found{};
+        std::array<const TranslatedCall*, 512> found{};  // All these calls have lower numbers.
         for (const TranslatedCall& call : steps::translated_calls)
             for (Word number : call.numbers) found.at(number) = &call;
         return found;

@@ -10,7 +10,7 @@ namespace tracer {
 // The hook calls readv with this invalid descriptor to announce its buffer.
 constexpr int python_buffer_descriptor = 0x5b5b5b5b;
 
-// Says whether it has handled the thread's call.
+// Intercept the opening of aliases.py and the hook's announcement. Return whether the call was handled.
 inline bool try_serve_python_hook(Thread& thread) {
     if (!thread.process.lines.awaits_python_hook) return false;
     if (thread.call() == SYS_readv && int(thread.argument(0)) == python_buffer_descriptor) {
@@ -19,7 +19,7 @@ inline bool try_serve_python_hook(Thread& thread) {
         throw SyscallError{EBADF};
     }
     if (thread.call() != SYS_open && thread.call() != SYS_openat) return false;
-    int index = thread.call() == SYS_openat;
+    int index = thread.call() == SYS_openat;  // of the path argument
     std::string path = load_string(thread, thread.argument(index), PATH_MAX);
     size_t package = path.rfind("/encodings/");
     if (package == path.npos) return false;

@@ -1,5 +1,5 @@
 // The TCP connections between traced programs: two ends that send each other packets.
-// Each end is a local socket of the bench that is joined to the socket of a program (../calls/connections.hpp).
+// Each end is a Unix socket of the bench that is connected to the socket of a program (../calls/connections.hpp).
 #pragma once
 #include "ends.hpp"
 
@@ -20,8 +20,8 @@ public:
         send(end, PacketType::syn, sent_at);
     }
 
-    // Collect the data sent in a slice that ends at time `sent_at`. Return false as soon as a tracer handover is pending.
-    // It must be handled first, because socket options determine the effect of a close.
+    // Collect the data from a slice that ends at `sent_at`. Return false as soon as a message from the tracer is
+    // pending. It must be handled first, because socket options determine the effect of a close.
     bool collect(Time sent_at) {
         for (std::vector<int64_t> ready; !(ready = ready_ends()).empty();) {
             if (std::count(ready.begin(), ready.end(), handover_key)) return false;
@@ -99,6 +99,7 @@ private:
         Packet packet{end.peer->number, type, std::move(data), sent_at};
         Time due = sent_at;
         if (wire.intercepts_departure) {
+            // Python's fault hook returns the departure time, or None to reset the connection.
             if (Value departure = notify(wire, "depart", packet); departure.is_none())
                 packet = {packet.receiver, PacketType::rst};
             else
@@ -111,13 +112,14 @@ private:
         });
     }
 
+    // Send a probe, ACK or RST that is not retransmitted. Python calls `deliver_signal` unless it is lost.
     void send_control(End& end, PacketType type) {
         call_method(end.wire.hooks, "signal", end.peer->number, to_python(type));
     }
 
     // Handle an epoll event on the end's socket.
     void on_socket_event(End& end, Time sent_at) {
-        if (!end.is_established) return reset(end, sent_at);  // the program has closed its socket while it dials
+        if (!end.is_established) return reset(end, sent_at);  // The program closed its socket while connecting.
         if (end.can_read()) read(end, sent_at);
         flush(end);
     }
@@ -134,7 +136,7 @@ private:
         end.was_window_full = end.peer->bytes_in_flight > window_size;
         end.has_sent_fin = !size;
         if (!size && !end.has_received_fin) end.active_close_at = sent_at;
-        end.timeouts.send(size ? size : 1, sent_at);
+        end.timeouts.send(size ? size : 1, sent_at);  // A FIN counts as one byte.
         schedule_timeout(end);
         send(end, size ? PacketType::data : PacketType::fin, sent_at, {buffer_.data(), size});
     }
@@ -181,6 +183,7 @@ private:
 
     // Tell the connecting program that the handshake is complete.
     void complete_handshake(End& end) {
+        // An inline client runs in the bench's own process, and has no filler.
         if (end.is_inline()) return void(call_method(end.machine->hooks, "establish", end.number));
         std::string filler(end.filler_size, 0);
         or_raise(recv(*end.socket, filler.data(), filler.size(), 0));
@@ -262,9 +265,11 @@ private:
     void drop_silently(End& end) {
         close(end);
         call_method(end.wire.hooks, "lose_unsent", end.peer->number);
-        if (end.peer->timeouts.awaits_acknowledgement()) send(*end.peer, PacketType::data, now());  // its retransmissions
+        // An empty packet stands for the peer's retransmissions.
+        if (end.peer->timeouts.awaits_acknowledgement()) send(*end.peer, PacketType::data, now());
     }
 
+    // Timers cannot be cancelled, so one that no longer matches `timeout_at` does nothing.
     void schedule_timeout(End& end) {
         Time due = end.is_closed() ? never : end.timeouts.due();
         if (due >= end.timeout_at) return;

@@ -22,7 +22,7 @@ struct End {
     Wire& wire;        // leads to the peer
     Machine* machine;  // runs its program; none for an address outside the run
     bool is_client;
-    size_t filler_size = 0;
+    size_t filler_size = 0;  // the bytes that keep the program's socket unwritable until the handshake ends
     End* peer = nullptr;
 
     bool is_established = false, has_sent_fin = false, has_received_fin = false;
@@ -32,15 +32,15 @@ struct End {
     Time last_arrival = 0;                                         // the arrival time of the latest incoming packet
     size_t bytes_in_flight = 0;                                    // incoming bytes not yet passed to its program
     uint64_t received = 0;                                         // the bytes that have arrived; a FIN counts as one
-    std::deque<std::pair<PacketType, std::string>> receive_queue;  // the packets that the program's socket has not taken yet
+    std::deque<std::pair<PacketType, std::string>> receive_queue;  // packets not yet written to the program's socket
     uint32_t events = 0;                                           // the registered epoll events
     Timeouts timeouts;
     Time timeout_at = never;  // the time of the next timeout check
 
     bool is_closed() const { return !socket; }
-    bool is_inline() const { return machine && machine->is_inline; }
+    bool is_inline() const { return machine && machine->is_inline; }  // Its client runs in the bench's process.
 
-    // Whether its program has closed the socket.
+    // Whether its program has closed the socket. Polling for no events reports only a hangup or an error.
     bool is_orphan() const { return (is_client || is_established) && socket.is_ready(0); }
 
     // Whether data that arrives now cannot reach a program.

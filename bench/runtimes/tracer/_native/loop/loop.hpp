@@ -34,6 +34,7 @@ public:
         });
     }
 
+    // Run events until one has called back into Python. Return false if the time `until` comes first.
     bool step(Ref until) {
         Time end = until == Py_None ? never : Value(std::move(until)).as<Time>();
         for (machines_.should_return = false; !machines_.should_return;) {
@@ -50,6 +51,7 @@ public:
         return machines_.add(std::move(hooks), is_on_network, wall_origin).number;
     }
 
+    // An inline machine runs Python clients in this process, instead of a traced program.
     int64_t add_inline_machine(Ref hooks) {
         Machine& machine = machines_.add(std::move(hooks), true, 0);
         machine.is_inline = machine.is_up = true;
@@ -70,6 +72,7 @@ public:
     void wake(int64_t machine) { machines_.wake(machines_[machine]); }
     void drift(int64_t machine, Time drift_ppb) { machines_.drift(machines_[machine], drift_ppb); }
     Time time_of(int64_t machine) { return machines_[machine].clock.read(timers_.now()); }
+    // `skip` advances all of a machine's clocks, and `jump` moves only its wall clock.
     void skip(int64_t machine, Time time) { add(machines_[machine].clock.base_reading, time); }
     void jump(int64_t machine, Time step) { add(machines_[machine].wall_origin, step); }
 
@@ -91,10 +94,12 @@ public:
         take_handover_ = Ref();
     }
 
+    // Collect the data that programs have sent. Python handles each handover: a new connection, datagram or option.
     void collect(int64_t machine, Time sent_at) {
         while (take_handover_ && !connections_.collect(sent_at)) call(take_handover_, machine, sent_at);
     }
 
+    // A wire is a one-way link between two machines.
     int64_t add_wire(Ref hooks, std::string label, Ref random, Time min_latency, Time max_latency, bool is_tapped) {
         wires_.push_back({std::move(hooks), label, std::move(random), min_latency, max_latency, is_tapped});
         return wires_.size() - 1;
@@ -121,6 +126,7 @@ public:
         connections_.dial(std::move(client_end), parse_end(server, false), filler_size, sent_at);
     }
 
+    // Each record is an end's number, followed by its socket options.
     void set_options(std::string records) {
         for (size_t at = 0; at < records.size(); at += sizeof(uint32_t) + sizeof(tracer::BenchOptions))
             if (End* end = connections_.find_open(tracer::value_at<uint32_t>(records, at)))
@@ -131,6 +137,7 @@ public:
         connections_.deliver(wires_.at(wire), {receiver, type, std::move(data), sent_at});
     }
 
+    // Deliver a control packet that TCP does not retransmit.
     void deliver_signal(int64_t receiver, PacketType type) {
         if (End* end = connections_.find(receiver)) connections_.deliver_signal(*end, type);
     }
@@ -139,6 +146,7 @@ public:
         if (End* end = connections_.find(receiver)) connections_.deliver_signal(*end->peer, PacketType::rst);
     }
 
+    // A packet is permanently lost, so its receiver accepts no later data.
     void leave_gap(int64_t receiver) {
         if (End* end = connections_.find(receiver)) end->has_gap = true;
     }
@@ -161,7 +169,7 @@ private:
 
     static void add(Time& time, Time delta) { time = saturate(__int128(time) + delta); }
 
-    // `fields` is an `End` of ../_tracer.pyi.
+    // `fields` is a tuple: (number, host, port, descriptor, wire, machine or None).
     End parse_end(PyObject* fields, bool is_client) {
         auto field = [&](int index) { return Value(Ref(PySequence_GetItem(fields, index))); };
         Port port{field(1).as<uint32_t>(), field(2).as<uint16_t>()};

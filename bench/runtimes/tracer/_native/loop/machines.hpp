@@ -1,4 +1,5 @@
 // Decides when each machine runs its next slice, and runs it. ../../machine.py starts and ends the programs.
+// A slice is one period in which a machine runs, until all its threads wait.
 #pragma once
 #include <deque>
 
@@ -20,6 +21,7 @@ struct Clock {
 
     // The simulation time until this clock reads `time`, given that it reads `current` now.
     Time delay(Time time, Time current) const {
+        // Negating twice rounds up, so that the clock has reached `time` after the delay.
         return time <= current ? 0 : saturate(-floor_divide((__int128(current) - time) * billion, billion + drift_ppb));
     }
 

@@ -29,6 +29,7 @@ public:
     // `on_query` receives each tracer query (../points.hpp) with the node's time, and returns the reply.
     template <class Handler>
     Reply query(tracer::Request request, const std::string& data, Handler on_query) {
+        // After `close`, the socket is -1, and calling the released function throws.
         if (count_++ % requests_per_cpu_choice == 0 || socket_ < 0) processor_ = call(choose_processor_).as<int64_t>();
         request.processor = processor_;
         request.size = data.size();

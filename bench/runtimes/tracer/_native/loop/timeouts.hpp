@@ -9,7 +9,8 @@ namespace bench {
 
 // The state of the timers of one end.
 struct Timeouts {
-    static constexpr Time retransmission_limit = 924'600 * tracer::millisecond;  // as long as Linux tries (tcp_retries2)
+    // How long Linux retransmits by default (tcp_retries2).
+    static constexpr Time retransmission_limit = 924'600 * tracer::millisecond;
     static constexpr int max_syn_backoff = 120;         // connect retry intervals double from 1 up to this many seconds
 
     tracer::BenchOptions options = tracer::options_for_bench({});

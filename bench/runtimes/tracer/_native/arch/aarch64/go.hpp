@@ -8,8 +8,10 @@ namespace tracer::arch::go {
 
 constexpr int step_register = 20, scratch_register = 27, goroutine_register = 28, link_register = 30;
 
+// The address of the running goroutine's `g` struct.
 inline Word goroutine(Thread&, const Registers& registers) { return registers.raw.regs[goroutine_register]; }
 
+// The step of the protocol that the runtime signals with a breakpoint.
 inline Word protocol_step(const Registers& registers, bool) { return registers.raw.regs[step_register]; }
 
 inline void call(Thread&, Registers& registers, Word function, Word return_address) {
@@ -31,6 +33,7 @@ inline void set_arguments(Thread&, Registers& registers, std::array<Word, 4> arg
     std::copy(arguments.begin(), arguments.end(), registers.raw.regs);
 }
 
+// Make syscall.Syscall sleep, by polling no descriptors.
 inline void set_poll_arguments(Thread& thread, Registers& registers, Time time) {
     Word timeout = registers.sp() + 48;  // in the call's frame, above the link register and the four arguments
     store(thread, timeout, to_timespec(time));

@@ -20,7 +20,7 @@ vdso_seconds:                       // takes a clock in w9; gives seconds in x12
 vdso_call:
     svc 0
 1:  ldr x11, [x10, 16]              // clock_read_cost
-    ldp x12, x13, [x10, 32]         // looks, depth
+    ldp x12, x13, [x10, 32]         // clock_reads, stack_pointer
     cbnz x11, 2f
     mov x14, sp                     // while Python loads, only reads from one depth of the stack count as a loop
     str x14, [x10, 40]

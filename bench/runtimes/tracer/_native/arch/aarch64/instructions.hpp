@@ -34,6 +34,7 @@ inline Emulated emulate(Registers& registers, uint32_t code, Word cycles) {
     uint32_t target = code & target_bits, source = code & ~target_bits;
     bool is_count = source == cntvct_el0 || source == cntvctss_el0;
     if (!is_count && source != cntfrq_el0) return Emulated::nothing;
+    // The counter runs at 1 GHz, so its frequency is the number of nanoseconds in a second.
     if (target != xzr) registers.raw.regs[target] = is_count ? cycles : second;
     registers.pc() += sizeof code;
     return is_count ? Emulated::cycle_counter : Emulated::processor_query;

@@ -30,6 +30,7 @@ constexpr bool result_replaces_first_argument = true;
 
 constexpr Word libc_poll = SYS_ppoll, libc_epoll_wait = SYS_epoll_pwait;
 
+// Exec resets PR_SET_TSC, which makes reads of the cycle counter trap, so it is injected again.
 constexpr bool counter_trap_survives_exec = false;
 
 constexpr Word pr_pac_set_enabled_keys = 60, all_address_keys = 0b1111;
@@ -47,6 +48,7 @@ constexpr bool is_startup_call(Word number) {
     return number == SYS_set_tid_address || number == SYS_mprotect || number == SYS_sched_getaffinity;
 }
 
+// The startup call that would otherwise not be traced: mprotect with PROT_READ in argument 2.
 constexpr CallPattern loader_call{SYS_mprotect, 2, PROT_READ};
 
 }  // namespace tracer::arch

@@ -6,36 +6,36 @@
 asm(R"(
     .pushsection .rodata
 vdso_code:
-vdso_look:                          # takes a clock in edi, and gives its time in rax
+vdso_read_clock:                    # takes a clock in edi, and gives its time in rax
     lea vdso_code + 2048(%rip), %r8 # the page
-    decq 8(%r8)
+    decq 8(%r8)                     # clock_reads_left
     jns 1f
     mov $24, %eax                   # sched_yield, because the thread waits by watching the clock
 vdso_call:
     syscall
-1:  mov 16(%r8), %rax               # a look takes time
+1:  mov 16(%r8), %rax               # clock_read_cost
     test %rax, %rax
     jnz 4f
-    cmp %rsp, 40(%r8)               # while Python loads, only looks from one depth of the stack count as a loop
+    cmp %rsp, 40(%r8)               # while Python loads, only reads from one depth of the stack count as a loop
     je 4f
     mov %rsp, 40(%r8)
     movq $0, 32(%r8)
-4:  incq 32(%r8)
+4:  incq 32(%r8)                    # clock_reads
     cmpq $16, 32(%r8)
     jle 3f
     cmpq $144, 32(%r8)
     jg 3f
-    mov 24(%r8), %rax               # after 16 looks without a call, the next 128 take longer
-3:  add (%r8), %rax
+    mov 24(%r8), %rax               # after 16 reads without a call, the next 128 take longer
+3:  add (%r8), %rax                 # now
     mov %rax, (%r8)
     cmp $16, %edi
     jb 2f
     mov $3, %edi                    # other numbers are clocks of processor time
 2:  mov %edi, %edi
-    add 48(%r8, %rdi, 8), %rax
+    add 48(%r8, %rdi, 8), %rax      # origins[clock]
     ret
 vdso_seconds:                       # the same, as seconds in rax and nanoseconds in rdx
-    call vdso_look
+    call vdso_read_clock
     mov $1000000000, %ecx
     xor %edx, %edx
     div %rcx
@@ -88,7 +88,7 @@ asm(R"(
     .pushsection .rodata
 counter_code:                       # changes no register; the fields of `SpinCounter` follow it
     push %rax
-    mov counter_code_end+22(%rip), %rax
+    mov counter_code_end+22(%rip), %rax  # count_address
     decq (%rax)
     jns 1f
     push %rcx
@@ -109,7 +109,7 @@ seeded_draw:                        # returns four bytes of getrandom in eax
     mov %rsp, %rdi
     mov $4, %esi
     xor %edx, %edx
-    mov $318, %eax
+    mov $318, %eax                  # getrandom
     syscall
     pop %rax
     ret
@@ -143,6 +143,7 @@ struct __attribute__((packed)) SpinCounter {
 // Plan the detour of Go's runtime.selectgo, whose first eight bytes are `first_bytes`. It must begin with the expected
 // instruction, which can run anywhere: `lea N(%rsp), %r12`.
 inline std::optional<Detour> select_detour(Word select, Word first_bytes) {
+    // The counter goes on a free page below the program, within reach of a 32-bit relative jump.
     constexpr Word below_program = 0x1f0000, lea = 0x24a48d4c, jump = 0xe9, size_of_jump = 5;
     if (uint32_t(first_bytes) != lea) return std::nullopt;
     return Detour{below_program, jump | (below_program - select - size_of_jump) << 8};
