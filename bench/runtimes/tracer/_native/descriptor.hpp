@@ -60,6 +60,7 @@ public:
     int operator*() const { return number_; }
 
     bool is_ready(short events) const { return tracer::is_ready(number_, events); }
+    bool has_hangup_or_error() const { return is_ready(0); }  // poll reports these without being asked
 
 private:
     int number_ = -1;

@@ -192,7 +192,8 @@ public:
             each = each->second.is_removed() ? snapshots_.erase(each) : std::next(each);
         Descriptor reader = reopen_for_reading(file);
         bool can_snapshot = reader && snapshots_.size() < max_snapshots;
-        if (!snapshots_.emplace(inode, std::move(reader)).first->second.refresh() || !can_snapshot) persist_file(inode);
+        FileSnapshot& snapshot = snapshots_.emplace(inode, std::move(reader)).first->second;
+        if (!snapshot.refresh() || !can_snapshot) persist_file(inode);
     }
 
     FileSnapshot* snapshot_of(ino_t file) {
@@ -425,7 +426,8 @@ inline std::string real_path(const Descriptor& file) {
     // A file that was opened outside, such as the log, may only seem to be in a volume.
     struct stat by_descriptor, by_path;
     if (fstat(*file, &by_descriptor) < 0) return path;
-    bool is_removed = path.size() > 10 && path.compare(path.size() - 10, 10, " (deleted)") == 0;
+    constexpr std::string_view suffix = " (deleted)";
+    bool is_removed = path.size() > suffix.size() && path.substr(path.size() - suffix.size()) == suffix;
     return is_removed || (lstat(outer.c_str(), &by_path) == 0 && by_path.st_ino == by_descriptor.st_ino) ? outer : path;
 }
 

@@ -57,10 +57,11 @@ inline bool is_sysmon_sleep(const Thread& thread, Deadline deadline) {
 inline Wait& park_sysmon(Thread& sysmon) {
     int rounds = sysmon.polling.short_sleeps + 1;
     Time sleep_time = sysmon_idle_sleep;
-    for (const Thread& other : sysmon.node().threads)
-        if (&other.process == &sysmon.process)
-            sleep_time = std::min(
-                sleep_time, rounds <= sysmon_rounds && needs_sysmon(other) ? sysmon_period : max_sysmon_sleep(other));
+    for (const Thread& other : sysmon.node().threads) {
+        if (&other.process != &sysmon.process) continue;
+        bool is_needed = rounds <= sysmon_rounds && needs_sysmon(other);
+        sleep_time = std::min(sleep_time, is_needed ? sysmon_period : max_sysmon_sleep(other));
+    }
     Wait& wait = block(sysmon, deadline_after(sleep_time));
     wait.is_sysmon = true;
     sysmon.polling.short_sleeps = rounds;

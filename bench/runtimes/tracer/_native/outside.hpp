@@ -33,9 +33,8 @@ inline void warn_if_outside_run(const Thread& thread, const char* action, const 
     std::set<std::string>& paths = reported[action];
     if (paths.size() < max_reported) paths.insert(path);
     if (paths.count(path))
-        thread.node().warnings.insert(action + (" " + path) +
-                                      ", which is outside the run: the effect is real, no fault " +
-                                      "acts on it, and a replay may differ");
+        thread.node().warnings.insert(action + (" " + path) + ", which is outside the run: the effect is real, " +
+                                      "no fault acts on it, and a replay may differ");
 }
 
 // Check the Unix socket address that the thread connects or sends to.

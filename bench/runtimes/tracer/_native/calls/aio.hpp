@@ -95,7 +95,7 @@ inline int64_t aio_write(Thread& thread, const OpenFile& file, const iocb& reque
 // The errors that io_submit itself returns. All others become the result of the request.
 inline void require_valid(Thread& thread, const OpenFile& file, const iocb& request, int flags) {
     bool is_known = is_read(request) || is_write(request) || is_fsync(request);
-    if (!is_known || !file.is_file()) {
+    if (!is_known || !file.is_file_or_dir()) {
         thread.node().warnings.insert(
             "called io_submit for something other than a read, write or sync of a file, "
             "which is not simulated, and got the error EINVAL");
@@ -166,7 +166,10 @@ inline void on_io_submit(Thread& thread) {
     if (disk && !addresses.empty() && delays_submission(thread, *disk, load<iocb>(thread, addresses[0]))) return;
     int64_t count = 0;
     try {
-        for (Word address : addresses) submit(thread, context, address), count++;
+        for (Word address : addresses) {
+            submit(thread, context, address);
+            count++;
+        }
     } catch (SyscallError) {
         if (!count) throw;  // As on Linux, only an error in the first request fails the call.
     }

@@ -118,7 +118,7 @@ inline void on_chroot(Thread& thread) {
 inline bool try_open_container_output(Thread& thread) {
     static const std::set<std::string> names = {"/dev/stdout", "/dev/stderr", "/proc/self/fd/1", "/proc/self/fd/2",
                                                 "/dev/fd/1",   "/dev/fd/2"};
-    int index = thread.call() == SYS_openat;  // of the path argument
+    int index = open_path_index(thread);
     Word flags = thread.argument(index + 1);
     if (!thread.process.container || thread.call() == SYS_creat || (flags & O_ACCMODE) == O_RDONLY) return false;
     Word path = thread.argument(index);

@@ -51,11 +51,11 @@ inline Endpoint& add_endpoint(const Thread& thread, int descriptor) {
 }
 
 // Detect a completed handshake or a reset. Filler bytes keep a connecting socket unwritable. The bench reads them to
-// accept the connection, or closes its end to refuse it. `is_ready(0)` tests for that hangup.
+// accept the connection, or closes its end to refuse it.
 inline void refresh_state(const OpenFile& socket, Endpoint& endpoint) {
     if (auto reset = resets.extract(endpoint.end_id)) endpoint.error = reset.mapped();
     if (endpoint.state != State::connecting || !socket.fd.is_ready(POLLOUT)) return;
-    bool has_failed = socket.fd.is_ready(0) && endpoint.error != ECONNRESET;
+    bool has_failed = socket.fd.has_hangup_or_error() && endpoint.error != ECONNRESET;
     endpoint.state = has_failed ? State::closed : State::connected;
     if (has_failed && !endpoint.error) endpoint.error = ECONNREFUSED;
 }
@@ -72,7 +72,7 @@ inline int tcp_state(const OpenFile& socket, Endpoint& endpoint) {
     refresh_state(socket, endpoint);
     if (endpoint.state == State::listening) return TCP_LISTEN;
     if (endpoint.state == State::connecting) return TCP_SYN_SENT;
-    if (endpoint.state == State::closed || socket.fd.is_ready(0)) return TCP_CLOSE;
+    if (endpoint.state == State::closed || socket.fd.has_hangup_or_error()) return TCP_CLOSE;
     if (endpoint.has_sent_fin) return TCP_FIN_WAIT2;
     return socket.fd.is_ready(POLLRDHUP) ? TCP_CLOSE_WAIT : TCP_ESTABLISHED;
 }

@@ -157,7 +157,7 @@ inline void open_with_content(Thread& thread, int index, const std::string& text
 
 // open and openat.
 inline void on_open(Thread& thread, const std::string& path) {
-    int index = thread.call() == SYS_openat ? 1 : 0;
+    int index = open_path_index(thread);
     if (throttle_path_polling(thread, path)) return;
     // libuuid would carry its counter between runs. Without this file, it picks a seeded random one.
     if (path == "/var/lib/libuuid/clock.txt") throw SyscallError{ENOENT};

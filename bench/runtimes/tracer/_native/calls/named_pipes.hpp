@@ -15,7 +15,7 @@ inline bool is_named_pipe(const struct stat& file) {
 }
 
 inline bool has_other_end(const Descriptor& end, int mode) {
-    if (mode == O_WRONLY) return !end.is_ready(0);  // A pipe without readers polls as an error.
+    if (mode == O_WRONLY) return !end.has_hangup_or_error();  // A pipe without readers polls as an error.
     char byte;
     return unread_bytes(end) || read(*end, &byte, 1) < 0;  // an empty pipe without writers gives 0
 }

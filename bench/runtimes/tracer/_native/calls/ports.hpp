@@ -24,7 +24,9 @@ struct PortUse {
     bool conflicts_with(const PortUse& other) const {
         if (address && other.address && address != other.address) return false;
         if (!(accepts_v4 && other.accepts_v4) && !(accepts_v6 && other.accepts_v6)) return false;
-        return !(reuses_address && other.reuses_address && !other.listens) && !(reuses_port && other.reuses_port);
+        bool shares_address = reuses_address && other.reuses_address && !other.listens;
+        bool shares_port = reuses_port && other.reuses_port;
+        return !shares_address && !shares_port;
     }
 
     auto key() const { return std::tuple(address, accepts_v4, accepts_v6, reuses_address, reuses_port); }

@@ -47,7 +47,7 @@ inline std::string tcp_table(std::vector<const Endpoint*> sockets, int family) {
 // Perform an open or openat if it names one of the tables, and return whether it does.
 inline bool try_open_socket_table(Thread& thread, const std::string& given_path) {
     if (!thread.process.host || thread.call() == SYS_creat) return false;
-    int index = thread.call() == SYS_openat;  // of the path argument
+    int index = open_path_index(thread);
     std::string name = given_path.substr(given_path.rfind('/') + 1);
     if (name != "tcp" && name != "tcp6" && name != "unix") return false;
     std::string path = full_path(thread, given_path);

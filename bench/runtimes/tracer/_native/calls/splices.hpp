@@ -30,8 +30,8 @@ inline void on_splice(Thread& thread) {
         return;
     }
     note_progress(thread);
-    if (input.is_file()) data_flow.note_read(thread, input.fd);
-    bool writes_file = output.is_file() && thread.call() != SYS_tee;
+    if (input.is_file_or_dir()) data_flow.note_read(thread, input.fd);
+    bool writes_file = output.is_file_or_dir() && thread.call() != SYS_tee;
     if (writes_file && !copy_to_file(thread, output, range_of_copy(thread, input, output))) return;
     int64_t count = without_blocking(output.fd, [&] { return execute(thread, thread.call()); });
     if (count > 0 && output.is_socket()) note_sent(thread.node(), count);

@@ -52,8 +52,8 @@ inline void maybe_fail_sync(Disk& disk, const Descriptor& file) {
 // not cover.
 inline void start_sync(Thread& thread, Disk& disk, std::function<void(Word)> finish, int64_t result = 0) {
     Word start_sequence = next_sequence();
-    wait_for_disk(thread, disk, SliceEnd::sync_start, draw_sync_duration(disk)).on_timeout = [=, &disk](Thread& thread,
-                                                                                                        Wait&) {
+    Wait& wait = wait_for_disk(thread, disk, SliceEnd::sync_start, draw_sync_duration(disk));
+    wait.on_timeout = [=, &disk](Thread& thread, Wait&) {
         finish(start_sequence);
         set_result(thread, result);
         wait_for_disk(thread, disk, SliceEnd::sync_done, 0);
@@ -69,7 +69,7 @@ inline void persist_file(const struct stat& file) {
 // A sync with nothing to do takes no time: PostgreSQL syncs each of its files after a crash.
 inline void on_fsync(Thread& thread) {
     auto file = std::make_shared<OpenFile>(thread);
-    if (!file->is_file()) return;
+    if (!file->is_file_or_dir()) return;
     data_flow.note_sync(thread, file->fd);
     Disk *file_disk = disk_containing(file->fd), *node_disk = disk_of(thread.node());
     // A sync of another node's file is not simulated. Persisting everything avoids a false alarm.
@@ -98,12 +98,12 @@ inline void on_sync(Thread& thread) {
 
 // This is not a sync: it persists neither the file's size nor its block locations, and does not flush the disk's cache.
 inline void on_sync_file_range(Thread& thread) {
-    if (OpenFile(thread).is_file()) set_result(thread, 0);
+    if (OpenFile(thread).is_file_or_dir()) set_result(thread, 0);
 }
 
 // Writes through a mapping make no system call, so the disk takes a snapshot to compare the file with later.
 inline void on_shared_mmap(Thread& thread) {
-    auto [file, status] = OpenFile(thread, 4);
+    auto [file, status] = OpenFile(thread, 4);  // mmap's descriptor argument
     Disk* disk = disk_containing(file);
     data_flow.note_read(thread, file);
     if (thread.argument(2) & PROT_WRITE) {

@@ -22,14 +22,14 @@ struct OpenFile {
     explicit OpenFile(const Thread& thread, int index = 0) : OpenFile(cached_fd(thread, thread.argument(index))) {}
 
     explicit OpenFile(const CachedFd& cached) : fd(cached.descriptor), status(cached.status) {
-        if (is_file()) check(fstat(*fd, &status), "a file of the program cannot be examined");
+        if (is_file_or_dir()) check(fstat(*fd, &status), "a file of the program cannot be examined");
     }
 
     explicit OpenFile(Descriptor descriptor) : fd(std::move(descriptor)) {
         check(fstat(*fd, &status), "a descriptor of the program cannot be examined");
     }
 
-    bool is_file() const { return S_ISREG(status.st_mode) || S_ISDIR(status.st_mode); }
+    bool is_file_or_dir() const { return S_ISREG(status.st_mode) || S_ISDIR(status.st_mode); }
     bool is_socket() const { return S_ISSOCK(status.st_mode); }
 
     // Whether it is /dev/random or /dev/urandom.
@@ -230,7 +230,7 @@ inline bool handle_long_read(Thread& thread, OpenFile& file, size_t low_water = 
 }
 
 inline void read_generic(Thread& thread, OpenFile& file) {
-    if (file.is_file()) return data_flow.note_read(thread, file.fd);
+    if (file.is_file_or_dir()) return data_flow.note_read(thread, file.fd);
     if (file.is_random()) return return_random_bytes(thread, buffers_of(thread));
     // On Linux, a peek at a Unix socket never waits for additional bytes.
     bool peeks_unix_socket = message_flags(thread) & MSG_PEEK && file.option<int>(SO_DOMAIN) == AF_UNIX;

@@ -147,11 +147,11 @@ inline void write_regular_file(Thread& thread, OpenFile& file) {
 }
 
 inline void write_generic(Thread& thread, OpenFile& file) {
-    file.is_file() ? write_regular_file(thread, file) : write_pipe_or_socket(thread, file);
+    file.is_file_or_dir() ? write_regular_file(thread, file) : write_pipe_or_socket(thread, file);
 }
 
 inline void on_pwrite(Thread& thread) {
-    if (OpenFile file(thread); file.is_file()) write_regular_file(thread, file);
+    if (OpenFile file(thread); file.is_file_or_dir()) write_regular_file(thread, file);
 }
 
 inline void on_ftruncate(Thread& thread) {
@@ -212,7 +212,7 @@ inline Range range_of_copy(const Thread& thread, const OpenFile& input, const Op
     };
     bool is_sendfile = thread.call() == SYS_sendfile;
     Word count = std::min<Word>(thread.argument(is_sendfile ? 3 : 4), INT32_MAX);
-    if (input.is_file()) {
+    if (input.is_file_or_dir()) {
         Word size = input.status.st_size;
         count = std::min(count, size - std::min(size, position(input, thread.argument(is_sendfile ? 2 : 1))));
     } else if (!S_ISCHR(input.status.st_mode)) {

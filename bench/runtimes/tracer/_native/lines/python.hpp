@@ -19,7 +19,7 @@ inline bool try_serve_python_hook(Thread& thread) {
         throw SyscallError{EBADF};
     }
     if (thread.call() != SYS_open && thread.call() != SYS_openat) return false;
-    int index = thread.call() == SYS_openat;  // of the path argument
+    int index = open_path_index(thread);
     std::string path = load_string(thread, thread.argument(index), PATH_MAX);
     size_t package = path.rfind("/encodings/");
     if (package == path.npos) return false;

@@ -40,8 +40,8 @@ struct End {
     bool is_closed() const { return !socket; }
     bool is_inline() const { return machine && machine->is_inline; }  // Its client runs in the bench's process.
 
-    // Whether its program has closed the socket. Polling for no events reports only a hangup or an error.
-    bool is_orphan() const { return (is_client || is_established) && socket.is_ready(0); }
+    // Whether its program has closed the socket.
+    bool is_orphan() const { return (is_client || is_established) && socket.has_hangup_or_error(); }
 
     // Whether data that arrives now cannot reach a program.
     bool drops_data() const { return is_closed() || has_gap || (has_sent_fin && is_orphan()); }

@@ -15,8 +15,8 @@ struct Clock {
     Time base_time, base_reading, drift_ppb = 0;
 
     Time read(Time now) const {
-        return saturate(__int128(base_reading) + (now - base_time) +
-                        floor_divide(__int128(now - base_time) * drift_ppb, billion));
+        Time elapsed = now - base_time;
+        return saturate(__int128(base_reading) + elapsed + floor_divide(__int128(elapsed) * drift_ppb, billion));
     }
 
     // The simulation time until this clock reads `time`, given that it reads `current` now.
@@ -41,7 +41,7 @@ struct Machine {
     int watched_fd = -1;                // if this descriptor is readable at the end of a slice, `on_readable` is called
     Ref on_readable;
 
-    bool is_inline = false;  // it has `InlineHooks`, and no traced program
+    bool is_inline = false;  // it runs Python clients in this process, instead of a traced program
     bool is_up = false, is_paused = false;
     uint64_t starts = 0;
     int64_t slices = 0;
@@ -106,12 +106,12 @@ public:
         bool had_file_query = false;
         Time begin = std::max(current, machine.busy_until);
         tracer::Request request{Command::advance, machine.number, 0, begin, machine.wall_origin};
-        Reply reply =
-            requests_.query(request, std::exchange(machine.input, {}), [&](std::string_view query, Time time) {
-                had_file_query |= query.substr(0, query.find('\0')) == "file";
-                Time delay = machine.clock.delay(time, current);
-                return call_method(machine.hooks, "on_query", query, time, delay).as<std::string>();
-            });
+        auto on_query = [&](std::string_view query, Time time) {
+            had_file_query |= query.substr(0, query.find('\0')) == "file";
+            Time delay = machine.clock.delay(time, current);
+            return call_method(machine.hooks, "on_query", query, time, delay).as<std::string>();
+        };
+        Reply reply = requests_.query(request, std::exchange(machine.input, {}), on_query);
         machine.busy_until = reply.time;
         machine.slices++;
         Time duration = machine.clock.delay(reply.time, current);
