@@ -18,6 +18,8 @@ from splitbrain.support import output_file, shell
 from ..kits.catalogue import KITS
 
 TEMPLATES: Final = Path(__file__).parents[1] / "templates"
+BUNDLED_SYSTEMS: Final = Path(__file__).parents[2] / "systems"
+COPY_NAME: Final = "mystore"
 PYTEST: Final = "pytest"
 MAX_LISTED_PER_FOLDER: Final = 4
 
@@ -28,6 +30,8 @@ class ProjectKind:
 
     about: str
     commands: tuple[str, str, str]
+    is_bundled_system: bool = False
+    """The project is a copy of the bundled system with the kind's name, instead of a folder in `TEMPLATES`."""
 
 
 KINDS: Final = {
@@ -83,6 +87,15 @@ KINDS: Final = {
             PYTEST,
         ),
     ),
+    "primary_backup": ProjectKind(
+        "an editable copy of the bundled primary-backup store",
+        (
+            f"splitbrain run {COPY_NAME}:system",
+            f"splitbrain campaign {COPY_NAME}:system --faults partition,kill --seeds 10",
+            "splitbrain show",
+        ),
+        is_bundled_system=True,
+    ),
 }
 DESCRIPTIONS: Final = {name: kind.about for kinds in (KINDS, KITS) for name, kind in kinds.items()}
 
@@ -99,7 +112,7 @@ DESCRIPTIONS: Final = {name: kind.about for kinds in (KINDS, KITS) for name, kin
 def command(directory: Path, kind: str) -> int:
     """Create an example project in DIRECTORY, or add a course kit to the lab solution there.
 
-    An example has a system, its adapter and a test. Existing files are never changed.
+    Most examples have a system, its adapter and a test. Existing files are never changed.
     """
     if kind in KITS:
         _add_kit(kind, directory)
@@ -112,11 +125,24 @@ def command(directory: Path, kind: str) -> int:
 
 def write(kind: str, directory: Path) -> list[str]:
     """Copy a template's files, and return their names. Raises UsageError if one exists or cannot be written."""
-    template = TEMPLATES / kind
-    files = (file for file in sorted(template.rglob("*")) if file.is_file() and "__pycache__" not in file.parts)
-    contents = {file.relative_to(template).as_posix(): file.read_bytes() for file in files}
+    contents = _bundled_system_files(kind) if KINDS[kind].is_bundled_system else _template_files(kind)
     _create_files(directory, contents, advice="choose a different directory")
     return list(contents)
+
+
+def _template_files(kind: str) -> dict[str, bytes]:
+    template = TEMPLATES / kind
+    files = (file for file in sorted(template.rglob("*")) if file.is_file() and "__pycache__" not in file.parts)
+    return {file.relative_to(template).as_posix(): file.read_bytes() for file in files}
+
+
+def _bundled_system_files(name: str) -> dict[str, bytes]:
+    """Return a bundled system as a standalone package, renamed to keep its results apart from the original's."""
+    contents = {}
+    for file in sorted((BUNDLED_SYSTEMS / name).glob("*.py")):
+        source = file.read_text("utf-8").replace("from ..", "from splitbrain.systems.").replace(name, COPY_NAME)
+        contents[f"{COPY_NAME}/{file.name}"] = source.encode()
+    return contents
 
 
 def _add_kit(kind: str, project: Path) -> None:
