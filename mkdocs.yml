@@ -23,6 +23,7 @@ nav:
   - index.md
   - install.md
   - Tutorials:
+      - tutorial/stores.md
       - tutorial/nodes.md
       - Test a C server:
           - tutorial/find.md

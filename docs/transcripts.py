@@ -25,7 +25,7 @@ STEP = re.compile(
 )
 RUN_ID = re.compile(r"\b[0-9a-f]{12}\b")
 TIME = re.compile(r"\b\d[\d.–]* ?[mµ]?s\b(?: \(\d+:\d\d:\d\d\))?")
-ELAPSED = re.compile(r"(\b(?:passed|failed|inconclusive)\b.*? in )\d.*")
+ELAPSED = re.compile(r"(\b(?:passed|failed|inconclusive)\b.*? in )(?!\d+ of )\d.*")  # not "failed in 1 of 8 runs"
 PADDED_CELL = re.compile(r"\([^()\n]*\) {2,}")
 TIME_COLUMN = re.compile(r"^([> ]) +\d+\.\d  ", re.MULTILINE)
 
@@ -44,6 +44,7 @@ SESSIONS = {
         ("docs/tutorial/find.md", "docs/tutorial/fix.md", "docs/tutorial/campaign.md"), has_servers=True
     ),
     "readme": Session(("README.md",)),
+    "stores": Session(("docs/tutorial/stores.md",)),
     "nodes": Session(("docs/tutorial/nodes.md",)),
     "leaders": Session(("docs/how-to/leaders.md",)),
     "explore": Session(("docs/how-to/explore.md",)),
@@ -100,7 +101,8 @@ class Reader:
     def _apply(self, diff: str) -> None:
         lines = diff.splitlines(keepends=True)
         before, after = ("".join(line[1:] for line in lines if line[0] != other) for other in "+-")
-        (file,) = (path for path in self._folder.glob("*.*") if path.is_file() and before in path.read_text())
+        sources = [*self._folder.glob("*.*"), *self._folder.glob("*/*.py")]
+        (file,) = (path for path in sources if path.is_file() and before in path.read_text())
         file.write_text(file.read_text().replace(before, after))
 
 

@@ -13,6 +13,10 @@ from splitbrain.bench.runtimes.tracer.self_test import tracer_unavailable_reason
 
 DOCS = Path(__file__).parents[1] / "docs"
 TRANSCRIPTS = runpy.run_path(str(DOCS / "transcripts.py"))
+# The session "stores" ends with a sweep over 200 seeds.
+SESSIONS = [
+    pytest.param(name, marks=pytest.mark.long) if name == "stores" else name for name in TRANSCRIPTS["SESSIONS"]
+]
 
 
 @pytest.mark.parametrize(
@@ -37,7 +41,7 @@ def test_the_nodes_tutorial_builds_the_template(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("name", TRANSCRIPTS["SESSIONS"])
+@pytest.mark.parametrize("name", SESSIONS)
 def test_the_commands_print_what_the_pages_show(name: str, tmp_path: Path) -> None:
     session = TRANSCRIPTS["SESSIONS"][name]
     if session.has_servers and (tracer_unavailable_reason() or not shutil.which("cc")):
@@ -66,7 +70,26 @@ def test_tutorial_transcripts_match_the_text() -> None:
 @pytest.mark.parametrize(
     ("page", "lines"),
     [
-        ("../README.md", ("30 passed", ".* s1 → s2 +dropped Forward", "INVALID  stale read")),
+        ("../README.md", ("30 passed", ".* s1 → s2 +dropped Forward", ".*y: 1 → unset", "INVALID  lost write")),
+        (
+            "tutorial/stores.md",
+            (
+                "30 passed",
+                "VALID",
+                r".*lost write \(seed 5\)",
+                "3 new failure groups: 7 passed, 3 failed",
+                " +31.0 .*partition {c0, s1} / {s2, vs}",
+                " +33.7 .*dropped Forward",
+                " +129.9 .*backup → primary",
+                " +133.7 .*write x value=3 +sends Reply",
+                " +220.0 .*x: 2 → 4",
+                "INVALID  lost write",
+                r" +\* +103 +elif msg.operation == newest:",
+                "1 failed",
+                "1 passed",
+                "3 failure groups resolved",
+            ),
+        ),
         ("tutorial/nodes.md", ("VALID", "INVALID  stale read", r"  > c\d +read", "20 passed", ".*monotonic-versions")),
         ("how-to/bundled.md", ("VALID", ".* pause", "INVALID +invariant", "INVALID +stale read")),
         ("how-to/campaigns.md", (".*paxos: stale read", "3 new", "sharded +lost write")),
