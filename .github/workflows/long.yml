@@ -3,8 +3,7 @@ name: long
 on:
   schedule:
     - cron: "17 3 * * 1" # on Mondays
-  push:
-    tags: ["v*"]
+  workflow_call: # by release.yml, for a tag
   workflow_dispatch:
 permissions:
   contents: read

@@ -27,9 +27,12 @@ jobs:
         with:
           name: wheels-${{ matrix.os }}
           path: dist/*.whl
+  long:
+    if: github.ref_type == 'tag'
+    uses: ./.github/workflows/long.yml
   release:
     if: github.ref_type == 'tag'
-    needs: wheels
+    needs: [wheels, long]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
