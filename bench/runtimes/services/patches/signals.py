@@ -66,8 +66,8 @@ def _kill(machine: Machine, process: int, number: int) -> None:
         _raise(machine, number)
 
 
-def _exit(machine: Machine, code: int) -> NoReturn:
-    _crash(machine, f"os._exit({code})", code)
+def _exit(machine: Machine, status: int) -> NoReturn:
+    _crash(machine, f"os._exit({status})", status & 0xFF)
 
 
 def _crash(machine: Machine, cause: str, exit_code: int) -> NoReturn:
