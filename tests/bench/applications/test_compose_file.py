@@ -265,7 +265,7 @@ def test_a_search_can_inject_crash_points_into_services(project: Path) -> None:
 
 
 @pytest.mark.usefixtures("without_compose")
-def test_later_files_change_earlier_ones(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_later_compose_files_override_earlier_ones(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     write(project, SEVERAL)
     [web] = compose_file.read(Path("compose.yaml"), {}).services.values()
     assert (web.command, web.ports, web.starts_within, web.grace) == (("debug",), (81,), 96, 0.5)

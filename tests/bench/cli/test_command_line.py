@@ -225,7 +225,7 @@ def test_interrupted_run_exits_2_and_its_history_can_be_checked(cli: Command) ->
         (["list", "planets"], "'planets' is not one of"),
     ],
 )
-def test_bad_arguments_exit_254_with_one_line(arguments: Sequence[str], message: str, cli: Command) -> None:
+def test_bad_arguments_exit_254_and_end_with_the_error(arguments: Sequence[str], message: str, cli: Command) -> None:
     result = cli(*arguments)
     assert result.exit_code == BAD_INPUT
     assert result.stdout == ""

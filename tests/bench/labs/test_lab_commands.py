@@ -66,7 +66,9 @@ def score_solution(folder: Path, number: int = 1) -> CaseResult:
 
 
 @pytest.mark.slow
-def test_a_node_reaches_no_file_no_listener_and_no_reference(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_sandboxed_node_cannot_reach_files_sockets_or_the_reference_solution(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("LAB_TEST_VARIABLE", "1")
     Path("secret.py").write_text("SEEDS = [1]")
     with socket.create_server(("127.0.0.1", 0)) as listener:

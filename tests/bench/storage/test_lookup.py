@@ -85,7 +85,7 @@ def test_a_backup_with_a_year_in_its_name_is_not_the_newest_campaign(cli):
     assert outdated_warning(backup).endswith("nightly-2")
 
 
-def test_a_newer_campaign_from_elsewhere_keeps_the_number_that_it_was_given():
+def test_a_name_selects_the_newest_campaign_regardless_of_folder_numbers():
     downloaded = stored_campaign("nightly", "nightly", started=2).rename(RUNS / "nightly-7")
     assert result("nightly") == downloaded
     stored_campaign("nightly", "nightly", started=1)

@@ -66,6 +66,6 @@ def test_stored_runs_keep_their_probes():
 
 
 @pytest.mark.slow
-def test_each_key_has_the_whole_bound():
+def test_each_key_gets_the_whole_liveness_deadline():
     for record in records(SlowShards, keys=20):
         assert (record.grade, record.liveness.met) == ("valid", True)

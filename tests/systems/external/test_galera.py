@@ -43,7 +43,7 @@ def op(f: str, value: object, key: str | None = "x") -> Invocation:
     return Invocation(operation=1, process=0, f=f, key=key, input=value, time=0)  # type: ignore[arg-type]
 
 
-def test_an_element_that_is_there_already_may_be_from_the_node_s_own_first_try(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_duplicate_insert_has_an_unknown_outcome(monkeypatch: pytest.MonkeyPatch) -> None:
     asked, _ = client(monkeypatch, {"insert": IntegrityError(1062, "Duplicate entry")})
     with pytest.raises(Unknown):
         asked.invoke(op("add", 3, key=None))

@@ -148,7 +148,7 @@ def test_5_offsets_increase_and_survive_restarts() -> None:
 
 
 @pytest.mark.parametrize("servers", [1, 2])
-def test_5a_to_5c_few_messages_for_each_operation_and_nothing_is_lost(servers: int) -> None:
+def test_5a_to_5c_the_kafka_log_loses_nothing_and_needs_few_messages(servers: int) -> None:
     """Part 5c wants fewer messages than 5b; here an operation costs two, or three with the wrong server."""
     made = Cluster(kafka, servers=servers, clients=4)
     begun = made.sim.now
