@@ -45,6 +45,7 @@ inline std::optional<IpPort> parse_ip_port(const std::string& path) {
 }
 
 // The path in a bind or connect of a Unix socket; "" for an abstract or invalid address.
+// Both calls take (socket, address, size).
 inline std::string load_unix_path(const Thread& thread) {
     constexpr size_t start = sizeof(sa_family_t);
     socklen_t size = thread.argument(2);
@@ -60,6 +61,7 @@ inline SocketAddress to_sockaddr(IpPort ip_port, int family) {
     }
     address.v4 = {sa_family_t(family), ip_port.port, {family == AF_INET6 ? 0 : ip_port.address}};
     if (family != AF_INET6 || !ip_port.address) return address;
+    // The IPv4-mapped form, ::ffff:a.b.c.d.
     address.v6.sin6_addr.s6_addr32[2] = htonl(0xffff);
     address.v6.sin6_addr.s6_addr32[3] = ip_port.address;
     if (ip_port.address == ipv6_loopback_alias) address.v6.sin6_addr = in6addr_loopback;
@@ -86,6 +88,7 @@ inline IpPort destination_address(const SocketAddress& address, bool is_v6_only)
 
 // The address at `pointer`, for a socket of this family.
 inline SocketAddress load_address(const Thread& thread, int family, Word pointer, socklen_t size) {
+    // As on Linux, an IPv6 address may lack its last field.
     size_t needed = family == AF_INET6 ? offsetof(sockaddr_in6, sin6_scope_id) : sizeof(sockaddr_in);
     if (size < needed) throw SyscallError{EINVAL};
     SocketAddress address{};

@@ -19,9 +19,11 @@ inline AioContext& aio_context_of(Thread& thread) {
 }
 
 // A context id is the address of an event ring. libaio reads the ring first, and makes a system call if it is zeroed.
+// io_setup(capacity, pointer to the context id, which must hold 0)
 inline void on_io_setup(Thread& thread) {
     if (load<Word>(thread, thread.argument(1)) || !uint32_t(thread.argument(0))) throw SyscallError{EINVAL};
     constexpr Word flags = MAP_PRIVATE | MAP_ANONYMOUS;
+    // mmap(address, size, protection, flags, ignored descriptor, offset)
     int64_t ring = execute(thread, SYS_mmap, {{0, 0}, {1, page_size}, {2, PROT_READ}, {3, flags}, {5, 0}});
     if (ring < 0) return;
     thread.process.aio_contexts[ring] = {};
@@ -134,8 +136,10 @@ inline void submit(Thread& thread, AioContext& context, Word address) {
             data_flow.note_sync(thread, file->fd);
             bool is_full_sync =
                 request.aio_lio_opcode == IOCB_CMD_FSYNC || (writes_through && (flags & O_SYNC) == O_SYNC);
+            // Unlike a data sync, a full sync also makes a rename of the file durable.
             if (is_full_sync) disk->journal_rename(file->status.st_ino);
             duration = draw_sync_duration(*disk);
+            // Return control to the bench at the sync's start and end, so that it can kill the node there.
             disk->slice_end = SliceEnd::sync_start;
             // Capturing `file` keeps it open, so that its inode is not reused before the sync completes.
             pending.finish = [disk, file, start_sequence = next_sequence()] {
@@ -159,6 +163,7 @@ inline bool delays_submission(Thread& thread, Disk& disk, const iocb& request) {
     return syncs && stops_before_sync(thread, disk, file.fd, file.status);
 }
 
+// io_submit(context, count, array of pointers to requests)
 inline void on_io_submit(Thread& thread) {
     AioContext& context = aio_context_of(thread);
     auto addresses = load_array<Word>(thread, thread.argument(2), thread.argument(1));
@@ -201,6 +206,7 @@ inline Time complete_aio_requests(Node& node) {
     return next;
 }
 
+// Complete io_getevents(context, min_events, max_events, events, timeout) with the events that are available.
 inline void return_events(Thread& thread) {
     std::vector<io_event>& events = aio_context_of(thread).events;
     size_t count = std::min<size_t>(events.size(), thread.argument(2));
@@ -230,7 +236,7 @@ inline void on_io_getevents(Thread& thread) {
     if (is_spinning(thread)) yield_thread(thread);
 }
 
-// It waits until no request is pending.
+// io_destroy(context) waits until no request is pending.
 inline void on_io_destroy(Thread& thread) {
     Word id = thread.argument(0);
     if (!aio_context_of(thread).pending.empty()) {
@@ -242,6 +248,7 @@ inline void on_io_destroy(Thread& thread) {
     }
     thread.process.aio_contexts.erase(id);
     wake_aio_waiters(thread.process, id);
+    // munmap(address, size) frees the ring, whose address is already the first argument.
     execute(thread, SYS_munmap, {{1, page_size}});
 }
 

@@ -4,14 +4,14 @@
 
 namespace tracer {
 
-constexpr Time short_sleep_limit = 2 * timer_slack;
+constexpr Time short_sleep_limit = 2 * timer_slack;  // The slack is the 50 microseconds that Linux adds to a timeout.
 
 // Consecutive very short sleeps are a form of polling, so they get longer and longer (../waits.hpp).
 inline Wait& short_sleep(Thread& thread, Deadline deadline) {
     Polling polling = std::move(thread.polling);
     Time duration = std::max(deadline.remaining(), pause_after(++polling.short_sleeps));
     Wait& wait = block(thread, deadline_after(duration));
-    thread.polling = {0, polling.short_sleeps, polling.paused};  // `block` has reset these counts.
+    thread.polling = {/* spins */ 0, polling.short_sleeps, polling.paused};  // `block` has reset these counts.
     note_pause(thread, duration - deadline.remaining(), "slept for a few microseconds");
     return wait;
 }
@@ -31,11 +31,13 @@ inline void sleep_until(Thread& thread, Deadline deadline, Word remainder) {
     };
 }
 
+// nanosleep(duration, remainder)
 inline void on_nanosleep(Thread& thread) {
     if (!thread.argument(0)) throw SyscallError{EFAULT};
     sleep_until(thread, deadline_after(load_time(thread, thread.argument(0))), thread.argument(1));
 }
 
+// clock_nanosleep(clock, flags, time, remainder)
 inline void on_clock_nanosleep(Thread& thread) {
     if (!thread.argument(2)) throw SyscallError{EFAULT};
     Time time = load_time(thread, thread.argument(2));
@@ -50,9 +52,11 @@ inline void on_sched_yield(Thread& thread) {
     // enough polls to double the thread's pause.
     bool is_from_spin_counter = shared_page->locks_left < 0;
     thread.polling.spins += is_from_spin_counter ? spins_per_doubling : 1;
+    // The text names the activity in a warning about long pauses.
     yield_thread(thread, is_from_spin_counter ? "took locks" : "yielded or read the clock").on_timeout = returning(0);
 }
 
+// clock_gettime(clock, result)
 inline void on_clock_gettime(Thread& thread) {
     store(thread, thread.argument(1), to_timespec(virtual_time_ns(thread.argument(0))));
     set_result(thread, 0);

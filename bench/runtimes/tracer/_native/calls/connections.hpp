@@ -18,6 +18,7 @@ struct PendingConnection {
 inline std::map<uint32_t, PendingConnection> pending_connections;    // not yet accepted, by server end id
 inline std::unordered_map<uint32_t, Endpoint*> endpoints_by_end_id;  // by the bench's end number
 
+// Turn socket(family, type, protocol) into socket(AF_UNIX, type, 0), and remember the requested family.
 inline void make_endpoint(Thread& thread) {
     if (int protocol = thread.argument(2); protocol && protocol != IPPROTO_TCP) throw SyscallError{EPROTONOSUPPORT};
     int descriptor = execute(thread, SYS_socket, {{0, AF_UNIX}, {2, 0}});
@@ -48,7 +49,7 @@ inline Descriptor copy_from(Holder holder, const std::map<int64_t, Node>& nodes)
             for (const Process& process : node.processes)
                 if (process.id == holder.process)
                     return Descriptor(isolation->copy_descriptor(process, holder.descriptor));
-    } catch (Killed) {  // The scheduler ends the process in its next slice.
+    } catch (Killed) {  // The scheduler ends the process when its node next runs.
     }
     return {};
 }
@@ -102,6 +103,7 @@ inline void start_connect(Thread& thread, OpenFile& socket, Endpoint& endpoint, 
     endpoint.peer = requested;
     endpoint.has_unreported_connect = true;
     attach_to_end(endpoint, client_end, State::connecting);
+    // A connection from a bound socket can keep its port in use after the socket is closed.
     if (endpoint.address_id) note_connection(host, endpoint);
     check(send(*socket.fd, filler.data(), filler.size(), MSG_DONTWAIT), "a socket cannot be filled");
     Handover connection{Handover::connection, host, from.port, to, client_end, uint32_t(filler.size())};
@@ -149,7 +151,7 @@ inline bool advance_connect(Thread& thread, OpenFile& socket, Endpoint& endpoint
         throw SyscallError{error ? error : ECONNABORTED};
     } else if (endpoint.state != State::closed) {
         throw SyscallError{EISCONN};
-    } else if (endpoint.end_id) {
+    } else if (endpoint.end_id) {  // An earlier attempt has failed.
         recreate_socket(thread, socket, endpoint);
         retry_call(thread);
     } else if (!wait_if_bench_socket_full(thread)) {
@@ -159,6 +161,7 @@ inline bool advance_connect(Thread& thread, OpenFile& socket, Endpoint& endpoint
     return false;
 }
 
+// connect(socket, address, size)
 inline void connect_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint) {
     bool disconnects = load<sa_family_t>(thread, thread.argument(1)) == AF_UNSPEC;
     if (disconnects) recreate_socket(thread, socket, endpoint);
@@ -170,12 +173,14 @@ inline void connect_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoin
 
 inline void accept_connection(Thread& thread, const Endpoint& listener) {
     if (listener.state != State::listening) throw SyscallError{EINVAL};
+    // accept(socket, address, size) runs with null pointers, which hides the peer's Unix address.
     int descriptor = execute(thread, thread.call(), {{1, 0}, {2, 0}});
     if (descriptor < 0) return;
     Descriptor accepted = copy_fd(thread, descriptor);
     AbstractAddress client;
     socklen_t size = sizeof client;
     getpeername(*accepted, client.any(), &size);
+    // `start_connect` has put the server end's id into that address.
     PendingConnection pending = pending_connections.extract(uint32_t(client.number)).mapped();
     Endpoint& endpoint = add_endpoint(thread, descriptor);
     endpoint.local = pending.to;
@@ -222,6 +227,7 @@ inline void shut_down_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpo
 inline void receive(Thread& thread, const OpenFile& socket, Endpoint& endpoint) {
     refresh_state(socket, endpoint);
     if (endpoint.error && !unread_bytes(socket.fd)) throw SyscallError{take_error(socket, endpoint)};
+    // recvfrom(socket, buffer, size, flags, sender, sender size); recvmsg(socket, message, flags)
     if (thread.call() == SYS_recvfrom && thread.argument(4) && execute(thread, SYS_recvfrom, {{4, 0}, {5, 0}}) >= 0)
         clear_sender_address(thread);
     if (thread.call() == SYS_recvmsg && load<msghdr>(thread, thread.argument(1)).msg_name) {
@@ -232,6 +238,7 @@ inline void receive(Thread& thread, const OpenFile& socket, Endpoint& endpoint) 
 
 inline void read_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint) {
     refresh_state(socket, endpoint);
+    // The socket has never connected, or its failure to connect has already been reported.
     if (!endpoint.end_id || (endpoint.state == State::closed && !endpoint.error && !endpoint.has_unreported_connect))
         throw SyscallError{ENOTCONN};
     if (handle_long_read(thread, socket, option_of(endpoint, SOL_SOCKET, SO_RCVLOWAT))) return;
@@ -241,6 +248,7 @@ inline void read_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint) 
 }
 
 // TCP ignores a destination address, whereas a Unix socket would reject it.
+// sendto(socket, buffer, size, flags, address, address size); sendmsg(socket, message, flags)
 inline void send_without_address(Thread& thread, socklen_t size) {
     if (thread.call() == SYS_sendto) return void(execute(thread, SYS_sendto, {{4, 0}, {5, 0}}));
     Word field = thread.argument(1) + offsetof(msghdr, msg_namelen);
@@ -276,6 +284,7 @@ inline void write_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint)
 }
 
 // Handle the interface address ioctls, which only IP sockets support.
+// ioctl(socket, command, pointer to an `ifreq`)
 inline void forward_interface_ioctl(Thread& thread, OpenFile&, Endpoint&) {
     enter_network(thread.process.host);
     Descriptor ip_socket(check(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), "a socket cannot be created"));

@@ -69,6 +69,7 @@ inline void attach(const Descriptor& tree, const std::string& target) {
     constexpr unsigned from_descriptor = 0x4, follows_links = 0x10;
     struct stat source;
     bool is_file = tree && fstat(*tree, &source) == 0 && !S_ISDIR(source.st_mode);
+    // Create the parent folders: "/a" and "/a/b" for "/a/b/c".
     for (size_t end = 0; (end = target.find('/', end + 1)) != std::string::npos;)
         mkdir(target.substr(0, end).c_str(), 0755);
     is_file ? mknod(target.c_str(), S_IFREG | 0644, 0) : mkdir(target.c_str(), 0755);
@@ -103,6 +104,7 @@ inline void on_chroot(Thread& thread) {
     static std::map<std::pair<uint32_t, std::string>, Container> containers;
     Process& process = thread.process;
     std::string path = load_string(thread, thread.argument(0), PATH_MAX);
+    // The mount list must be in the run's folder. The kernel handles any other chroot.
     bool may_enter = !process.container && path.rfind(workspace, 0) == 0;
     std::vector<Mount> mounts = may_enter ? read_mounts(path) : std::vector<Mount>();
     if (mounts.empty()) return;
@@ -110,6 +112,7 @@ inline void on_chroot(Thread& thread) {
     auto [found, is_new] = containers.try_emplace({host, path});
     Container& container = found->second;
     if (is_new) build(container, mounts, host);
+    // Substitute the container's root for the path, through memory that the program shares with the tracer.
     std::strcpy(shared_page->path, container.root.c_str());
     if (execute(thread, SYS_chroot, {{0, shared_address(shared_page->path)}}) == 0) process.container = &container;
 }
@@ -123,6 +126,7 @@ inline bool try_open_container_output(Thread& thread) {
     if (!thread.process.container || thread.call() == SYS_creat || (flags & O_ACCMODE) == O_RDONLY) return false;
     Word path = thread.argument(index);
     std::string name = load_string(thread, path);
+    // `is_legacy` replays stored runs of earlier releases, which lacked this redirection.
     if (!is_legacy && (name == "/proc/1/fd/1" || name == "/proc/1/fd/2")) {  // PID 1 is the tracer here.
         std::strcpy(shared_page->path,
                     ("/proc/" + std::to_string(thread.process.root_pid) + "/fd/" + name.back()).c_str());
@@ -145,11 +149,12 @@ inline Ids& ids_in_call(Thread& thread) {
     return is_uid_call(thread.call()) ? thread.process.user : thread.process.group;
 }
 
+// Take the id from argument number `index`, where -1 means "unchanged".
 inline void update_id(const Thread& thread, int index, uint32_t& id) {
     if (int(thread.argument(index)) != -1) id = thread.argument(index);
 }
 
-// setuid, setreuid, setresuid, and the same for groups.
+// setuid(id), setreuid(real, effective), setresuid(real, effective, saved), and the same for groups.
 inline void emulate_setid(Thread& thread) {
     Ids& ids = ids_in_call(thread);
     update_id(thread, 0, ids.real);
@@ -162,6 +167,7 @@ inline void emulate_getid(Thread& thread) {
     Ids ids = ids_in_call(thread);
     if (call != SYS_getresuid && call != SYS_getresgid)
         return set_result(thread, call == SYS_getuid || call == SYS_getgid ? ids.real : ids.effective);
+    // getresuid(real, effective, saved)
     for (int index : {0, 1, 2}) store(thread, thread.argument(index), index ? ids.effective : ids.real);
     set_result(thread, 0);
 }
@@ -169,13 +175,14 @@ inline void emulate_getid(Thread& thread) {
 // Report the owner set by chown. By default, the calling user's files appear to belong to the querying process.
 inline void apply_emulated_owner(const Process& process, Inode inode, uint32_t& user, uint32_t& group) {
     if (!process.container || user) return;  // The calling user is root in the namespace.
+    // A file's emulated owner is stored with its timestamps.
     auto found = file_times.find(inode);
     FileTimes known = found == file_times.end() ? FileTimes() : found->second;
     user = known.user.value_or(process.user.effective);
     group = known.group.value_or(process.group.effective);
 }
 
-// chown, lchown, fchown and fchownat.
+// chown, lchown and fchown take (file, user, group); fchownat takes (directory, path, user, group, flags).
 inline void emulate_chown(Thread& thread, const std::string& path) {
     Word call = thread.call();
     bool targets_link = call == SYS_lchown || (call == SYS_fchownat && thread.argument(4) & AT_SYMLINK_NOFOLLOW);

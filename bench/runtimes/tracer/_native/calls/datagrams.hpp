@@ -81,7 +81,7 @@ inline void deliver_by_ipv6(uint32_t host, IpPort from, IpPort to, const std::st
     Descriptor raw = raw_socket(AF_INET6, IPPROTO_UDP);
     int checksum = offsetof(udphdr, check);
     setsockopt(*raw, IPPROTO_IPV6, IPV6_CHECKSUM, &checksum, sizeof checksum);
-    mark_receiver(raw, host, from, to);
+    select_reuseport_receiver(raw, host, from, to);
     SocketAddress address = to_sockaddr({ipv6_loopback_alias}, AF_INET6);
     sendto(*raw, datagram.data(), datagram.size(), MSG_DONTWAIT, &address.any, sizeof address);
 }
@@ -103,7 +103,7 @@ inline bool deliver(uint32_t host, const std::string& packet) {
     if (probe && bind(*probe, &address.any, sizeof address) == 0) return false;
     Descriptor& raw = hosts[host].raw_socket;
     if (!raw) raw = raw_socket(AF_INET, IPPROTO_RAW);
-    mark_receiver(raw, host, from, to);
+    select_reuseport_receiver(raw, host, from, to);
     sendto(*raw, packet.data(), packet.size(), MSG_DONTWAIT, &address.any, sizeof address);  // best effort
     return true;
 }
@@ -143,6 +143,7 @@ inline size_t send_message(Thread& thread, const OpenFile& socket, Word address)
 }
 
 // sendmmsg may send only some messages, and does so here when the socket to the bench is full.
+// Its arguments are (socket, messages, count, flags). The socket to the bench is the tracer's standard input.
 inline int send_messages(Thread& thread, const OpenFile& socket) {
     unsigned count = 0;
     for (; count < unsigned(thread.argument(2)) && is_ready(STDIN_FILENO, POLLOUT); count++) {
@@ -157,11 +158,13 @@ inline void write_datagram_socket(Thread& thread, OpenFile& socket) {
     note_progress(thread);
     if (thread.call() == SYS_sendmmsg) return set_result(thread, send_messages(thread, socket));
     if (thread.call() == SYS_sendmsg) return set_result(thread, send_message(thread, socket, thread.argument(1)));
+    // sendto(socket, buffer, size, flags, address, address size)
     Word receiver = thread.call() == SYS_sendto ? thread.argument(4) : 0;
     set_result(thread, send_datagram(thread, socket, receiver, buffers_of(thread)));
 }
 
 // recvmmsg returns the datagrams that have come, as with MSG_WAITFORONE. So it never needs its timeout.
+// recvmmsg(socket, messages, count, flags, timeout)
 inline void on_recvmmsg(Thread& thread) {
     auto receive_now = [](Thread& thread) {
         execute(thread, SYS_recvmmsg, {{3, thread.argument(3) | MSG_DONTWAIT}, {4, 0}});

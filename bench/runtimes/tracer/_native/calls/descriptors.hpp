@@ -39,7 +39,7 @@ inline void on_close_range(Thread& thread) {
     forget_closed_descriptors(thread);
 }
 
-// dup, dup2, dup3, and fcntl with F_DUPFD.
+// dup(original), dup2(original, target), dup3(original, target, flags), and fcntl with F_DUPFD.
 inline void on_dup(Thread& thread) {
     Process& process = thread.process;
     int original = thread.argument(0);

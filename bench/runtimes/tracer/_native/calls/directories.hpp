@@ -15,7 +15,7 @@ constexpr off_t after_last_entry = INT32_MAX;  // every file system lets a direc
 // result is empty if the kernel cannot list the directory.
 inline std::multimap<off_t, std::string> entries_of(const Descriptor& directory) {
     std::multimap<off_t, std::string> entries;
-    alignas(dirent64) static char block[1 << 15];
+    alignas(dirent64) static char block[1 << 15];  // A larger directory takes several calls.
     lseek(*directory, 0, SEEK_SET);
     for (long size; (size = syscall(SYS_getdents64, *directory, block, sizeof block)) > 0;)
         for (char* at = block; at < block + size;) {
@@ -29,7 +29,7 @@ inline std::multimap<off_t, std::string> entries_of(const Descriptor& directory)
     return entries;
 }
 
-// The kernel handles /proc, and reports the errors for non-directories and removed directories.
+// The kernel handles /proc, and reports the errors for non-directories and removed directories (link count 0).
 inline bool is_listed_by_kernel(const Descriptor& file) {
     struct stat status;
     struct statfs file_system;
@@ -37,22 +37,24 @@ inline bool is_listed_by_kernel(const Descriptor& file) {
            fstatfs(*file, &file_system) < 0 || file_system.f_type == PROC_SUPER_MAGIC;
 }
 
+// A project's `__pycache__` folders are hidden from servers, so that a run is the same with and without them.
 // Python keeps the names in each folder from which it imports, so even the name of the cache would change its heap.
-inline void omit_hidden_bytecode(const Thread& thread, std::multimap<off_t, std::string>& entries) {
+inline void omit_hidden_pycache(const Thread& thread, std::multimap<off_t, std::string>& entries) {
     auto is_cache = [](auto& entry) { return !strcmp(&entry.second[offsetof(dirent64, d_name)], "__pycache__"); };
     auto cache = std::find_if(entries.begin(), entries.end(), is_cache);
     if (cache == entries.end()) return;
     std::string link = "/proc/" + std::to_string(thread.id) + "/fd/" + std::to_string(int(thread.argument(0)));
-    if (is_hidden_bytecode(thread, read_link(link) + "/__pycache__/")) entries.erase(cache);
+    if (is_in_hidden_pycache(thread, read_link(link) + "/__pycache__/")) entries.erase(cache);
 }
 
+// getdents64(directory, buffer, capacity) returns as many entries after the directory's position as fit.
 inline void on_getdents(Thread& thread) {
     Descriptor directory = copy_fd(thread, thread.argument(0));
     off_t position = lseek(*directory, 0, SEEK_CUR);
     if (position < 0 || is_listed_by_kernel(directory)) return;
     if (position == after_last_entry) return set_result(thread, 0);
     auto entries = entries_of(directory);
-    omit_hidden_bytecode(thread, entries);
+    omit_hidden_pycache(thread, entries);
     std::string listed;
     auto next = entries.upper_bound(position);
     while (next != entries.end()) {
@@ -64,7 +66,7 @@ inline void on_getdents(Thread& thread) {
         position = std::exchange(next, end)->first;
     }
     lseek(*directory, next == entries.end() ? after_last_entry : position, SEEK_SET);
-    if (listed.empty() && next != entries.end()) throw SyscallError{EINVAL};
+    if (listed.empty() && next != entries.end()) throw SyscallError{EINVAL};  // The buffer is too small.
     store_bytes(thread, thread.argument(1), listed);
     set_result(thread, listed.size());
 }

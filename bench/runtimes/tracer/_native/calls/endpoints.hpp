@@ -55,6 +55,7 @@ inline Endpoint& add_endpoint(const Thread& thread, int descriptor) {
 inline void refresh_state(const OpenFile& socket, Endpoint& endpoint) {
     if (auto reset = resets.extract(endpoint.end_id)) endpoint.error = reset.mapped();
     if (endpoint.state != State::connecting || !socket.fd.is_ready(POLLOUT)) return;
+    // ECONNRESET means that the handshake succeeded, and the reset came afterwards.
     bool has_failed = socket.fd.has_hangup_or_error() && endpoint.error != ECONNRESET;
     endpoint.state = has_failed ? State::closed : State::connected;
     if (has_failed && !endpoint.error) endpoint.error = ECONNREFUSED;
@@ -79,8 +80,8 @@ inline int tcp_state(const OpenFile& socket, Endpoint& endpoint) {
 
 // The underlying Unix sockets
 
-// An abstract address, unique even without network namespaces. Only `Host::bench_listener` sockets share a number
-// across hosts.
+// An abstract address, which the run's random token makes unique even without network namespaces. `host` is needed only
+// for the bench's listeners, which have the same number on every host.
 struct AbstractAddress {
     sa_family_t family = AF_UNIX;
     char prefix[38] = {};  // a NUL, the 36 characters below, and their terminator
@@ -109,6 +110,7 @@ inline bool bind_abstract(const Descriptor& socket, uint32_t number, uint32_t ho
 
 // Return a packet's source, choosing an address if its socket is not bound to one.
 inline IpPort source_address(uint32_t host, IpPort local, IpPort to) {
+    // The simulated network represents ::1 by an IPv4 alias. A bound socket reaches only its own IP version.
     bool is_v6 = to.address == ipv6_loopback_alias;
     if (local.address && (local.address == ipv6_loopback_alias) != is_v6) throw SyscallError{ENETUNREACH};
     if (!local.address)

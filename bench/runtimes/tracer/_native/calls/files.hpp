@@ -78,6 +78,7 @@ inline void on_access(Thread& thread) { throttle_path_call(thread); }
 // Whether the call asks about a descriptor. glibc's fstat may be newfstatat with an empty path.
 inline bool is_fstat(const Thread& thread) {
     if (thread.call() != SYS_newfstatat) return thread.call() == SYS_fstat;
+    // newfstatat(directory, path, result, flags)
     bool allows_empty_path =
         int(thread.argument(0)) >= 0 && int(thread.argument(3)) == AT_EMPTY_PATH && thread.argument(1);
     return allows_empty_path && !load<char>(thread, thread.argument(1));
@@ -102,6 +103,7 @@ inline void on_stat(Thread& thread) {
     store(thread, address, file);
 }
 
+// statx(directory, path, flags, mask, result)
 inline void on_statx(Thread& thread) {
     if (throttle_path_call(thread) || execute(thread, SYS_statx) < 0) return;
     auto file = load<struct statx>(thread, thread.argument(4));
@@ -118,6 +120,7 @@ inline Descriptor working_directory(const Thread& thread) {
     return Descriptor(open(("/proc/" + std::to_string(thread.id) + "/cwd").c_str(), O_PATH | O_CLOEXEC));
 }
 
+// utimensat(directory, path, {access time, modification time}, flags). Null times mean "now".
 inline void on_utimensat(Thread& thread) {
     int folder = thread.argument(0), flags = thread.argument(3) | AT_EMPTY_PATH;
     std::string path = load_string(thread, thread.argument(1), PATH_MAX);
@@ -135,7 +138,7 @@ inline void on_utimensat(Thread& thread) {
     times_of(file).modified = resolve(requested[1], before.modified);
 }
 
-// statfs and fstatfs. Report fixed sizes, because the real free space depends on other activity on the host.
+// statfs and fstatfs take (file, result). Report a half-full disk of fixed size, because the real free space varies.
 inline void on_statfs(Thread& thread) {
     if (execute(thread, thread.call()) < 0) return;
     auto disk = load<struct statfs>(thread, thread.argument(1));
@@ -149,19 +152,20 @@ inline void on_statfs(Thread& thread) {
 inline void open_with_content(Thread& thread, int index, const std::string& text) {
     std::string path = isolation->real_path(no_host, tracer_folder) + "/text";
     check(write_file(path, text) ? 0 : -1, "a file of /proc cannot be simulated");
-    std::strcpy(call_buffers->path, path.c_str());
+    std::strcpy(call_buffers->path, path.c_str());  // memory that the program can read
     if (struct stat file; stat(path.c_str(), &file) == 0) update_mtime(file);
     execute(thread, thread.call(), {{index, shared_address(call_buffers->path)}});
     unlink(path.c_str());
 }
 
-// open and openat.
+// open(path, flags) and openat(directory, path, flags).
 inline void on_open(Thread& thread, const std::string& path) {
     int index = open_path_index(thread);
     if (throttle_path_polling(thread, path)) return;
     // libuuid would carry its counter between runs. Without this file, it picks a seeded random one.
     if (path == "/var/lib/libuuid/clock.txt") throw SyscallError{ENOENT};
-    if (!(thread.argument(index + 1) & O_CREAT) && is_hidden_bytecode(thread, path)) throw SyscallError{ENOENT};
+    // Python must always compile a project's modules, because cached bytecode would change the run.
+    if (!(thread.argument(index + 1) & O_CREAT) && is_in_hidden_pycache(thread, path)) throw SyscallError{ENOENT};
     if (auto text = simulated_content(thread, path)) return open_with_content(thread, index, *text);
     if (auto text = resolver_file(thread.process, path)) return open_with_content(thread, index, *text);
     if (!(thread.argument(index + 1) & (O_CREAT | O_TRUNC))) return;

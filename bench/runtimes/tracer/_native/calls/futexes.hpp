@@ -1,4 +1,7 @@
 // Futexes, on which the locks and conditions of all runtimes are built. The kernel never sees them.
+//
+// futex(address, operation, value, timeout or requeue limit, second address, bitset or expected value)
+// `value` is the expected content for a wait, and the maximum number of threads for a wake.
 #pragma once
 #include <linux/futex.h>
 
@@ -36,8 +39,8 @@ inline int wake(const Process& process, Futex futex, int max_count) {
     return count;
 }
 
-// The shared futexes woken in this slice, as (host, page offset). An adapter is a separate node on its server's host,
-// and may share memory with the server, as Corosync's tools do.
+// The shared futexes that the running node has just woken, as (host, page offset). An adapter is a separate node on its
+// server's host, and may share memory with the server, as Corosync's tools do.
 inline std::set<std::pair<uint32_t, Word>> shared_wakes;
 
 // Apply `shared_wakes` to another node, and return whether any thread was woken.
@@ -76,13 +79,14 @@ inline void futex_wait(Thread& thread, Futex futex, Deadline deadline) {
 }
 
 inline void futex_wake(Thread& thread, Futex futex) {
-    int count = wake(thread.process, futex, std::max(1, int(thread.argument(2))));
+    int count = wake(thread.process, futex, std::max(1, int(thread.argument(2))));  // Linux wakes one even for 0.
     if (futex.is_shared && thread.process.host) shared_wakes.insert({thread.process.host, futex.address % page_size});
     set_result(thread, count);
     // A wait that is already woken lets the scheduler choose another thread.
     if (count && thread.node().schedule.next() % wakes_per_switch == 0) thread.wait.emplace().is_woken = true;
 }
 
+// Wake up to `value` waiters, and move others to the second address, up to the requeue limit.
 inline void futex_requeue(Thread& thread, Futex futex) {
     int woken = wake(thread.process, futex, thread.argument(2)), moved = 0;
     for (Thread* waiter : waiters(thread.process, futex)) {

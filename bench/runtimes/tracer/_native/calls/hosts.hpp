@@ -71,6 +71,7 @@ inline void on_uname(Thread& thread) {
 
 // A single-threaded client process moves to another machine by setting its host name to that machine's address. The
 // programs that it starts run there too, without its capabilities.
+// sethostname(name, length)
 inline void on_sethostname(Thread& thread) {
     auto name = load_array<char>(thread, thread.argument(0), thread.argument(1));
     uint32_t address = parse_address({name.begin(), name.end()});

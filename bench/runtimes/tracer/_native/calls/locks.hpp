@@ -14,13 +14,14 @@ inline void try_again_later(Thread& thread) {
     wait.on_timeout = [](Thread& thread, Wait&) { retry_call(thread); };
 }
 
+// flock(descriptor, operation)
 inline void on_flock(Thread& thread) {
     Word operation = thread.argument(1);
     if (operation & LOCK_NB) return;
     if (execute(thread, SYS_flock, {{1, operation | LOCK_NB}}) == -EWOULDBLOCK) try_again_later(thread);
 }
 
-// fcntl with F_SETLKW or F_OFD_SETLKW.
+// fcntl(descriptor, command, lock) with F_SETLKW or F_OFD_SETLKW.
 inline void on_record_lock(Thread& thread) {
     Word nonblocking_command = int(thread.argument(1)) == F_SETLKW ? F_SETLK : F_OFD_SETLK;
     if (execute(thread, SYS_fcntl, {{1, nonblocking_command}}) == -EAGAIN) try_again_later(thread);

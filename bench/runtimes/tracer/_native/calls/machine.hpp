@@ -12,20 +12,23 @@ namespace tracer {
 constexpr int cpu_count = 2;
 constexpr Word total_memory = Word{4} << 30, free_memory = Word{3} << 30;  // bytes
 constexpr Word disk_size = Word{64} << 30;
-constexpr Time clock_tick = 10 * millisecond;
+constexpr Time clock_tick = 10 * millisecond;  // Linux's USER_HZ is 100.
 
+// sched_getaffinity(pid, mask size, mask) returns the number of bytes stored.
 inline void on_sched_getaffinity(Thread& thread) {
     if (thread.argument(1) < sizeof(Word)) throw SyscallError{EINVAL};
     store(thread, thread.argument(2), (Word{1} << cpu_count) - 1);
     set_result(thread, sizeof(Word));
 }
 
+// getcpu(processor, NUMA node)
 inline void on_getcpu(Thread& thread) {
     store(thread, thread.argument(0), 0u);
     store(thread, thread.argument(1), 0u);
     set_result(thread, 0);
 }
 
+// getrusage(who, usage)
 inline void on_getrusage(Thread& thread) {
     store(thread, thread.argument(1), rusage{});
     set_result(thread, 0);
@@ -33,6 +36,7 @@ inline void on_getrusage(Thread& thread) {
 
 // getrlimit, setrlimit and prlimit for the number of open files. Many servers size their tables by it, so it must not
 // be the caller's. The real limit follows the simulated one as far as it can.
+// getrlimit and setrlimit take (resource, limit); prlimit takes (pid, resource, new limit, old limit).
 inline void on_open_files_limit(Thread& thread) {
     Word call = thread.call(), new_limit_address = 0, old_limit_address = 0;
     if (call == SYS_prlimit64) {

@@ -10,6 +10,7 @@ inline std::map<std::pair<Inode, int>, std::vector<Descriptor>> fifo_waiters;
 
 // Other pipes have paths too, such as /dev/stdout, but opening those never waits.
 inline bool is_named_pipe(const struct stat& file) {
+    // All unnamed pipes are on one device, which a new pipe reveals.
     struct stat unnamed;
     return S_ISFIFO(file.st_mode) && fstat(*Pipe().reader, &unnamed) == 0 && file.st_dev != unnamed.st_dev;
 }
@@ -34,6 +35,7 @@ inline void await_other_end(Thread& thread, Inode pipe, int mode, Word descripto
 // Perform an open or openat if it names a FIFO, and return whether it does.
 inline bool try_open_named_pipe(Thread& thread, const std::string& given_path) {
     if (thread.call() == SYS_creat) return false;
+    // The indices of the path and the directory in openat(directory, path, flags) or open(path, flags).
     PathArguments indices = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};
     int flags = thread.argument(indices.path + 1), mode = flags & O_ACCMODE;
     std::string path = path_for_tracer(thread, indices, given_path);

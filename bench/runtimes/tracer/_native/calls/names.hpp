@@ -41,7 +41,7 @@ struct DirectoryEntry {
         name = path.substr(start);
         directory = Descriptor(open(path.substr(0, start).c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
         disk = disk_containing(directory);
-        // A hidden link can only be made within one mount, which is that of the workspace.
+        // `preserve_removed` links files into the workspace. Links cannot cross mounts, so bypass the container's.
         if (disk && current_container) directory = Descriptor(open(real_path(directory).c_str(), O_PATH | O_CLOEXEC));
         before = current_status();
     }
@@ -74,7 +74,8 @@ struct DirectoryEntry {
     }
 };
 
-// Preserve the file or directory that is about to be unlinked. Return false if that fails.
+// Preserve the file or directory that is about to be unlinked, so that a power failure can restore it.
+// Return false if that fails.
 inline bool preserve_removed(const DirectoryEntry& entry, Word sequence, DirectoryChange& update) {
     if (!entry.before.st_ino) return true;
     if (S_ISDIR(entry.before.st_mode)) {
@@ -106,6 +107,7 @@ inline bool stops_before_entry_change(Thread& thread, const DirectoryEntry& targ
     std::string path = relative_path(disk, target.directory, target.name);
     if (source) {
         std::string old_path = relative_path(disk, source->directory, source->name);
+        // The flag before the new path applies only to writes and syncs.
         return source->before.st_ino && stops_at_file_point(thread, disk, "rename", old_path, false, path);
     }
     bool removes = thread.call() == SYS_unlink || thread.call() == SYS_unlinkat || thread.call() == SYS_rmdir;
@@ -113,7 +115,7 @@ inline bool stops_before_entry_change(Thread& thread, const DirectoryEntry& targ
            stops_at_file_point(thread, disk, removes ? "remove" : "create", path);
 }
 
-// Perform and record a call that changes the entry `target`, and for a rename also `source_address`.
+// Perform and record a call that changes the entry `target`, and for a rename also `source`.
 inline void change_entries(Thread& thread, const DirectoryEntry& target, const DirectoryEntry* source = nullptr) {
     if (!target.directory || (source && !source->directory)) return;                  // the call fails
     if (source && source->disk != target.disk) {                                     // a file enters or leaves the disk
@@ -159,6 +161,7 @@ inline void require_same_file_system(const Thread& thread, const Descriptor& sou
 inline auto link_handler(PathArguments source, PathArguments target) {
     return [=](Thread& thread) {
         DirectoryEntry from(load_path(thread, source)), to(load_path(thread, target));
+        // linkat(old directory, old path, new directory, new path, flags)
         bool follows = thread.call() == SYS_linkat && thread.argument(4) & AT_SYMLINK_FOLLOW;
         if (Descriptor file = from.open_entry(follows ? 0 : O_NOFOLLOW)) require_same_file_system(thread, file, to);
         change_entries(thread, to);
@@ -184,11 +187,12 @@ inline bool truncate_path(Thread& thread, const std::string& path, Word size) {
     return true;
 }
 
+// truncate(path, size). The kernel rejects a negative size.
 inline void on_truncate(Thread& thread) {
     if (int64_t(thread.argument(1)) >= 0) truncate_path(thread, load_path(thread, {0}), thread.argument(1));
 }
 
-// open, openat and creat, which may create or truncate a file.
+// open(path, flags), openat(directory, path, flags) and creat(path), which may create or truncate a file.
 inline void on_open_or_create(Thread& thread, const std::string& given_path) {
     bool is_creat = thread.call() == SYS_creat;
     PathArguments indices = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};
@@ -207,6 +211,7 @@ inline void on_open_or_create(Thread& thread, const std::string& given_path) {
     if (!entry.exists()) return;
     entry.touch_directory(thread);
     record_creation(*entry.directory, entry.name.c_str());
+    // The new file may reuse an inode, so drop the earlier file's fallocate ranges and, below, its other state.
     if (struct stat file; fstatat(*entry.directory, entry.name.c_str(), &file, 0) == 0) release_reserved(file, 0);
     DirectoryChange update;
     entry.add_if_changed(update);

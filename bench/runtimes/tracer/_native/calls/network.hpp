@@ -7,6 +7,7 @@
 
 namespace tracer {
 
+// socket(family, type and flags, protocol)
 inline void on_socket(Thread& thread) {
     int family = thread.argument(0), type = thread.argument(1) & ~(SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (!thread.process.host) return;
@@ -37,6 +38,7 @@ struct BySocketType {
 
 // Whether the descriptor that a call reads carries requests or messages, and not only the node's own wake-ups.
 inline bool carries_input(const Thread& thread, OpenFile& file) {
+    // A node without an address, such as a Maelstrom node, gets its messages on standard input.
     if (!thread.node().is_on_network) return int(thread.argument(0)) == STDIN_FILENO;
     if (endpoint_of(file) || is_udp_socket(file)) return true;
     return nodes_share_sockets && file.option<int>(SO_DOMAIN) == AF_UNIX;

@@ -16,9 +16,11 @@ constexpr uint32_t unobserved_mappings = MAP_SHARED | MAP_ANONYMOUS | MAP_DENYWR
 inline bool observes_read(const Thread& thread, int status) {
     if (ptrace_event(status) != PTRACE_EVENT_SECCOMP) return false;
     Registers registers = current_registers(thread);
+    // mmap(address, size, protection, flags, descriptor, offset)
     bool is_mapping = registers.call() == SYS_mmap && !(registers.argument(3) & unobserved_mappings);
     bool is_positional = std::count(std::begin(positional_reads), std::end(positional_reads), registers.call());
     if (!is_mapping && !is_positional) return false;
+    // Adopt the thread's view of the file system if either it or the tracer is in a container.
     if (current_container || thread.process.container) enter_mounts(thread.process.host, thread.process.container);
     int descriptor = registers.argument(is_mapping ? 4 : 0);
     std::string link = "/proc/" + std::to_string(thread.id) + "/fd/" + std::to_string(descriptor);

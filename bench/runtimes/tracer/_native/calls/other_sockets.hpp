@@ -7,11 +7,12 @@ namespace tracer {
 constexpr size_t max_unix_paths = 3;  // per node and kind, because they only serve as examples in messages
 
 struct OtherSockets {
+    // `unix_paths` are bound by the node. `unix_peers` are the paths by which it has connected to other machines.
     std::set<std::string> udp_ports, unix_paths, unix_peers;
 };
 
 inline std::map<int64_t, OtherSockets> other_sockets;  // by node
-inline std::map<pid_t, uint32_t> unix_listener_hosts;
+inline std::map<pid_t, uint32_t> unix_listener_hosts;  // the machine of each process that has bound a Unix socket
 
 inline void note_udp_binding(const Thread& thread, IpPort ip_port) {
     other_sockets[thread.node().number].udp_ports.insert(format_ip_port(ip_port));

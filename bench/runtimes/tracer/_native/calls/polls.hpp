@@ -11,6 +11,7 @@ inline Time from_milliseconds(int timeout) { return timeout < 0 ? never : timeou
 inline bool returns_at_once(Thread& thread, Time timeout) { return timeout == 0 && !is_spinning(thread); }
 
 // `finish` performs the call without blocking. `signal_mask` is the address of the mask that applies during the wait.
+// With a null `finish`, the kernel performs the original call.
 inline Wait& await_events(Thread& thread, std::vector<Watch> watches, Time timeout, Word signal_mask,
                           Wait::Callback finish) {
     Wait& wait = timeout ? block(thread, deadline_after(timeout)) : yield_thread(thread);
@@ -47,6 +48,7 @@ void await_with_time_left(Thread& thread, std::vector<Watch> watches, Word signa
     };
 }
 
+// epoll_wait(epoll, events, max events, timeout). epoll_pwait and epoll_pwait2 add a signal mask.
 inline void on_epoll_wait(Thread& thread) {
     Word timeout_argument = thread.argument(3);
     Time timeout =
@@ -59,6 +61,7 @@ inline void on_epoll_wait(Thread& thread) {
     await_events(thread, std::move(watches), timeout, signal_mask, nullptr).on_timeout = returning(0);
 }
 
+// poll(descriptors, count, milliseconds) and ppoll(descriptors, count, timeout, signal mask).
 inline void on_poll(Thread& thread) {
     bool is_poll = thread.call() == SYS_poll;
     Time timeout = is_poll ? from_milliseconds(thread.argument(2)) : load_time(thread, thread.argument(2));
@@ -73,13 +76,13 @@ inline void on_poll(Thread& thread) {
     }
     if (is_poll)
         await_events(thread, std::move(watches), timeout, 0, nullptr).on_timeout = [](Thread& thread, Wait&) {
-            execute(thread, SYS_poll, {{2, 0}});
+            execute(thread, SYS_poll, {{2, 0}});  // with a zero timeout
         };
     else
         await_with_time_left(thread, std::move(watches), thread.argument(3), 2, to_timespec);
 }
 
-// The descriptors in the three bit sets of select: readable, writable and exceptional.
+// The descriptors in the three bit sets of select(count, readable, writable, exceptional, timeout).
 inline std::vector<Watch> select_watches(const Thread& thread) {
     int count = thread.argument(0);
     if (count < 0) throw SyscallError{EINVAL};
@@ -98,6 +101,7 @@ inline void on_select(Thread& thread) {
     if (!returns_at_once(thread, timeout)) await_with_time_left(thread, select_watches(thread), 0, 4, to_timeval);
 }
 
+// Like select, with a sixth argument that points to the address of a signal mask.
 inline void on_pselect6(Thread& thread) {
     Time timeout = load_time(thread, thread.argument(4));
     if (returns_at_once(thread, timeout)) return;

@@ -7,11 +7,13 @@ namespace tracer {
 using Port = std::pair<uint32_t, uint16_t>;  // a machine, and a port of it
 
 // How a socket uses a port.
+// An `Endpoint` is a Unix socket that emulates a TCP socket.
 struct PortUse {
     uint32_t address;
     bool accepts_v4, accepts_v6;  // the versions of IP that it serves
     bool reuses_address, reuses_port, listens;
 
+    // Address 0 is the wildcard. `ipv6_loopback_alias` is the IPv4 address that represents ::1.
     PortUse(const Endpoint& endpoint, uint32_t address)
         : address(address),
           accepts_v4(address ? address != ipv6_loopback_alias : !is_v6_only(endpoint)),
@@ -109,7 +111,7 @@ inline void bind_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint) 
     IpPort ip_port = to_ip_port(address);
     if (address.is_mapped() && is_v6_only(endpoint)) throw SyscallError{EINVAL};
     if (ip_port.address && ip_port.address != host && !is_loopback(ip_port.address)) throw SyscallError{EADDRNOTAVAIL};
-    if (endpoint.local.port) throw SyscallError{EINVAL};
+    if (endpoint.local.port) throw SyscallError{EINVAL};  // already bound
     if (ip_port.port) {
         Port port{host, uint16_t(ip_port.port)};
         PortUse use(endpoint, ip_port.address);
@@ -124,7 +126,7 @@ inline void bind_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint) 
 // The requested backlog is ignored, and the maximum is used.
 inline void listen_at_endpoint(Thread& thread, OpenFile& socket, Endpoint& endpoint) {
     uint32_t host = thread.process.host;
-    if (endpoint.end_id) throw SyscallError{EINVAL};
+    if (endpoint.end_id) throw SyscallError{EINVAL};  // It is or was part of a connection.
     if (!endpoint.local.port) bind_to(host, socket.fd, endpoint, {});
     if (is_taken({host, uint16_t(endpoint.local.port)}, {endpoint, endpoint.local.address}, endpoint))
         throw SyscallError{EADDRINUSE};

@@ -35,6 +35,7 @@ inline std::map<int, epoll_event> registrations_of(const Process& process, int d
 inline void replace_with_unix_socket(Thread& thread, int descriptor, const Descriptor& old) {
     std::map<int, epoll_event> registrations = registrations_of(thread.process, descriptor);
     Word type = SOCK_STREAM | (fcntl(*old, F_GETFL) & O_NONBLOCK), target_fd = descriptor;
+    // Run socket(AF_UNIX, type, 0) instead of the thread's own call.
     int64_t new_fd = execute(thread, SYS_socket, {{0, AF_UNIX}, {1, type}, {2, 0}});
     if (new_fd < 0) throw SyscallError{int(-new_fd)};
     bool closes_at_exec = inject_after_call(thread, SYS_fcntl, {target_fd, F_GETFD}) & FD_CLOEXEC;

@@ -15,17 +15,19 @@ constexpr Time semop_retry_interval = 100 * millisecond;
 // each server and boot.
 inline void on_ipc_key(Thread& thread) {
     uint32_t host = mount_owner(thread.process.host), key = thread.argument(0);
+    // `host` is 0 for clients, which keep their keys. `Random` serves as a hash of the boot count and the host.
     if (!host || key == IPC_PRIVATE) return;
     uint32_t private_key = key ^ Random{hosts[host].boots << 32 | host}.next();
     execute(thread, thread.call(), {{0, private_key}});
 }
 
+// Wake the threads that wait on the semaphore set in the call's first argument.
 inline void wake_semaphore_waiters(Thread& thread) {
     for (Thread& other : thread.node().threads)
         if (other.wait && other.wait->semaphores == int(thread.argument(0))) other.wait->is_woken = true;
 }
 
-// `result` comes from a non-blocking attempt.
+// `result` comes from a non-blocking attempt: semtimedop(set, operations, count, timeout) with a zero timeout.
 inline void finish_semop(Thread& thread, int64_t result, Time deadline) {
     if (result == 0) wake_semaphore_waiters(thread);
     if (result != -EAGAIN || now() >= deadline) return set_result(thread, result);
@@ -44,6 +46,7 @@ inline void finish_semop(Thread& thread, int64_t result, Time deadline) {
 // semop and semtimedop.
 inline void on_semop(Thread& thread) {
     Time timeout = thread.call() == SYS_semop ? never : load_time(thread, thread.argument(3));
+    // Only a decrement or a wait for zero can block, so IPC_NOWAIT matters only there.
     for (sembuf each : load_array<sembuf>(thread, thread.argument(1), unsigned(thread.argument(2))))
         if (each.sem_op <= 0 && each.sem_flg & IPC_NOWAIT) timeout = 0;
     finish_semop(thread, execute(thread, SYS_semtimedop, {{3, shared_address(&shared_page->zero_timeout)}}),

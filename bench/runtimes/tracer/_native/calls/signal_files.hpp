@@ -8,15 +8,16 @@
 
 namespace tracer {
 
+// signalfd(descriptor, mask, mask size). signalfd4 adds flags.
 inline void on_signalfd(Thread& thread) {
     static_assert(int(SFD_NONBLOCK) == EFD_NONBLOCK && int(SFD_CLOEXEC) == EFD_CLOEXEC);
     auto& files = thread.process.signalfds;
     Word mask = load<Word>(thread, thread.argument(1));
     int descriptor = thread.argument(0);
-    thread.node().has_signals = true;
+    thread.node().has_signals = true;  // makes the scheduler check for pending signals
     if (descriptor == -1) {  // Create a signalfd. Otherwise, the call changes the mask of an existing one.
         Word flags = thread.call() == SYS_signalfd4 ? thread.argument(3) : 0;
-        descriptor = execute(thread, SYS_eventfd2, {{0, 0}, {1, flags}});
+        descriptor = execute(thread, SYS_eventfd2, {{0, 0}, {1, flags}});  // eventfd2(initial count, flags)
         if (descriptor >= 0)
             files[descriptor] = std::make_shared<SignalFd>(SignalFd{copy_fd(thread, descriptor), mask});
         return;
@@ -47,6 +48,7 @@ inline void read_signalfd(Thread& thread, SignalFd& file) {
     static_assert(sizeof(signalfd_siginfo) == sizeof(siginfo_t));
     std::vector<iovec> buffers = buffers_of(thread);
     if (buffers.empty() || buffers[0].iov_len < sizeof(signalfd_siginfo)) throw SyscallError{EINVAL};
+    // Reset the eventfd. It becomes readable again below if more signals are pending.
     if (eventfd_t count; file.event_fd.is_ready(POLLIN)) eventfd_read(*file.event_fd, &count);
     thread.node().has_signals = true;
     if (!(pending_signals(thread) & file.mask)) {
@@ -55,6 +57,8 @@ inline void read_signalfd(Thread& thread, SignalFd& file) {
         if (thread.wait) thread.wait->on_ready = [](Thread& thread, Wait&) { retry_call(thread); };
         return;
     }
+    // sigtimedwait(mask, info, timeout, mask size) reads its inputs from the page that the program shares with the
+    // tracer.
     shared_page->signals = file.mask;
     Word address = Word(buffers[0].iov_base);
     execute(thread, SYS_rt_sigtimedwait,

@@ -8,13 +8,14 @@ inline Word signal_bit(int signal) { return Word{1} << (signal - 1); }
 
 // Translate the sender's id if the kernel filled it in. In other signals, the field holds data from the sender.
 inline siginfo_t with_virtual_sender(siginfo_t signal) {
+    // A positive code, such as CLD_EXITED, comes from the kernel.
     bool is_from_child = signal.si_signo == SIGCHLD && signal.si_code > 0;
     if (is_from_child || signal.si_code == SI_USER || signal.si_code == SI_TKILL)
         signal.si_pid = isolation->virtual_id(signal.si_pid);
     return signal;
 }
 
-// Visit the pending signals of the thread or, with `process_wide`, of its process.
+// Visit the first 32 pending signals of the thread or, with `process_wide`, of its process.
 template <class Visit>
 void visit_pending(const Thread& thread, bool process_wide, Visit visit) {
     siginfo_t signals[32];
@@ -69,19 +70,21 @@ inline void on_kill(Thread& thread) {
     thread.node().has_signals = true;
     bool has_tgid = thread.call() == SYS_tgkill || thread.call() == SYS_rt_tgsigqueueinfo;
     bool is_for_thread = has_tgid || thread.call() == SYS_tkill;
+    // tgkill(process, thread, signal); kill(process, signal). Signal 0 only tests whether the target exists.
     int signal = thread.argument(has_tgid ? 2 : 1);
     if (signal != SIGKILL && (!signal || is_for_thread || thread.id == thread.process.id)) return;
     execute(thread, thread.call());
     thread.wait.emplace().is_woken = true;  // Return to the scheduler, but stay runnable.
 }
 
-// pause and sigsuspend.
+// pause() and sigsuspend(mask).
 inline void on_pause(Thread& thread) {
     Wait& wait = block(thread);
     wait.restart = Restart::if_no_handler;
     if (thread.call() == SYS_rt_sigsuspend) wait.signal_mask = thread.argument(0);
 }
 
+// sigtimedwait(signals, info, timeout)
 inline void on_sigtimedwait(Thread& thread) {
     Word awaited = load<Word>(thread, thread.argument(0));
     Time timeout = load_time(thread, thread.argument(2));

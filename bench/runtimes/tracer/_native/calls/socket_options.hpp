@@ -90,7 +90,7 @@ inline void note_options(const Endpoint& endpoint, const BenchOptions& previous 
     if (endpoint.end_id && current != bytes_of(previous)) changed_options[endpoint.end_id] = current;
 }
 
-// The bench gets all changes of a slice in one message.
+// The bench gets all changes in one message, when the node stops running.
 inline void hand_over_options(Node& node) {
     std::string records;
     for (auto& [end_id, options] : std::exchange(changed_options, {})) records += bytes_of(end_id) + options;
@@ -104,12 +104,14 @@ inline void inherit_options(const Descriptor& socket, Endpoint& target, const En
         setsockopt(*socket, SOL_SOCKET, name, value.data(), value.size());
 }
 
+// setsockopt(socket, level, name, value, size)
 inline void set_endpoint_option(Thread& thread, OpenFile&, Endpoint& endpoint) {
     int level = thread.argument(1), name = thread.argument(2);
     socklen_t size = thread.argument(4);
     BenchOptions previous = options_for_bench(endpoint);
     if (is_left_to_kernel(level, name)) {
         if (execute(thread, SYS_setsockopt) < 0) return;
+        // Keep the value for `inherit_options`, up to the size of a timeout such as SO_RCVTIMEO.
         auto value = load_array<char>(thread, thread.argument(3), std::min<size_t>(size, sizeof(timeval)));
         endpoint.kernel_options[name] = {value.begin(), value.end()};
         return note_options(endpoint, previous);
@@ -117,6 +119,7 @@ inline void set_endpoint_option(Thread& thread, OpenFile&, Endpoint& endpoint) {
     if (level == IPPROTO_IPV6 && family_of(endpoint) != AF_INET6) throw SyscallError{ENOPROTOOPT};
     if (level == IPPROTO_IPV6 && name == IPV6_V6ONLY && endpoint.local.port) throw SyscallError{EINVAL};
     bool is_text = level == IPPROTO_TCP && name == TCP_CONGESTION;
+    // Linux also accepts a single byte for IP options.
     if (size < sizeof(int) && level != IPPROTO_IP && !is_text) throw SyscallError{EINVAL};
     if (size >= sizeof(int))
         endpoint.options[{level, name}] = accepted_value(level, name, load<int>(thread, thread.argument(3)));
@@ -147,6 +150,7 @@ inline std::string option_bytes(const OpenFile& socket, Endpoint& endpoint, int 
                                                             : option_of(endpoint, level, name));
 }
 
+// getsockopt(socket, level, name, buffer, pointer to its size)
 inline void get_endpoint_option(Thread& thread, OpenFile& socket, Endpoint& endpoint) {
     int level = thread.argument(1), name = thread.argument(2);
     if (is_left_to_kernel(level, name)) return;

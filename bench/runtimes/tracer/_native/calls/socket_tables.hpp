@@ -5,7 +5,7 @@
 
 namespace tracer {
 
-// An address as these tables have it, such as "0100007F:1B58".
+// An address as these tables have it, such as "0100007F:1B58" for 127.0.0.1:7000.
 inline std::string proc_net_address(IpPort ip_port, int family) {
     SocketAddress address = to_sockaddr(ip_port, family);
     const uint32_t* v6 = address.v6.sin6_addr.s6_addr32;
@@ -17,6 +17,7 @@ inline std::string proc_net_address(IpPort ip_port, int family) {
     return text;
 }
 
+// The endpoint, if any, in a row of /proc/net/unix: "Num RefCount Protocol Flags Type St Inode Path".
 inline const Endpoint* endpoint_in(const std::string& unix_row) {
     ino_t inode = 0;
     std::sscanf(unix_row.c_str(), "%*s %*s %*s %*s %*s %*s %lu", &inode);
@@ -26,6 +27,7 @@ inline const Endpoint* endpoint_in(const std::string& unix_row) {
 
 // Each connection is shown as established, and with empty queues.
 inline std::string tcp_table(std::vector<const Endpoint*> sockets, int family) {
+    // Sort by the tracer's own sequential ids, which are the same in every run.
     auto order = [](const Endpoint* endpoint) { return std::pair(endpoint->end_id, endpoint->address_id); };
     std::sort(sockets.begin(), sockets.end(), [&](auto* one, auto* other) { return order(one) < order(other); });
     std::string text = std::string("  sl  local_address ") + (family == AF_INET6 ? "remote_address" : "rem_address") +
@@ -33,6 +35,7 @@ inline std::string tcp_table(std::vector<const Endpoint*> sockets, int family) {
     int count = 0;
     for (const Endpoint* endpoint : sockets) {
         if (family_of(*endpoint) != family || endpoint->state == State::closed) continue;
+        // Only the row number, addresses, state, user and inode vary. The other columns have fixed values.
         char row[256];
         std::snprintf(row, sizeof row,
                       "%4d: %s %s %02X 00000000:00000000 00:00000000 00000000 %5u        0 %-10lu 1 0 100 0 0 10 0\n",

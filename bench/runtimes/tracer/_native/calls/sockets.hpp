@@ -38,6 +38,7 @@ inline void disable_nagle(const OpenFile& socket) {
     setsockopt(*socket.fd, IPPROTO_TCP, TCP_NODELAY, &enabled, sizeof enabled);
 }
 
+// bind(socket, address, size). The tracer takes over only for port 0, which asks for any free port.
 inline void bind_socket(Thread& thread, OpenFile& socket) {
     socklen_t size = thread.argument(2);
     if (!is_internet(socket) || size < sizeof(sockaddr_in)) return;
@@ -51,6 +52,7 @@ inline void bind_socket(Thread& thread, OpenFile& socket) {
 // that traffic, so the tracer must report which nodes it wakes.
 inline bool nodes_share_sockets = false;
 
+// connect(socket, address, size)
 inline void connect_unix_socket(Thread& thread, const OpenFile& socket) {
     if (execute(thread, SYS_connect) < 0) return;
     warn_if_socket_outside_run(thread, thread.argument(1), thread.argument(2));
@@ -66,6 +68,7 @@ inline void connect_socket(Thread& thread, OpenFile& socket) {
     if (socket.option<int>(SO_DOMAIN) == AF_UNIX) return connect_unix_socket(thread, socket);
     if (!is_internet(socket)) return;
     disable_nagle(socket);
+    // Bind an unbound socket now, or connect would give it a random port.
     SocketAddress local{};
     socklen_t size = sizeof local;
     if (getsockname(*socket.fd, &local.any, &size) == 0 && local.v4.sin_port == 0)

@@ -18,14 +18,15 @@ inline Time draw_duration(Disk& disk, Time shortest) {
     return lower_bound + disk.random.next() % lower_bound;
 }
 
-// Choose the duration of a sync that starts now, and extend `syncs_until`.
+// Choose the duration of a sync that starts now, and record when the disk's last sync will end.
 inline Time draw_sync_duration(Disk& disk) {
     Time duration = disk.is_stalled ? never : draw_duration(disk, fastest_sync);
     disk.syncs_until = std::max(disk.syncs_until, deadline_after(duration).time);
     return duration;
 }
 
-// Ends the node's slice, and blocks the thread for some time. As in a wait for a real disk, no signal wakes it.
+// Block the thread for some time. Unless `slice_end` is `none`, the node's slice (its current period of running) ends
+// for that reason, so that the bench can kill it here. As in a wait for a real disk, no signal wakes it.
 inline Wait& wait_for_disk(Thread& thread, Disk& disk, SliceEnd slice_end, Time time) {
     disk.slice_end = slice_end;
     Wait& wait = thread.wait.emplace();
@@ -77,6 +78,7 @@ inline void on_fsync(Thread& thread) {
     // A container file outside any disk may happen to share its inode number with a tracked file.
     ino_t inode = file_disk || !thread.process.container ? file->status.st_ino : 0;
     bool is_directory = S_ISDIR(file->status.st_mode);
+    // Unlike fdatasync of a file, these syncs also make a rename of the inode durable.
     if (node_disk && (thread.call() == SYS_fsync || is_directory)) node_disk->journal_rename(inode);
     if (!node_disk || node_disk->is_clean(inode, is_directory)) return set_result(thread, 0);
     if (file_disk && stops_before_sync(thread, *file_disk, file->fd, file->status)) return;
@@ -102,8 +104,9 @@ inline void on_sync_file_range(Thread& thread) {
 }
 
 // Writes through a mapping make no system call, so the disk takes a snapshot to compare the file with later.
+// mmap(address, size, protection, flags, descriptor, offset)
 inline void on_shared_mmap(Thread& thread) {
-    auto [file, status] = OpenFile(thread, 4);  // mmap's descriptor argument
+    auto [file, status] = OpenFile(thread, 4);
     Disk* disk = disk_containing(file);
     data_flow.note_read(thread, file);
     if (thread.argument(2) & PROT_WRITE) {
@@ -111,7 +114,7 @@ inline void on_shared_mmap(Thread& thread) {
         data_flow.note_writable_mapping(thread, file, status);
     }
     if (!disk) return;
-    disk->mapped.emplace(inode_of(file), false);
+    disk->mapped.emplace(inode_of(file), /* has untracked writes */ false);
     if (thread.argument(2) & PROT_WRITE) disk->take_snapshot(file);
 }
 
@@ -138,7 +141,7 @@ inline std::vector<MappedRange> mapped_at(const Thread& thread, Range addresses)
     return found;
 }
 
-// Only MS_SYNC is a sync. With MS_ASYNC, Linux does nothing.
+// msync(address, length, flags). Only MS_SYNC is a sync. With MS_ASYNC, Linux does nothing.
 inline void on_msync(Thread& thread) {
     // The length is rounded up to whole pages.
     Word start = thread.argument(0), length = Range{thread.argument(1) + file_page_size - 1}.first_page();
@@ -157,7 +160,8 @@ inline void on_msync(Thread& thread) {
         throw SyscallError{EIO};
     }
     start_sync(thread, *disk, [=](Word start_sequence) {
-        for (const MappedRange& part : parts) disk->finish_sync(part.file, false, start_sequence, part.range);
+        for (const MappedRange& part : parts)
+            disk->finish_sync(part.file, /* is_directory */ false, start_sequence, part.range);
     });
 }
 

@@ -86,7 +86,7 @@ inline sigevent alarm_event(int value) {
     return event;
 }
 
-// Sets a timer, or switches it off if `first` is 0.
+// Sets a timer, or switches it off if `initial` is 0. A timerfd loses its unread expirations.
 inline void set_timer(Timer& timer, Time initial, Time interval, bool is_absolute = false) {
     if (initial < 0 || interval < 0) throw SyscallError{EINVAL};
     if (eventfd_t unread; timer.event_fd && timer.event_fd.is_ready(POLLIN)) eventfd_read(*timer.event_fd, &unread);
@@ -108,6 +108,7 @@ inline void on_alarm(Thread& thread) {
 }
 
 // Computing takes no virtual time, so a timer for processor time keeps its value.
+// setitimer(kind, new value, old value); getitimer(kind, value)
 inline void on_cpu_timer(Thread& thread) {
     int kind = thread.argument(0);
     if (kind != ITIMER_VIRTUAL && kind != ITIMER_PROF) throw SyscallError{EINVAL};
@@ -131,6 +132,7 @@ inline void on_itimer(Thread& thread) {
     set_result(thread, 0);
 }
 
+// timerfd_create(clock, flags) becomes eventfd2(0, flags).
 inline void on_timerfd_create(Thread& thread) {
     static_assert(int(TFD_NONBLOCK) == EFD_NONBLOCK && int(TFD_CLOEXEC) == EFD_CLOEXEC);
     int descriptor = execute(thread, SYS_eventfd2, {{0, 0}});
@@ -139,6 +141,7 @@ inline void on_timerfd_create(Thread& thread) {
     thread.process.timerfds[descriptor] = std::make_shared<Timer>(Timer{{}, 0, clock, copy_fd(thread, descriptor)});
 }
 
+// timer_create(clock, event or null, pointer to the new id)
 inline void on_timer_create(Thread& thread) {
     auto& timers = thread.process.timers;
     int id = 0;
@@ -149,7 +152,8 @@ inline void on_timer_create(Thread& thread) {
     set_result(thread, 0);
 }
 
-// Sets or reads a timerfd or a POSIX timer, whose calls have the same arguments.
+// Sets or reads a timerfd or a POSIX timer, whose calls have the same arguments:
+// settime(timer, flags, new value, old value); gettime(timer, value)
 inline void set_or_get(Thread& thread, Timer& timer) {
     static_assert(TFD_TIMER_ABSTIME == TIMER_ABSTIME);
     itimerspec old{to_timespec(timer.interval), to_timespec(time_left(timer, 1))};

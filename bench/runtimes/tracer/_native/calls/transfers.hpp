@@ -1,4 +1,10 @@
 // Reads and writes. The kernel implements pipes and sockets; the tracer lets a call proceed once it cannot block.
+//
+//   read, write          (descriptor, buffer, size)
+//   readv, writev        (descriptor, buffers, count)
+//   recvfrom, sendto     (socket, buffer, size, flags, address, address size)
+//   recvmsg, sendmsg     (socket, message, flags)
+//   recvmmsg, sendmmsg   (socket, messages, count, flags)
 #pragma once
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -133,6 +139,7 @@ inline void return_random_bytes(Thread& thread, const std::vector<iovec>& buffer
     set_result(thread, count);
 }
 
+// getrandom(buffer, size, flags)
 inline void on_getrandom(Thread& thread) {
     return_random_bytes(thread, {{reinterpret_cast<void*>(thread.argument(0)), thread.argument(1)}});
 }
@@ -195,7 +202,7 @@ inline void await_more(Thread& thread, OpenFile& file) {
     epoll_wait(*arrivals, &edge, 1, 0);  // consumes the event for the bytes that are already there
     Wait& wait = block(thread, file.deadline(POLLIN));
     wait.watches.push_back({std::move(arrivals), POLLIN});
-    wait.watches.push_back({std::move(file.fd), 0});
+    wait.watches.push_back({std::move(file.fd), 0});  // only for a hangup or an error
     wait.on_ready = [](Thread& thread, Wait&) { retry_call(thread); };
     wait.on_timeout = [](Thread& thread, Wait&) {
         without_blocking(copy_fd(thread, thread.argument(0)), [&] { return execute(thread, thread.call()); });
@@ -258,17 +265,19 @@ inline void write_part(Thread& thread, std::shared_ptr<LongWrite> data, Descript
     };
     wait.on_timeout = returning(data->written ? int64_t(data->written) : -EAGAIN);
     if (!data->written) return;
+    // Once some bytes are written, a signal makes the call return their count.
     wait.on_signal = wait.on_timeout;
     wait.ignored_signals = dispositions(thread).ignored;
 }
 
 // Record a write for timestamps, data flow and quotas. Return the simulated disk that contains the file, if any.
 inline Disk* account_file_write(Thread& thread, const OpenFile& file) {
-    thread.polling.path_accesses = 0;
+    thread.polling.path_accesses = 0;  // A thread that writes is not just polling for a file.
     update_mtime(file.status);
     data_flow.note_write(thread, file.fd, file.status);
     Disk* disk = disk_containing(file.fd);
     if (!disk) warn_if_outside_run(thread, "changed", file.fd);
+    // The quota check needs the largest file written so far, and its writer.
     if (Word bytes = file.status.st_blocks * S_BLKSIZE; bytes > largest_written.bytes)
         largest_written = {bytes, thread.process.host ? host_name(thread.process.host) : "a node", real_path(file.fd)};
     return disk;
@@ -278,6 +287,7 @@ inline Disk* account_file_write(Thread& thread, const OpenFile& file) {
 inline bool handle_long_write(Thread& thread, OpenFile& file) {
     std::vector<iovec> buffers = buffers_of(thread);
     if (file.is_socket()) note_sent(thread.node(), total_size(buffers));
+    // A write of up to PIPE_BUF bytes fits as a whole once the descriptor is writable.
     if (total_size(buffers) <= PIPE_BUF || !file.is_stream() || !may_block(thread, file)) return false;
     auto data = std::make_shared<LongWrite>(LongWrite{load_bytes(thread, buffers)});
     note_progress(thread);

@@ -1,4 +1,7 @@
 // Calls that change file contents. The disk records the overwritten bytes, and the kernel performs the call.
+//
+// A *slice* is one period in which a node runs. The bench can kill a node between slices, and `SliceEnd` tells it why
+// one has ended early. The `stops_` functions return true if the thread must wait at a crash point.
 #pragma once
 #include <linux/falloc.h>
 #include <linux/fs.h>
@@ -53,7 +56,7 @@ inline bool read_replaced(const Descriptor& reader, Word size, Write& write) {
 inline void note_write(Thread& thread, Disk& disk, const Descriptor& file, Word start, Word end, Word count) {
     struct stat status;
     check(fstat(*file, &status), "a file of the program cannot be examined");
-    if (!S_ISREG(status.st_mode) || !status.st_nlink) return;
+    if (!S_ISREG(status.st_mode) || !status.st_nlink) return;  // An unlinked file does not survive a crash anyway.
     disk.note_mapped_writes(status.st_ino, {start, std::min<Word>(end, INT64_MAX)});
     Word size = status.st_size, replaced = std::min(end, size) - std::min(start, size);
     auto mapping = disk.mapped.find(status.st_ino);
@@ -61,7 +64,7 @@ inline void note_write(Thread& thread, Disk& disk, const Descriptor& file, Word 
     // A write that cannot be undone makes the file durable, which avoids a false alarm.
     if (has_untracked_writes || &disk != disk_of(thread.node()) || replaced > max_unsynced_bytes)
         return persist_file(status);
-    Write write{status.st_ino, start, count, size, "", bool(fcntl(*file, F_GETFL) & O_DIRECT)};
+    Write write{status.st_ino, start, count, size, /* replaced */ "", bool(fcntl(*file, F_GETFL) & O_DIRECT)};
     if (replaced && !read_replaced(reopen_for_reading(file), replaced, write)) return persist_file(status);
     disk.add(std::move(write));
 }
@@ -84,6 +87,7 @@ inline void require_space(Disk& disk, const OpenFile& file, Range range) {
 }
 
 // Return the byte range that a write call will cover. `flags` are the file's status flags.
+// The calls take (descriptor, buffer or buffers, count). The pwrite calls add an offset, and pwritev2 also options.
 inline Range range_of_write(const Thread& thread, const OpenFile& file, int flags) {
     Word call = thread.call();
     int64_t start = call == SYS_write || call == SYS_writev ? -1 : thread.argument(3);
@@ -118,6 +122,7 @@ inline int flags_of_write(const OpenFile& file, Word options) {
 }
 
 // A write with O_SYNC or O_DSYNC syncs only its own pages, and not the other writes to its file.
+// In stored runs of earlier releases (`is_legacy`), it synced the whole file, which `Range{}` stands for.
 inline Range synced_by_write(Range written) {
     return is_legacy ? Range{} : Range{written.first_page(), Range{written.end - 1}.first_page() + file_page_size};
 }
@@ -138,10 +143,11 @@ inline void write_regular_file(Thread& thread, OpenFile& file) {
     if (syncs && stops_before_sync(thread, *disk, file.fd, file.status)) return;
     if (syncs && draw_failure(*disk, disk->errors.syncs)) throw SyscallError{EIO};
     note_write(thread, *disk, file.fd, range.start, range.end, range.end - range.start);
+    // Only a sync or a mapped file's snapshot needs more work after the kernel has written.
     if (!syncs && !disk->snapshot_of(inode)) return;
     int64_t count = execute(thread, thread.call());
     note_write_done(*disk, inode, range);
-    if ((flags & O_SYNC) == O_SYNC) disk->journal_rename(inode);
+    if ((flags & O_SYNC) == O_SYNC) disk->journal_rename(inode);  // A full sync also commits a rename of the file.
     auto finish = [=](Word start_sequence) { disk->finish_sync(inode, false, start_sequence, synced_by_write(range)); };
     if (syncs && count > 0) start_sync(thread, *disk, finish, count);
 }
@@ -160,10 +166,11 @@ inline void on_ftruncate(Thread& thread) {
     int64_t size = thread.argument(1);
     if (!disk || size < 0 || maybe_delay_change(thread, *disk)) return;
     const char* call = size > file.status.st_size ? "extend" : "truncate";
-    if (!stops_at_file_point(thread, *disk, call, relative_path(*disk, file.fd), false, "", {size}))
+    if (!stops_at_file_point(thread, *disk, call, relative_path(*disk, file.fd), false, /* new_path */ "", {size}))
         note_truncation(thread, *disk, file.fd, size);
 }
 
+// fallocate(descriptor, mode, offset, length)
 inline void on_fallocate(Thread& thread) {
     OpenFile file(thread);
     Word mode = thread.argument(1);
@@ -186,7 +193,7 @@ inline const bool tracks_copies = !getenv("SPLITBRAIN_DURABLE_COPIES");
 
 // Record a copy from another descriptor. Without a range, the file's content is treated as durable. Return false
 // if the thread must wait first.
-inline bool copy_to_file(Thread& thread, const OpenFile& file, std::optional<Range> range) {
+inline bool prepare_copy_to_file(Thread& thread, const OpenFile& file, std::optional<Range> range) {
     Disk* disk = account_file_write(thread, file);
     ino_t inode = file.status.st_ino;
     if (!tracks_copies || !range || (disk && disk->snapshot_of(inode))) {
@@ -201,11 +208,12 @@ inline bool copy_to_file(Thread& thread, const OpenFile& file, std::optional<Ran
             return false;
         note_write(thread, *disk, file.fd, range->start, range->end, count);
     }
-    if (disk && fcntl(*file.fd, F_GETFL) & O_DSYNC) disk->finish_sync(inode, false, next_sequence());
+    if (disk && fcntl(*file.fd, F_GETFL) & O_DSYNC) disk->finish_sync(inode, /* is_directory */ false, next_sequence());
     return true;
 }
 
 // Return the byte range of `output` that sendfile, splice or copy_file_range will cover.
+// sendfile takes (output, input, input offset, count); the others (input, input offset, output, output offset, count).
 inline Range range_of_copy(const Thread& thread, const OpenFile& input, const OpenFile& output) {
     auto position = [&](const OpenFile& file, Word offset_address) -> Word {
         return offset_address ? load<Word>(thread, offset_address) : lseek(*file.fd, 0, SEEK_CUR);
@@ -225,10 +233,10 @@ inline Range range_of_copy(const Thread& thread, const OpenFile& input, const Op
 inline void on_copy_file_range(Thread& thread) {
     OpenFile input(thread), output(thread, 2);
     data_flow.note_read(thread, input.fd);
-    copy_to_file(thread, output, range_of_copy(thread, input, output));
+    prepare_copy_to_file(thread, output, range_of_copy(thread, input, output));
 }
 
 // The FICLONE and FICLONERANGE ioctls.
-inline void on_clone_file(Thread& thread) { copy_to_file(thread, OpenFile(thread), std::nullopt); }
+inline void on_clone_file(Thread& thread) { prepare_copy_to_file(thread, OpenFile(thread), std::nullopt); }
 
 }  // namespace tracer

@@ -7,6 +7,7 @@ namespace tracer {
 
 class DescriptorChannel {
 public:
+    // Where pidfd_getfd is allowed, this invalid call fails with EBADF.
     static bool is_needed() { return syscall(SYS_pidfd_getfd, -1, 0, 0) < 0 && errno != EBADF; }
 
     DescriptorChannel() {
@@ -34,6 +35,7 @@ public:
         Thread* sender = sender_in(process);
         errno = EBADF;
         if (!sender || descriptor == number_) return -1;
+        // Build an SCM_RIGHTS message in memory that the program shares with the tracer, and make the program send it.
         static_assert(sizeof(Message) <= sizeof call_buffers->message);
         Message& message = *new (call_buffers->message) Message{};
         auto* rights = new (message.control) cmsghdr{CMSG_LEN(sizeof descriptor), SOL_SOCKET, SCM_RIGHTS};
@@ -43,6 +45,7 @@ public:
         errno = -inject_transparently(*sender, SYS_sendmsg, {Word(number_), address_for(*sender, &message), 0});
         if (errno) return -1;
 
+        // Receive into the same message. The kernel truncates it if the tracer has no free descriptor.
         message.header.msg_control = message.control;
         if (recvmsg(*receiver_, &message.header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC) < 0) return -1;
         errno = EMFILE;
@@ -64,7 +67,7 @@ public:
                 if (first == channel_fd || second == channel_fd) throw SyscallError{EBADF};
                 return;
             case SYS_close_range:
-                // Split the range around the socket: an injected call closes the upper part.
+                // Split close_range(first, last, flags) around the socket: an injected call closes the upper part.
                 if (first > channel_fd || second < channel_fd) return;
                 fd_cache.drop_all();
                 if (second > channel_fd)

@@ -19,14 +19,16 @@ public:
         void* memory = mmap(nullptr, sizeof *key_count_, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
         check(reinterpret_cast<intptr_t>(memory), "this machine forbids shared memory");
         key_count_ = static_cast<uint32_t*>(memory);
+        // The run's token is a random number. Key 0 is IPC_PRIVATE.
         first_key_ = 1 + run_token() % (UINT32_MAX - max_keys);
     }
 
-    // Performs shmget, semget or msgget.
+    // Performs shmget(key, size, flags), semget(key, count, flags) or msgget(key, flags).
     void get(Thread& thread) {
         Word call = thread.call();
         int flags_index = call == SYS_msgget ? 1 : 2;
         key_t key = thread.argument(0);
+        // IPC_PRIVATE implies creation, but the key that replaces it does not.
         Word flags = thread.argument(flags_index) | (key == IPC_PRIVATE ? IPC_CREAT : 0);
         int id = execute(thread, call, {{0, real_key(thread, key)}, {flags_index, flags}});
         if (id < 0) return;
@@ -57,11 +59,12 @@ private:
     uint32_t first_key_ = 0;
     uint32_t* key_count_ = nullptr;
     std::map<std::tuple<uint32_t, Word, key_t>, uint32_t> real_keys_;  // by machine, boot and virtual key
-    std::map<Word, std::vector<int>> real_ids_{{SYS_shmget, {-1}}};    // In a namespace, segment 0 is the vDSO.
+    // By creating call and virtual id. Segment 0 is skipped to match runs with namespaces, where it holds the vDSO.
+    std::map<Word, std::vector<int>> real_ids_{{SYS_shmget, {-1}}};
 
     uint32_t real_key(const Thread& thread, key_t key) {
         if (key == IPC_PRIVATE) return new_key();
-        uint32_t host = mount_owner(thread.process.host);
+        uint32_t host = mount_owner(thread.process.host);  // All clients count as one machine.
         uint32_t& real = real_keys_[{host, hosts[host].boots, key}];
         if (!real) real = new_key();
         return real;

@@ -36,6 +36,7 @@ public:
     virtual std::string virtual_path(const std::string& real_path) const { return real_path; }
     // Whether a file is in the server's own home or temporary folders.
     virtual bool is_private(uint32_t host, const std::string& real_path, dev_t device) = 0;
+    // The bytes used in those folders.
     virtual Word private_bytes(uint32_t host) = 0;
     // The bytes that containers have written outside their volumes.
     virtual Word container_bytes() const = 0;
@@ -55,6 +56,7 @@ public:
     // `parent` is stopped in clone. It is null if the tracer has started the thread.
     virtual void on_new_thread(Thread& thread, Thread* parent) {}
     virtual void before_exit(const Thread& thread) {}
+    // Lets a debugger that the bench starts attach to the thread's process.
     virtual void allow_debugger(Thread& thread) {}
     // Like pidfd_getfd: returns a new descriptor, or -1 and sets errno.
     virtual int copy_descriptor(const Process& process, int descriptor) = 0;

@@ -32,6 +32,8 @@ inline std::vector<NetworkInterface> interfaces_of(uint32_t host) {
     return interfaces;
 }
 
+// Write the files that replace /proc/net: idle interfaces, the address ::1, a default route, and empty tables.
+// Stored runs of earlier releases (`is_legacy`) had no IPv6.
 inline void fill_network_folder(const std::string& folder) {
     const std::string counters = " 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n";
     write_file(folder + "/dev", "Inter-|\n face |\n    lo:" + counters + "  eth0:" + counters);
@@ -69,6 +71,7 @@ inline std::vector<std::string> netlink_records(const NetworkInterface& link, in
 inline std::optional<std::string> netlink_dump(uint32_t host, const std::string& request, uint32_t port) {
     if (request.size() <= sizeof(nlmsghdr)) return std::nullopt;
     auto header = value_at<nlmsghdr>(request, 0);
+    // The body of each of these requests starts with the address family.
     int type = header.nlmsg_type, family = request[sizeof header];
     bool is_known = type == RTM_GETLINK || type == RTM_GETADDR || type == RTM_GETROUTE;
     if (!is_known || !(header.nlmsg_flags & NLM_F_DUMP)) return std::nullopt;
@@ -120,6 +123,7 @@ inline ifreq interface_record(const NetworkInterface& link, uint32_t request) {
     return record;
 }
 
+// ioctl(socket, SIOCGIFCONF, list) fills the list's buffer, if any, and stores the size in its first field.
 inline void list_interfaces(Thread& thread) {
     auto list = load<ifconf>(thread, thread.argument(2));
     std::string records;
@@ -131,6 +135,7 @@ inline void list_interfaces(Thread& thread) {
     set_result(thread, 0);
 }
 
+// ioctl(socket, request, ifreq). SIOCGIFNAME selects the interface by index, and the other requests by name.
 inline void emulate_interface_ioctl(Thread& thread) {
     uint32_t request = thread.argument(1);
     if (request == SIOCGIFCONF) return list_interfaces(thread);

@@ -15,13 +15,14 @@ public:
     bool create(Thread& thread) {
         constexpr int flag_bits = SOCK_NONBLOCK | SOCK_CLOEXEC;
         int family = thread.argument(0), type = thread.argument(1) & ~flag_bits, protocol = thread.argument(2);
+        // Stored runs of earlier releases (`is_legacy`) had no IPv6.
         bool is_ip = family == AF_INET || (family == AF_INET6 && !is_legacy);
         if (family == AF_UNIX || (is_ip && type == SOCK_STREAM && thread.process.host)) return false;
         if (!is_ip && family != AF_NETLINK) throw SyscallError{EAFNOSUPPORT};
         if (is_ip && type != SOCK_STREAM && type != SOCK_DGRAM) throw SyscallError{EPERM};
         if (!is_ip && protocol != NETLINK_ROUTE) throw SyscallError{EPROTONOSUPPORT};
         Word unix_type = SOCK_DGRAM | (thread.argument(1) & flag_bits);
-        int descriptor = execute(thread, SYS_socket, {{0, AF_UNIX}, {1, unix_type}, {2, 0}});
+        int descriptor = execute(thread, SYS_socket, {{0, AF_UNIX}, {1, unix_type}, {2, 0}});  // family, type, protocol
         if (descriptor < 0) return true;
         Descriptor copy = copy_fd(thread, descriptor);
         connect_to_itself(copy);
@@ -61,7 +62,7 @@ private:
         sockaddr_un address{AF_UNIX};
         socklen_t size = sizeof address;
         auto* any = reinterpret_cast<sockaddr*>(&address);
-        check(bind(*socket, any, sizeof address.sun_family), error_message);
+        check(bind(*socket, any, sizeof address.sun_family), error_message);  // The kernel chooses a name.
         check(getsockname(*socket, any, &size), error_message);
         check(connect(*socket, any, size), error_message);
     }
@@ -75,6 +76,7 @@ private:
         store(thread, size_pointer, socklen_t(bytes.size()));
     }
 
+    // setsockopt and getsockopt take (socket, level, name, value, size). Returning false leaves the call to the kernel.
     static bool set_option(Thread& thread) {
         if (is_left_to_kernel(thread.argument(1), thread.argument(2))) return false;
         set_result(thread, 0);
@@ -99,7 +101,7 @@ private:
         socklen_t capacity = sender ? load<socklen_t>(thread, size_pointer) : 0;
         note_progress(thread);
         if (execute(thread, thread.call()) < 0 || !sender) return true;
-        store(thread, size_pointer, capacity);
+        store(thread, size_pointer, capacity);  // The call has overwritten it.
         store_sized(thread, sender, size_pointer, bytes_of(sockaddr_nl{AF_NETLINK}));
         return true;
     }
@@ -108,12 +110,13 @@ private:
         uint32_t port = isolation->virtual_id(thread.process.id);
         if (thread.call() == SYS_bind || thread.call() == SYS_connect) return 0;
         if (thread.call() == SYS_listen || thread.call() == SYS_getpeername) return -EOPNOTSUPP;
-        if (thread.call() == SYS_getsockname) {
+        if (thread.call() == SYS_getsockname) {  // (socket, address, size)
             store_sized(thread, thread.argument(1), thread.argument(2), bytes_of(sockaddr_nl{AF_NETLINK, 0, port}));
             return 0;
         }
         std::string request = load_bytes(thread, buffers_of(thread));
         auto response = netlink_dump(thread.process.host, request, port);
+        // `require_namespaces` throws, which ends the run.
         if (!response)
             isolation->require_namespaces(owner_name(thread) + " sent a netlink request other than a listing");
         note_sent(thread.node(), request.size());
@@ -147,7 +150,7 @@ private:
         return -ECONNREFUSED;
     }
 
-    // Programs find their own address this way, without sending anything.
+    // connect(socket, address, size). Programs find their own address this way, without sending anything.
     static int64_t connect_udp(Thread& thread, Socket& socket) {
         uint32_t host = thread.process.host;
         if (!socket.local.port) socket.local.port = next_port(host);

@@ -33,11 +33,13 @@ inline void translate_path(Thread& thread, PathArguments indices, Access access)
 }
 
 // The kernel follows links by itself, so an absolute target is stored as a real path. readlink translates it back.
+// The target is the first argument of symlink and symlinkat.
 inline void translate_link_target(Thread& thread) {
     if (load<char>(thread, thread.argument(0)) == '/') translate_path(thread, {0}, Access::read);
 }
 
 // getcwd and readlink, whose buffer is the argument `index`. The real path may not fit there, so they get a larger one.
+// getcwd(buffer, capacity); readlink(link, buffer, capacity); readlinkat(directory, link, buffer, capacity)
 inline void translate_returned_path(Thread& thread, int index) {
     Word buffer = thread.argument(index);
     bool is_getcwd = thread.call() == SYS_getcwd;
@@ -60,6 +62,7 @@ inline void translate_returned_path(Thread& thread, int index) {
 }
 
 // Programs call lstat for an entry of unknown type, and that resolves a placeholder.
+// getdents64(directory, buffer, capacity) returns the size of the entries in the buffer.
 inline void hide_link_types(Thread& thread) {
     translate_result(thread, [&thread](int64_t size) {
         Word entry = thread.argument(1), end = entry + size;
@@ -99,7 +102,7 @@ inline void list_renumbered(Thread& thread, const std::function<int(int)>& renum
         position = next_position;
     }
     lseek(*directory, position, SEEK_SET);
-    if (listed.empty() && !records.empty()) throw SyscallError{EINVAL};
+    if (listed.empty() && !records.empty()) throw SyscallError{EINVAL};  // The buffer is too small.
     store_bytes(thread, thread.argument(1), listed);
     set_result(thread, listed.size());
 }
@@ -114,6 +117,7 @@ inline bool translate_listing(Thread& thread, int hidden_descriptor) {
         return true;
     }
     if (name != "proc" && name != "task") return false;
+    // List only the tracer and the run's existing processes and threads.
     list_renumbered(thread, [](pid_t real_id) {
         pid_t id = process_ids.to_virtual(real_id);
         return id == tracer_id || process_ids.to_real(id) ? id : -1;

@@ -15,6 +15,7 @@ inline std::optional<std::string> path_below(std::string_view folder, const std:
 }
 
 // Appends a path to a folder that has no symbolic links. Only a leading ".." is resolved, since the path may have some.
+// For example, "/a/b" and "../c/../d" give "/a/c/../d".
 inline std::string join_path(std::string folder, std::string path) {
     bool has_trailing_slash = path.back() == '/', is_leading = true;
     if (folder == "/") folder.clear();
@@ -70,7 +71,7 @@ public:
     std::string to_real(uint32_t host, const std::string& path, Access access, int links = 0) {
         if (auto rest = path_below(workspace, path)) return workspace_ + *rest;
         if (path_below("/proc", path)) return resolve_proc(path, access);
-        if (mount_owner(host) != no_host) {
+        if (mount_owner(host) != no_host) {  // Only servers have private folders.
             if (auto rest = path_below("/var/run", path)) return to_real(host, "/run" + *rest, access, links);
             if (auto rest = path_below("/var/lock", path)) return to_real(host, "/run/lock" + *rest, access, links);
             for (const PrivateFolder& folder : private_folders)
@@ -112,6 +113,7 @@ private:
         constexpr int max_links = 40;  // as in Linux, which reports the loop
         std::string private_path = ensure_folder(host, folder);
         while (!rest.empty()) {
+            // Move one name from `rest` to `private_path`: with "/a/b", `name` is "a", and "/b" remains.
             std::string parent = private_path, name = rest.substr(1, rest.find('/', 1) - 1);
             auto continue_at = [&](const std::string& path, int followed) {
                 return to_real(host, join_path(path[0] == '/' ? "/" : to_virtual(parent), path), access, followed);
@@ -126,7 +128,7 @@ private:
                 // A call such as unlink means the last link itself. For other calls, its target has now been copied.
                 return rest.empty() || rest == "/" ? entry + rest : destination;
             }
-            if (entry != private_path) return entry + rest;
+            if (entry != private_path) return entry + rest;  // The path continues in the real folder.
         }
         return private_path;
     }
@@ -134,6 +136,7 @@ private:
     std::string resolve_proc(const std::string& path, Access access) const {
         for (auto setting : protected_kernel_settings)
             if (path_below(setting, path)) return access == Access::read ? path : throw SyscallError{EROFS};
+        // Both /proc/net/dev and /proc/12/net/dev lead to the replacement folder.
         size_t after_process = std::min(path.find('/', std::strlen("/proc/")), path.size());
         auto in_network = path_below("/proc/net", path);
         if (!in_network) in_network = path_below("/net", path.substr(after_process));

@@ -6,7 +6,7 @@
 
 namespace tracer {
 
-constexpr pid_t tracer_id = 1;
+constexpr pid_t tracer_id = 1;  // its virtual id, as the first process of a namespace
 
 // A field of /proc/ID/stat after the name, numbered as in proc(5). Empty if there is no such process.
 inline std::string stat_field(pid_t id, int number) {
@@ -82,6 +82,7 @@ private:
     }
 
     static bool exists(const Entry& entry) {
+        // This waitid neither blocks nor reaps. It succeeds only for the tracer's children and tracees.
         siginfo_t ignored;
         bool is_traced = waitid(P_PID, entry.real_id, &ignored, WEXITED | WNOHANG | WNOWAIT | __WALL) == 0;
         return is_traced || (!entry.start_time.empty() && start_time(entry.real_id) == entry.start_time);

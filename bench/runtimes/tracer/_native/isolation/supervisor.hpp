@@ -26,11 +26,13 @@ inline void fork_supervised_tracer() {
     for (int number : {SIGCHLD, SIGTERM, SIGHUP, SIGINT}) sigaddset(&awaited, number);
     sigprocmask(SIG_BLOCK, &awaited, &original);
     pid_t tracer = check(fork(), "the tracer cannot start a process");
+    // Both processes adopt orphans. When its parent dies, the supervisor gets SIGTERM, and the tracer SIGKILL.
     check(prctl(PR_SET_CHILD_SUBREAPER, 1), error_message);
     check(prctl(PR_SET_PDEATHSIG, tracer ? SIGTERM : SIGKILL), error_message);
     if (!tracer) return void(sigprocmask(SIG_SETMASK, &original, nullptr));
 
     int status = 0;
+    // Wait until the tracer exits, and kill it at any termination signal.
     while (waitpid(tracer, &status, WNOHANG) == 0)
         if (retry_on_eintr([&] { return sigwaitinfo(&awaited, nullptr); }) != SIGCHLD) kill(tracer, SIGKILL);
     kill_descendants();

@@ -53,6 +53,7 @@ inline Handler takes_address(int index) {
     return [=](Thread& thread) { unix_addresses.translate_argument(thread, index); };
 }
 
+// getsockname, getpeername and accept take (socket, address, pointer to its size).
 inline void returns_address(Thread& thread) {
     unix_addresses.translate_stored(thread, thread.argument(1), thread.argument(2));
 }
@@ -62,16 +63,17 @@ inline void returns_sender(Thread& thread) {
     unix_addresses.translate_stored(thread, sender, size_pointer);
 }
 
-// Like F_SETOWN, but with a pointer to the id.
+// ioctl(descriptor, FIOSETOWN or SIOCSPGRP, pointer to an id) sets the process that receives SIGIO.
 inline void takes_owner(Thread& thread) {
     pid_t owner = require_real_id(load<pid_t>(thread, thread.argument(2)));
     replace_argument(thread, 2, stage_argument(thread, bytes_of(owner)));
 }
 
 // In a container, even root may not read the memory of another user's process.
+// `require_namespaces` ends the run with an error that names the action.
 inline void rejects_user_switch(Thread& thread) {
     Word call = thread.call();
-    int id_count = 3;
+    int id_count = 3;  // setresuid(real, effective, saved), where -1 means "unchanged"
     if (call == SYS_setuid || call == SYS_setgid) id_count = 1;
     if (call == SYS_setreuid || call == SYS_setregid) id_count = 2;
     int current_id = is_uid_call(call) ? geteuid() : getegid();

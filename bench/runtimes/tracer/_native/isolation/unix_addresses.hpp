@@ -15,6 +15,7 @@ public:
         replace_argument(thread, index + 1, real->size());
     }
 
+    // sendmsg(socket, message, flags) gets a copy of the message with the real address.
     void translate_sendmsg(Thread& thread) {
         auto message = load<msghdr>(thread, thread.argument(1));
         auto real = to_real(thread, Word(message.msg_name), message.msg_namelen);
@@ -24,6 +25,7 @@ public:
         replace_argument(thread, 1, stage_argument(thread, bytes_of(message)));
     }
 
+    // sendmmsg(socket, messages, count, flags) is not translated, so an address that needs translation ends the run.
     void check_sendmmsg(Thread& thread) {
         for (auto& [message, sent] : load_array<mmsghdr>(thread, thread.argument(1), unsigned(thread.argument(2))))
             if (to_real(thread, Word(message.msg_name), message.msg_namelen))
@@ -32,6 +34,7 @@ public:
 
     // The call stores an address at `pointer`, and its size at `size_pointer`.
     void translate_stored(Thread& thread, Word pointer, Word size_pointer) {
+        // An endpoint emulates a TCP socket, and its handlers supply the addresses.
         if (!pointer || !size_pointer || endpoint_of(OpenFile(thread))) return;
         socklen_t capacity = load<socklen_t>(thread, size_pointer);
         translate_result(thread, [this, &thread, pointer, size_pointer, capacity](int64_t result) {
@@ -49,6 +52,7 @@ public:
 
     // Records the name that the kernel chooses if bind is given none, so that others can reach it.
     void note_autobind(Thread& thread) {
+        // In bind(socket, address, size), the size then covers only the family.
         if (socklen_t(thread.argument(2)) != name_offset) return;
         translate_result(thread, [this, &thread](int64_t result) {
             sockaddr_un address{};
@@ -69,7 +73,7 @@ public:
         }
         std::istringstream rows(read_file("/proc/self/net/unix"));
         std::string table, row;
-        std::getline(rows, table);
+        std::getline(rows, table);  // the header: "Num RefCount Protocol Flags Type St Inode Path"
         while (std::getline(rows, row)) {
             ino_t inode = 0;
             int name_start = 0;
@@ -117,6 +121,7 @@ private:
         return address_with(real);
     }
 
+    // The real name for an abstract one, made on first use from the run's random token and a counter.
     std::string abstract_name(uint32_t host, const std::string& name) {
         std::string unused = '\0' + std::to_string(run_token()) + "." + std::to_string(abstract_names_.size());
         return abstract_names_.try_emplace({host, name}, unused).first->second;

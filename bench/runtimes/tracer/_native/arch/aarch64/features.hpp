@@ -18,12 +18,14 @@ constexpr const char* hwcap_names[] = {
     "asimddp", "sha512", "sve",      "asimdfhm", "dit",   "uscat", "ilrcpc", "flagm", "ssbs",    "sb",
 };
 
+// The first lines of the single mapping in the simulated /proc/PID/smaps.
 // Redis tests ARM64 kernels for a copy-on-write bug: it exits unless a page that it wrote before a fork is listed as
 // shared and dirty. The mapping therefore covers all addresses.
 constexpr char smaps_start[] = "00400000-1000000000000 ---p 00000000 00:00 0 [rollup]\nShared_Dirty: 4 kB\n";
 
 constexpr bool has_features_in_auxv = true;
 
+// The value that programs see for an entry of the auxiliary vector.
 inline Word masked_auxv_value(Word type, Word value) {
     constexpr Word at_hwcap3 = 29, at_hwcap4 = 30;
     constexpr Word known_bits = (Word{1} << std::size(hwcap_names)) - 1;
@@ -33,6 +35,7 @@ inline Word masked_auxv_value(Word type, Word value) {
     return type == AT_HWCAP2 || type == at_hwcap3 || type == at_hwcap4 ? 0 : value;
 }
 
+// The prefixes of the lines that are taken from the real /proc/cpuinfo, and passed to `masked_cpuinfo`.
 inline const std::initializer_list<std::string_view> cpuinfo_fields = {"CPU "};
 
 inline std::string masked_cpuinfo(std::string lines) {

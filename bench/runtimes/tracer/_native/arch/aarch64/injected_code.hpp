@@ -6,6 +6,7 @@
 #include "../common.hpp"
 
 // The functions of ../../vdso.hpp. They use no stack, and keep their return address in x15.
+// The tracer shares a page with the program, 2048 bytes after the code. Offsets from x10 are fields of `SharedPage`.
 asm(R"(
     .pushsection .rodata
     .balign 8
@@ -70,6 +71,7 @@ vdso_end:
     .popsection
 )");
 
+// A spin counter runs before a function that busy loops call. It counts down, and yields once the count is negative.
 asm(R"(
     .pushsection .rodata
     .balign 8
@@ -92,20 +94,22 @@ counter_code_end:
 namespace tracer::arch {
 
 constexpr Word vdso_address = 0xffff'0000'0000;
-constexpr VdsoVersion vdso_version{"LINUX_2.6.39", 0x75fcb89};
+constexpr VdsoVersion vdso_version{"LINUX_2.6.39", 0x75fcb89};  // the name and its ELF hash
 constexpr VdsoSymbol vdso_symbols[] = {
     {"__kernel_clock_gettime", vdso_clock_gettime},
     {"__kernel_gettimeofday", vdso_gettimeofday},
 };
 
+// The end of a spin counter, which follows `counter_code` and jumps to the counted function.
 struct __attribute__((packed)) SpinCounter {
-    uint32_t instruction = 0xd503201f;  // nop
+    uint32_t instruction = 0xd503201f;  // nop, or the function's first instruction if a branch replaced it
     uint32_t load = 0x58000051;         // ldr x17, function
     uint32_t jump = 0xd61f0220;         // br x17, which a `bti c` landing pad accepts
     Word function = 0;
     Word count_address = 0;
 };
 
+// Plan the branch from Go's runtime.selectgo, whose first eight bytes are `first_bytes`, to its spin counter.
 // The function begins with `ldr x16, [x28, 16]`. Nothing fits below the program, so the counter lies above it, near the
 // end of a branch's range of 128 MB.
 inline std::optional<Detour> select_detour(Word select, Word first_bytes) {
@@ -116,6 +120,6 @@ inline std::optional<Detour> select_detour(Word select, Word first_bytes) {
     return Detour{address, second_instruction | branch | (address - select) / 4};
 }
 
-inline std::string_view random_device_patch() { return {}; }  // libstdc++ asks the kernel.
+inline std::string_view random_device_patch() { return {}; }  // None is needed: libstdc++ asks the kernel.
 
 }  // namespace tracer::arch

@@ -11,9 +11,9 @@ constexpr Elf64_Half elf_machine = EM_AARCH64;
 using Opcode = uint32_t;
 constexpr Opcode breakpoint = 0xd4200000;  // brk #0
 constexpr int breakpoint_si_code = TRAP_BRKPT;
-constexpr Word breakpoint_pc_offset = 0;
+constexpr Word breakpoint_pc_offset = 0;  // The program counter stays at the breakpoint.
 
-constexpr Word pause_length = 4;
+constexpr Word pause_length = 4;  // of the hint instruction in a spin loop
 constexpr uint32_t syscall_instruction = 0xd4000001;  // svc #0
 
 inline bool is_syscall(uint32_t code) { return code == syscall_instruction; }

@@ -49,6 +49,7 @@ struct Registers {
     void set_argument(int index, Word value) { raw.regs[index] = value; }
     void set_result(int64_t value) { raw.regs[0] = value; }
 
+    // Skip the current call, and set the number for the next system call instruction.
     void set_next_call(Word number) {
         set_call(no_call);
         raw.regs[8] = number;

@@ -21,13 +21,14 @@ enum : long {
 
 namespace tracer::arch {
 
-constexpr uint32_t audit_arch = AUDIT_ARCH_AARCH64;
-constexpr int clone_child_tid_argument = 4;
+constexpr uint32_t audit_arch = AUDIT_ARCH_AARCH64;  // identifies the ABI in a seccomp filter
+constexpr int clone_child_tid_argument = 4;          // clone(flags, stack, parent_tid, tls, child_tid)
 
 // To restart an interrupted call, the kernel takes x0 from `orig_x0`. It saves that copy at the entry of each call,
 // including injected ones, and no register set contains it.
 constexpr bool result_replaces_first_argument = true;
 
+// The system calls behind the C library's poll() and epoll_wait().
 constexpr Word libc_poll = SYS_ppoll, libc_epoll_wait = SYS_epoll_pwait;
 
 // Exec resets PR_SET_TSC, which makes reads of the cycle counter trap, so it is injected again.
@@ -39,6 +40,7 @@ constexpr SetupCall calls_after_exec[] = {
     {SYS_prctl, pr_pac_set_enabled_keys, all_address_keys},  // Disable pointer authentication, whose keys are random.
 };
 
+// At a program's first startup call, its libraries are mapped, and the tracer can patch it before its own code runs.
 // Programs set the thread pointer without a system call, so each runtime has another first call:
 //
 //   set_tid_address     glibc from 2.34 on, and musl

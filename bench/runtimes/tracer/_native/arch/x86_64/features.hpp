@@ -28,6 +28,7 @@ struct Cpuid {
     uint32_t eax, ebx, ecx, edx;
 };
 
+// The result of `cpuid` without the core's id, hardware random numbers, and transactional memory (HLE and RTM).
 inline Cpuid masked_cpuid(uint32_t leaf, uint32_t subleaf) {
     constexpr uint32_t core = 0xff00'0000, rdrand = 1 << 30;                                // in leaf 1
     constexpr uint32_t rdseed = 1 << 18, transactions = 1 << 4 | 1 << 11, rdpid = 1 << 22;  // in leaf 7
@@ -35,7 +36,7 @@ inline Cpuid masked_cpuid(uint32_t leaf, uint32_t subleaf) {
     __cpuid_count(leaf, subleaf, result.eax, result.ebx, result.ecx, result.edx);
     if (leaf == 1) result.ebx &= ~core, result.ecx &= ~rdrand;
     if (leaf == 7 && subleaf == 0) result.ebx &= ~(rdseed | transactions), result.ecx &= ~rdpid;
-    if (leaf == 0xb || leaf == 0x1f || leaf == 0x8000'0026) result.edx = 0;     // the core id
+    if (leaf == 0xb || leaf == 0x1f || leaf == 0x8000'0026) result.edx = 0;     // the core id in the topology leaves
     if (leaf == 0x8000'001e) result.eax = result.ecx = 0, result.ebx &= ~0xff;  // AMD's core id
     return result;
 }

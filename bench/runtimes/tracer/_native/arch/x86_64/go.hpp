@@ -6,7 +6,7 @@
 
 namespace tracer::arch::go {
 
-// The address of the running goroutine's record.
+// The address of the running goroutine's `g` struct, which Go keeps in the word below the thread pointer.
 inline Word goroutine(Thread& thread, const Registers& registers) {
     return load<Word>(thread, registers.raw.fs_base - sizeof(Word));
 }
@@ -39,7 +39,7 @@ inline void set_arguments(Thread& thread, Registers& registers, std::array<Word,
 // Make syscall.Syscall sleep, by polling no descriptors.
 inline void set_poll_arguments(Thread& thread, Registers& registers, Time time) {
     Word milliseconds = (time + millisecond - 1) / millisecond;
-    set_arguments(thread, registers, {SYS_poll, 0, 0, milliseconds});
+    set_arguments(thread, registers, {SYS_poll, 0, 0, milliseconds});  // poll(descriptors, count, timeout)
 }
 
 // The protocol's final instructions clobber the flags, which after an atomic instruction record whether it succeeded.

@@ -2,7 +2,8 @@
 #pragma once
 #include "../common.hpp"
 
-// The functions of ../../vdso.hpp. The offsets from r8 are the fields of `SharedPage`.
+// The functions of ../../vdso.hpp. The offsets from r8 are the fields of `SharedPage`, which the tracer shares with
+// the program, 2048 bytes after the code. Each clock read advances the virtual time `now` by its cost.
 asm(R"(
     .pushsection .rodata
 vdso_code:
@@ -84,6 +85,7 @@ vdso_end:
     .popsection
 )");
 
+// A spin counter runs before a function that busy loops call. It counts down, and yields once the count is negative.
 asm(R"(
     .pushsection .rodata
 counter_code:                       # changes no register; the fields of `SpinCounter` follow it
@@ -124,7 +126,7 @@ extern "C" const char vdso_time[], vdso_getcpu[], seeded_draw[], seeded_draw_end
 namespace tracer::arch {
 
 constexpr Word vdso_address = 0x7f00'0000'0000;  // in each program; the sanitizers allow mappings here
-constexpr VdsoVersion vdso_version{"LINUX_2.6", 0x3ae75f6};
+constexpr VdsoVersion vdso_version{"LINUX_2.6", 0x3ae75f6};  // the name and its ELF hash
 constexpr VdsoSymbol vdso_symbols[] = {
     {"__vdso_clock_gettime", vdso_clock_gettime},
     {"__vdso_gettimeofday", vdso_gettimeofday},

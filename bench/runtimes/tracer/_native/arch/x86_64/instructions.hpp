@@ -36,14 +36,14 @@ inline Emulated emulate(Registers& registers, uint32_t code, Word cycles) {
         raw.rbx = result.ebx;
         raw.rcx = result.ecx;
         raw.rdx = result.edx;
-        raw.rip += 2;
+        raw.rip += 2;  // the instruction's length
         return Emulated::processor_query;
     }
     bool is_rdtscp = (code & 0xffffff) == rdtscp;
     if (!is_rdtscp && uint16_t(code) != rdtsc) return Emulated::nothing;
     raw.rax = uint32_t(cycles);
     raw.rdx = cycles >> 32;
-    if (is_rdtscp) raw.rcx = 0;
+    if (is_rdtscp) raw.rcx = 0;  // the core id
     raw.rip += is_rdtscp ? 3 : 2;
     return Emulated::cycle_counter;
 }

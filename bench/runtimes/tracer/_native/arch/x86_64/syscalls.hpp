@@ -13,8 +13,8 @@
 namespace tracer::arch {
 
 constexpr uint32_t audit_arch = AUDIT_ARCH_X86_64;  // identifies the ABI in a seccomp filter
-constexpr int clone_child_tid_argument = 3;
-constexpr bool result_replaces_first_argument = false;
+constexpr int clone_child_tid_argument = 3;         // clone(flags, stack, parent_tid, child_tid, tls)
+constexpr bool result_replaces_first_argument = false;  // They have separate registers, rax and rdi.
 
 // The system calls behind the C library's poll() and epoll_wait().
 constexpr Word libc_poll = SYS_poll, libc_epoll_wait = SYS_epoll_wait;
@@ -30,7 +30,7 @@ constexpr SetupCall calls_after_exec[] = {{SYS_arch_prctl, arch_set_cpuid, 0}};
 // has run. Here, that call sets up thread-local storage.
 constexpr bool is_startup_call(Word number) { return number == SYS_arch_prctl; }
 
-// The startup call that would otherwise not be traced.
+// The startup call that would otherwise not be traced: arch_prctl with ARCH_SET_FS in argument 0.
 constexpr CallPattern loader_call{SYS_arch_prctl, 0, ARCH_SET_FS};
 
 }  // namespace tracer::arch
