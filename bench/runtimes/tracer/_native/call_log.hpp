@@ -33,6 +33,7 @@ public:
 
     // Log a file that a program opens or executes, once. A leading plus sign marks a server's file.
     void add_path(const Thread& thread, const std::string& real_path) {
+        // A virtual path, like a virtual id, is the one that programs see. It is the same in every run.
         std::string path = path_outside_container(isolation->virtual_path(real_path));
         if (path[0] != '/') return;
         if (thread.node().suspension.is_server) path.insert(0, "+");
@@ -42,6 +43,7 @@ public:
     bool is_full() const { return count_ >= max_calls; }
 
 private:
+    // `max_calls` limits the file to 100 MB.
     static constexpr size_t batch_size = 4096, max_calls = 5'000'000;
 
     struct __attribute__((packed)) Entry {
@@ -69,6 +71,7 @@ inline CallLog call_log;
 inline uint32_t hash_of_written(const Thread& thread) {
     constexpr size_t max_size = 4096;
     Word call = thread.call(), descriptor = thread.argument(0);
+    // A networked node's standard output goes to its log too. Other nodes send their messages through it.
     if (descriptor == STDERR_FILENO || (descriptor == STDOUT_FILENO && thread.node().is_on_network)) return 0;
     try {
         iovec first{reinterpret_cast<void*>(thread.argument(1)), thread.argument(2)};

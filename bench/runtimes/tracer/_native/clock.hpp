@@ -26,14 +26,14 @@ struct SharedPage {
     Time now;                   // the running node's time
     int64_t clock_reads_left;   // clock reads until the thread yields
     Time clock_read_cost;       // the duration of a clock read
-    Time looped_read_cost;      // the duration after 16 reads without a system call
+    Time looped_read_cost;      // its duration in a loop: after 16 reads without a system call
     int64_t clock_reads;        // reads since the last system call
     Word stack_pointer;         // the stack pointer at the latest read
     Time origins[clock_count];  // the value of each clock at time 0
     int64_t locks_left;         // lock calls until the thread yields (spinning/counters.hpp)
     timespec zero_timeout;      // zeros, for calls that must not wait
-    Word signals;               // an argument for injected calls
-    SignalAction action;        // the same
+    Word signals;               // a signal set, as the argument of a call that the tracer injects
+    SignalAction action;        // a signal action, for the same purpose
     char path[64];              // a substitute path for a call
 };
 
@@ -56,6 +56,7 @@ inline Time clock_origin(clockid_t clock) {
 
 inline Time virtual_time_ns(clockid_t clock) { return now() + clock_origin(clock); }
 
+// Switch to a node's clocks. `wall_origin` is its wall clock's value at time 0.
 inline void set_clocks(Time time, Time wall_origin) {
     shared_page->now = time;
     for (clockid_t clock = 0; clock < clockid_t(clock_count); clock++)

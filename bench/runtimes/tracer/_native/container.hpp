@@ -7,6 +7,8 @@
 
 namespace tracer {
 
+// `source` is a path outside the container, and `target` one inside. `kind` is "bind", "readonly" or "copy", for
+// example. Copies with the same `name` share their changes.
 struct Mount {
     std::string kind, name, source, target;
 };

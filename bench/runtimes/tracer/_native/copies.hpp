@@ -29,7 +29,7 @@ public:
         return entries_[key_of(number, process)] = copy;
     }
 
-    // For all processes, because some may share their descriptors (CLONE_FILES).
+    // Drop this descriptor number for all processes, because some may share their descriptors (CLONE_FILES).
     void drop(int number) {
         entries_.erase(entries_.lower_bound(key_of(number, 0)), entries_.lower_bound(key_of(number, INT32_MAX)));
     }
@@ -37,10 +37,11 @@ public:
     void drop_all() { entries_.clear(); }
 
 private:
-    static constexpr size_t max_entries = 256;
+    static constexpr size_t max_entries = 256;  // Each entry uses one of the tracer's descriptors.
 
     std::map<uint64_t, CachedFd> entries_;
 
+    // Keys sort by descriptor number first, so that `drop` erases a single range.
     static uint64_t key_of(uint32_t number, pid_t process) { return uint64_t{number} << 32 | process; }
 };
 

@@ -3,6 +3,9 @@
 //
 // A write counts only if the server has received input since its start. That leaves out pid files and unpacked
 // libraries. Writes through a mapping are invisible, so a writable mapping always counts.
+//
+// Only servers have a `Disk`: an undo log of the unsynced changes in their directory. A write is *untracked* if the log
+// lacks it, so that a simulated power failure cannot lose it.
 #pragma once
 #include <sys/sysmacros.h>
 
@@ -23,12 +26,12 @@ class DataFlow {
 public:
     // Call before the node's disk is mounted again.
     void note_start(int64_t node, const Disk& disk) {
-        // `disk.mapped` says, by inode number, whether a file's mapped writes have escaped the undo log.
+        // `disk.mapped` says, by inode number, whether a file's mapped writes are untracked.
         for (auto& [id, content] : contents_) {
-            auto mapping = disk.mapped.find(id.first.second);
+            auto mapping = disk.mapped.find(id.first.second);  // An id is ((device, inode number), creation time).
             if (mapping != disk.mapped.end() && mapping->second) content.is_untracked = true;
         }
-        servers_[node] = {servers_[node].starts + 1};
+        servers_[node] = {servers_[node].starts + 1};  // This also resets the other fields.
     }
 
     // The node reads a request or a message.
@@ -36,8 +39,9 @@ public:
 
     // Call before a write or a size change.
     void note_write(const Thread& thread, const Descriptor& file, const struct stat& status) {
-        if (!status.st_size) contents_.erase(id_of(file));
-        if (!is_serving(thread) || !S_ISREG(status.st_mode) || log_inodes.count({status.st_dev, status.st_ino})) return;
+        if (!status.st_size) contents_.erase(id_of(file));  // An empty file has no data from earlier writers.
+        // The files that capture stdout and stderr (`stdio_logs`) hold no server state.
+        if (!is_serving(thread) || !S_ISREG(status.st_mode) || stdio_logs.count({status.st_dev, status.st_ino})) return;
         add_writer(thread, file, status);
         note_update(thread, file);
         if (fcntl(*file, F_GETFL) & O_DSYNC) note_sync(thread, file);
@@ -118,16 +122,19 @@ private:
     void add_writer(const Thread& thread, const Descriptor& file, const struct stat& status) {
         Content& content = contents_[id_of(file)];
         content.writers.emplace(thread.node().number, servers_[thread.node().number].starts);
+        // The undo log omits unlinked files, and files outside the writer's own directory.
         content.is_untracked |= !status.st_nlink || disk_containing(file) != disk_of(thread.node());
     }
 
-    // Returns a `Location` of ../../file_usage.py, or "" for a file that a reboot removes or that the tracer has made.
+    // Return "disk" or "untracked" for a file in the server's directory, and otherwise "outside" (`Location` in
+    // ../../file_usage.py). Return "" for a file that a reboot removes or that the tracer has made.
     std::string location_of(const Thread& thread, const Descriptor& file) {
         if (disk_containing(file) == disk_of(thread.node())) {
             Content* content = content_of(file);
+            // The bench needs to know of unsynced data that its faults cannot lose. Synced data is meant to survive.
             return content && content->is_untracked && !content->is_synced ? "untracked" : "disk";
         }
-        std::string root = file_system_of(thread, file);
+        std::string root = file_system_of(thread, file);  // the mount point
         return root == "/run" || root == "/dev/shm" || root == tracer_folder ? "" : "outside";
     }
 

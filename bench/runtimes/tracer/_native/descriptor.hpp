@@ -28,7 +28,7 @@ Result check(Result result, std::string_view error_message) {
     return result;
 }
 
-// Retry a call that the watchdog's signal interrupted.
+// Retry a call that a signal interrupted. The tracer's watchdog timer sends one periodically.
 template <class Call>
 auto retry_on_eintr(Call call) {
     for (;;)
@@ -40,6 +40,7 @@ inline bool is_ready(int descriptor, short events) {
     return retry_on_eintr([&] { return poll(&one, 1, 0); }) > 0;
 }
 
+// Owns a file descriptor, and closes it on destruction. `*descriptor` is its number.
 class Descriptor {
 public:
     Descriptor() = default;

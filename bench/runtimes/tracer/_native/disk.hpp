@@ -3,6 +3,8 @@
 // The real files always hold what programs see. Only after a power failure does the bench fetch the log and undo the
 // lost changes (../power_cut.py). A write therefore costs a copy of the overwritten bytes until it is synced.
 //
+// Each change is identified by a sequence number (`change`, `until`). The *journal* models a file system's metadata
+// journal, which commits changes of sizes and names in order. A *slice* is one period in which a node runs.
 // `is_legacy` selects the rules of earlier releases, so that their stored runs still replay.
 #pragma once
 #include <array>
@@ -41,14 +43,15 @@ inline std::string removed_path(Word change) { return std::string(removed_files)
 struct Write {
     ino_t file;
     Word start, count, size_before;
-    std::string replaced;  // the previous bytes at `start`
-    bool is_direct = false;
+    std::string replaced;    // the previous bytes at `start`
+    bool is_direct = false;  // O_DIRECT
     Time time = 0;
     Word hole = 0;  // the zeros that follow `replaced`
 
     size_t cost_bytes() const { return std::max<size_t>(count, replaced.size() + hole); }
     bool changes_size() const { return !count || start + count > size_before; }
     Range range() const { return count ? Range{start, start + count} : Range{start}; }
+    // Whether the write leaves everything before `offset` unchanged, and does not extend the file up to it either.
     bool lies_beyond(Word offset) const { return count && start >= offset && size_before >= offset; }
     bool crosses(Word offset) const { return start < offset && offset < start + count; }
 
@@ -76,17 +79,21 @@ struct EntryChange {
 // Either entries that change atomically, as in a rename, or a sync of a directory or file.
 struct DirectoryChange {
     std::vector<EntryChange> entries;
-    ino_t synced = 0;
+    ino_t synced = 0;              // for a sync, its directory or file
     std::optional<Inode> removed;  // the file with a hidden link
     Descriptor removed_directory;  // held open so that its inode is not reused
     size_t cost_bytes = 0;         // the bytes charged for these two
     Time time = 0;
 };
 
-// Which directory changes a sync makes durable. See `SyncScope` in ../changes.py.
+// Which directory changes a sync makes durable (`SyncScope` in ../changes.py):
+//   directory  those in the synced directory, as POSIX guarantees
+//   file       also those of the synced file's own path
+//   journal    all up to the synced file's last change of size or name
 enum class SyncScope { directory, file, journal };
 
-// Why a slice has ended early: the bench may want to kill the node here.
+// Why a slice has ended early: the bench may want to kill the node here. `writes` and `after_send` precede a file
+// change, and `point` is a crash point or suspension. `query` only marks a mid-slice question to the bench.
 enum class SliceEnd : int64_t { none, after_send, writes, sync_start, sync_done, point, query };
 
 // The failure rates in parts per million, and the number of failed calls.
@@ -116,7 +123,7 @@ public:
     Random random;
     DiskErrors errors;
     bool is_stalled = false;  // whether it has stopped, so that no sync returns
-    Time blocked_until = 0;   // changes of files and names wait until this time
+    Time blocked_until = 0;   // changes wait until this time, except fallocate and untracked copies
     Time syncs_until = 0;     // when the last sync that has begun will end
     SliceEnd slice_end = SliceEnd::none;
     std::set<pid_t> retrying_threads;  // the threads that retry a call after a delay
@@ -234,9 +241,9 @@ public:
         return !by_file_.count(inode) && !mapped.count(inode) && !(covers_entries && !directory_changes_.empty());
     }
 
-    // Complete a sync, which covers only the changes before `start_sequence`. It commits the journal only if its inode
-    // needs that, so syncing a plain overwrite makes no directory change durable. Directory changes newer than the
-    // inode's own change may also be lost, because the kernel may have committed between them.
+    // Complete a sync, which covers only the changes before `start_sequence`. With `SyncScope::directory`, only a
+    // directory's sync covers directory changes. With the other scopes, a sync does so if its inode has an uncommitted
+    // journal entry, which a plain overwrite does not create.
     void finish_sync(ino_t inode, bool is_directory, Word start_sequence, Range range = {}) {
         bool covers_entries = sync_scope == SyncScope::directory ? is_directory : is_in_journal(inode);
         std::vector<Word> changes = covered_writes(inode, start_sequence, range);
@@ -248,9 +255,11 @@ public:
             writes_.insert(std::move(*rest));
         }
         if (!covers_entries) return;
+        // Changes newer than the inode's own may still be lost, because the kernel may have committed between them.
         if (sync_scope == SyncScope::journal)
             return persist_directory_changes(is_legacy ? start_sequence
                                                        : std::min(start_sequence, in_journal_[inode] + 1));
+        // For the narrower scopes, only log the sync. The bench works out which entries it covers.
         if (!directory_changes_.empty()) add(start_sequence, DirectoryChange{{}, inode});
     }
 
@@ -265,6 +274,7 @@ public:
         if (changes.empty() || !reader || now() < syncs_until) return;
         if (std::any_of(changes.begin(), changes.end(), is_direct)) return;  // these bypass the cache
         Pages on_disk = pages_before(changes, reader, range);
+        // If a page has failed before, the disk still has its content from before that failure.
         for (auto& [start, page] : failed_pages_[inode])
             if (on_disk.count(start)) on_disk[start] = page;
         for (Word change : changes) persist_write(change);
@@ -382,6 +392,7 @@ private:
         std::deque<Word>& file_writes = by_file_[write.file];
         file_writes.erase(std::find(file_writes.begin(), file_writes.end(), change));
         if (file_writes.empty()) by_file_.erase(write.file);
+        // This write takes its whole pages to the disk, which repairs an earlier failed sync of them.
         if (auto found = failed_pages_.find(write.file); found != failed_pages_.end()) {
             Pages& pages = found->second;
             pages.erase(pages.lower_bound(write.range().first_page()), pages.lower_bound(write.range().end));
@@ -416,7 +427,7 @@ inline Disk* disk_of(const Node& node) {
     return found == disks.end() ? nullptr : &found->second;
 }
 
-// In a container, a file of a volume has the path that the volume has in its node's directory.
+// Return an open file's path. In a container, a file of a volume gets its path in the node's directory.
 inline std::string real_path(const Descriptor& file) {
     char text[PATH_MAX];
     ssize_t size = readlinkat(proc_self_fd(), std::to_string(*file).c_str(), text, sizeof text);

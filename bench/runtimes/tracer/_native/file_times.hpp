@@ -18,7 +18,9 @@ struct FileTimes {
 };
 
 inline std::map<Inode, FileTimes> file_times;
-inline bool has_changed_file = false;  // in the current slice
+
+// Whether the running node has changed a file since the bench last told it to run.
+inline bool has_changed_file = false;
 
 inline FileTimes& times_of(const struct stat& file) { return file_times[{file.st_dev, file.st_ino}]; }
 
@@ -41,8 +43,9 @@ inline void record_creation(int directory, const char* name) {
 
 // Set the timestamps of directories that the bench has created under this path, as after a power failure.
 inline void note_new_directories(const std::string& path) {
-    constexpr int max_descriptors = 16;
+    constexpr int max_descriptors = 16;  // the directories that nftw may keep open
     auto visit = [](const char* path, const struct stat* file, int kind, FTW*) {
+        // A directory is new if its inode has no recorded time, or has been reused since.
         if (kind == FTW_D &&
             (!times_of(*file).modified || times_of(*file).birth_time != real_birth_time(AT_FDCWD, path)))
             record_creation(AT_FDCWD, path);

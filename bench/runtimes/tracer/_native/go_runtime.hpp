@@ -8,9 +8,9 @@ namespace tracer {
 // traced. The scheduler also reads the clock, so a busy loop is still detected.
 constexpr uint32_t go_poll_size = 128;
 
-// Where epoll_wait() is also epoll_pwait, Boost.Asio makes the same call, and its polling loops must yield. Only the
-// sixth argument differs, but Go 1.19 leaves a stale value there, which must not affect the schedule. So all these
-// calls stop, and the scheduler ignores those of Go programs.
+// Whether the seccomp filter can tell these polls from other programs' calls. On ARM64 it cannot: libc's epoll_wait()
+// also uses epoll_pwait, so Boost.Asio makes the same call, and its polling loops must yield. (The sixth argument is no
+// help, because Go 1.19 leaves a stale value there.) All these calls then stop, and the tracer ignores those of Go.
 constexpr bool filter_recognizes_go_polls = arch::libc_epoll_wait != SYS_epoll_pwait;
 
 inline bool is_go_poll_stop(Thread& thread, int status) {
@@ -45,6 +45,8 @@ inline bool needs_sysmon(const Thread& thread) {
 
 // The longest monitor sleep that this thread allows when no blocked call needs attention.
 inline Time max_sysmon_sleep(const Thread& thread) {
+    // A thread that keeps polling or computing may run a goroutine that the monitor must preempt. The monitor then
+    // sleeps no longer than the tracer delays a polling thread (`longest_pause`).
     bool is_busy = thread.polling.spins > max_undelayed_spins || thread.node().was_preempted;
     return is_busy ? longest_pause : sysmon_idle_sleep;
 }
@@ -64,7 +66,7 @@ inline Wait& park_sysmon(Thread& sysmon) {
     }
     Wait& wait = block(sysmon, deadline_after(sleep_time));
     wait.is_sysmon = true;
-    sysmon.polling.short_sleeps = rounds;
+    sysmon.polling.short_sleeps = rounds;  // `block` has reset the count.
     return wait;
 }
 

@@ -24,7 +24,7 @@ struct [[gnu::packed]] Handover {
     uint16_t source_port = 0;
     IpPort to;
     uint32_t end = 0;   // the number of a connection's client end; the server end has the next number
-    uint32_t size = 0;  // the bytes that follow, or the filler that keeps a connecting socket unwritable
+    uint32_t size = 0;  // the bytes that follow, or the dummy bytes that keep a connecting socket unwritable
 };
 
 // The kernel's usual default, in bytes. It is set explicitly, because it varies by host and would change runs.
@@ -41,7 +41,7 @@ constexpr size_t buffer_overhead = 1024;  // roughly what the kernel charges per
 inline void note_sent(Node& node, size_t bytes) { node.sent += bytes + buffer_overhead; }
 
 // Whether the node may have filled a socket since the last call. A Unix socket is unwritable once its buffer is a
-// quarter full. The bench drains the sockets after each slice, and the node must run again to notice.
+// quarter full. The bench drains the sockets when the node stops running, so it must run again to notice.
 // The threshold is half of that, because `sent` is only an estimate.
 inline bool may_have_filled_socket(Node& node) { return std::exchange(node.sent, 0) > send_buffer_size / 8; }
 
@@ -55,6 +55,7 @@ inline bool wait_if_bench_socket_full(Thread& thread) {
     return true;
 }
 
+// Send the header and `bytes` to the bench as one message, with up to two descriptors attached.
 inline void hand_over(Node& node, Handover handover, std::vector<int> descriptors, std::string bytes = "") {
     size_t size = descriptors.size() * sizeof(int);
     if (!bytes.empty()) handover.size = bytes.size();

@@ -24,6 +24,8 @@ inline void mount_home_overlay(PrivateMounts& mounts) {
     Descriptor real(open(home.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
     Descriptor programs(open(caller_programs.c_str(), O_PATH | O_CLOEXEC));
     if (!real || has_mounts_below(real)) return;
+    // A tmpfs holds the overlay's changes. It hides the links to the user's programs, so they are mounted again below,
+    // through their descriptor: `path_in` gives its path in /proc/self/fd.
     if (mount("tmpfs", caller_folder.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, "mode=755") < 0) return;
     for (const std::string& folder : {home, upper, work, caller_programs}) mkdir(folder.c_str(), 0755);
     if (struct stat status; fstat(*real, &status) == 0) chmod(upper.c_str(), status.st_mode);

@@ -1,4 +1,5 @@
 // The machines of a run. Each has its own network, and a server also has its own temporary folders (isolation/).
+// A host is identified by its IPv4 address. The address `no_host` stands for the tracer's own network and folders.
 #pragma once
 #include <sys/random.h>
 
@@ -9,14 +10,14 @@
 namespace tracer {
 
 struct Host {
-    bool has_network = false;
-    Word boots = 0;
+    bool has_network = false;   // Its network is created on first use, by `enter_network`.
+    Word boots = 0;             // the number of reboots so far
     Descriptor bench_listener;  // accepts the bench's end of each outgoing connection (calls/connections.hpp)
     Descriptor raw_socket;      // injects incoming datagrams (calls/datagrams.hpp)
 };
 
-inline std::map<uint32_t, Host> hosts;  // by their addresses
-inline std::set<uint32_t> client_hosts;
+inline std::map<uint32_t, Host> hosts;   // by their addresses
+inline std::set<uint32_t> client_hosts;  // those that run clients instead of a server
 
 // A random number that keeps this run's sockets and IPC keys apart from those of other runs. Programs never see it.
 inline Word run_token() {
@@ -25,9 +26,10 @@ inline Word run_token() {
     return token;
 }
 
+// Whether the host's network exists yet. The tracer's own always does.
 inline bool has_network(uint32_t host) { return host == no_host || (hosts.count(host) && hosts[host].has_network); }
 
-// The sockets that the tracer makes from now on belong to this machine.
+// Create the machine's network if necessary. The sockets that the tracer makes from now on belong to it.
 inline void enter_network(uint32_t host) {
     isolation->enter_network(host);
     hosts[host].has_network = true;

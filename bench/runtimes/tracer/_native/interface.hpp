@@ -116,8 +116,9 @@ inline void disable_ipv6() { write_sysctl("net/ipv6/conf/default/disable_ipv6", 
 // Moves the tracer from the network namespace `outside` to a new one. That has a loopback, and eth0 with this address.
 // If the kernel has no virtual Ethernet, the loopback gets the address.
 inline void make_network(uint32_t address, const Descriptor& outside) {
+    // The other end of eth0 stays outside, and is named after the address. It must be up for eth0 to have a carrier.
     Interface peer(inet_ntoa({address}));
-    disable_ipv6();
+    disable_ipv6();  // The setting is per namespace, so both need it.
     check(unshare(CLONE_NEWNET), "this machine or container allows no further network namespace");
     disable_ipv6();
     write_sysctl("net/ipv6/conf/lo/disable_ipv6", is_legacy ? "1" : "0");  // Old stored runs had no ::1.

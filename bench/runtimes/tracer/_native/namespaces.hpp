@@ -14,7 +14,8 @@
 
 namespace tracer {
 
-// /sys is replaced anyway, because it describes the real machine, and no user keeps a program there.
+// The run's folders are below /sys, where they hide none of the user's programs. /sys must be replaced anyway, because
+// it describes the real machine.
 constexpr auto tracer_folder = "/sys/tracer";
 constexpr auto workspace = "/sys/nodes";  // the tracer's working directory, whatever its real name is
 
@@ -31,6 +32,7 @@ inline void unshare_namespaces() {
     check(is_mapped ? 0 : -1, error_message);
 }
 
+// End the parent process according to the wait status of its child, the actual tracer.
 [[noreturn]] inline void exit_like_tracer(int status) {
     if (WIFSIGNALED(status)) throw FatalError(std::string("the tracer got a signal: ") + strsignal(WTERMSIG(status)));
     _exit(WEXITSTATUS(status));
@@ -40,6 +42,7 @@ inline void unshare_namespaces() {
 inline void become_init() {
     check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot set its parent-death signal");
     if (pid_t child = check(fork(), "the tracer cannot start a process")) exit_like_tracer(wait_status(child));
+    // Fork clears the setting.
     check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot set its parent-death signal");
 }
 

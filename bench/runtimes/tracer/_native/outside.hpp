@@ -7,7 +7,7 @@
 
 namespace tracer {
 
-inline std::set<Inode> log_inodes;
+inline std::set<Inode> stdio_logs;  // the files that capture the nodes' stdout and stderr
 
 // The largest file written so far, even if it is unlinked or outside the run.
 inline struct LargestFile {
@@ -15,21 +15,24 @@ inline struct LargestFile {
     std::string writer, path;
 } largest_written;
 
-// `action` is a verb phrase for the thread's action on the file, or on the entry `name` in this directory.
+// `action`, such as "changed", is what the thread did to the file, or to the entry `name` in this directory.
 inline void warn_if_outside_run(const Thread& thread, const char* action, const Descriptor& file,
                                 std::string name = "") {
     constexpr size_t max_reported = 3;
     static std::map<std::string, std::set<std::string>> reported;  // the reported paths for each action
+    // A server has a host address and a simulated disk. Programs in containers see only the container's mounts.
     bool is_server = thread.process.host && disk_of(thread.node()) && !thread.process.container;
     struct stat status;
+    // Unlinked files, and devices such as /dev/null, keep no data.
     if (!is_server || fstat(*file, &status) < 0 || !status.st_nlink || S_ISCHR(status.st_mode)) return;
-    if (log_inodes.count({status.st_dev, status.st_ino})) return;
+    if (stdio_logs.count({status.st_dev, status.st_ino})) return;
     std::string real = real_path(file), path = isolation->virtual_path(real);
     if (!name.empty()) path += path == "/" ? name : "/" + name;
     // The run's own files are below /sys. Pipes and anonymous files have no absolute path.
     bool is_inside_run = path[0] != '/' || path.rfind("/sys/", 0) == 0 || path.rfind("/proc/", 0) == 0;
+    // Private files are those in the server's own home or temporary folders.
     if (is_inside_run || isolation->is_private(thread.process.host, real, status.st_dev)) return;
-    std::replace(path.begin(), path.end(), '\n', ' ');
+    std::replace(path.begin(), path.end(), '\n', ' ');  // Warnings are sent one per line.
     std::set<std::string>& paths = reported[action];
     if (paths.size() < max_reported) paths.insert(path);
     if (paths.count(path))

@@ -6,6 +6,7 @@
 
 namespace tracer {
 
+// A leaky bucket: ptrace stops and sent bytes add work, and `cpu_count` CPUs drain it as virtual time passes.
 class Load {
 public:
     void add_stop() { backlog_ += stop_cost; }
@@ -15,11 +16,11 @@ public:
         Time elapsed = std::min(time - time_, max_backlog);
         time_ = time;
         backlog_ = std::max<Time>(0, backlog_ - cpu_count * elapsed);
-        return backlog_ > max_backlog && !is_legacy;
+        return backlog_ > max_backlog && !is_legacy;  // Stored runs of earlier releases had no limit.
     }
 
 private:
-    // About the real time that each takes under the tracer.
+    // About the real time, in nanoseconds, that each takes under the tracer.
     static constexpr Time stop_cost = 20 * microsecond, byte_cost = 10;
     static constexpr Time cpu_count = 2, max_backlog = 30 * second;
 

@@ -74,7 +74,7 @@ private:
 
     // Return the first page at or after `start` that is not a hole.
     Word next_data(Word start) const {
-        if (pages_.count(start)) return start;
+        if (pages_.count(start)) return start;  // A page in the snapshot is always compared.
         off_t found = lseek(*reader_, start, SEEK_DATA);
         return found < 0 ? UINT64_MAX : Range{Word(found)}.first_page();
     }

@@ -1,5 +1,5 @@
 // Crash points: asks the bench whether to start a fault before a thread's next step (nemesis/injection/point_kinds.py).
-// The query happens mid-slice, and is invisible to programs unless a fault starts.
+// The query happens within a slice (one period in which a node runs), and programs notice it only if a fault starts.
 #pragma once
 #include "disk.hpp"
 #include "waits.hpp"
@@ -20,7 +20,7 @@ struct Extent {
 // Each query costs a round trip, so the bench must enable additional kinds of points explicitly.
 inline std::set<std::string> enabled_queries{"file"};
 
-// Set by `Server`. A query consists of its kind, a NUL and the details. An empty reply means no.
+// Send a query (its kind, a NUL and the details), and wait for the reply. An empty reply means no. Set in server.hpp.
 inline std::function<std::string(const std::string&)> ask_bench;
 
 // Return the path of a file, or of `name` in a directory, relative to the node's directory.
@@ -46,11 +46,12 @@ inline bool stops_at_fault_point(Thread& thread, const std::string& kind, const 
     return true;
 }
 
-// Like `stops_at_fault_point`, for a file system call. All file changes are blocked until the call is retried. For a
-// write, `flag` means that the file is empty; for a sync, that other files have unsynced writes.
+// Like `stops_at_fault_point`, for a file system call. Until the call is retried, the node's writes, truncations and
+// directory changes wait too. Fallocate, copies that the disk cannot undo, and writes through mappings do not wait.
+// For a write, `flag` means that the file is empty; for a sync, that other files have unsynced writes.
 inline bool stops_at_file_point(Thread& thread, Disk& disk, std::string call, const std::string& path,
                                 bool flag = false, const std::string& new_path = "", const Extent& extent = {}) {
-    if (&disk != disk_of(thread.node())) return false;
+    if (&disk != disk_of(thread.node())) return false;  // Only a node's own files have crash points.
     std::string details = call + '\0' + (flag ? "1" : "") + '\0' + path + '\0' + new_path + '\0' + extent.encoded();
     if (!stops_at_fault_point(thread, "file", details)) return false;
     disk.blocked_until = std::max(disk.blocked_until, now() + fault_point_delay);

@@ -10,7 +10,7 @@ namespace tracer {
 constexpr Word megabyte = 1'000'000;
 
 struct Quota {
-    std::string variable;
+    std::string variable;  // an environment variable: the user sets it in MB, and the bench passes it on in bytes
     Word bytes = std::stoull(getenv(variable.c_str()));
 
     // `subject` is a clause such as "n1 has used", and `suffix` follows the amount.
@@ -39,7 +39,7 @@ inline Word bytes_used_on(const Descriptor& folder) {
 // An empty file counts as a block, so that their number is bounded too. Hard links count once.
 inline Word bytes_below(const std::string& directory) {
     constexpr int max_descriptors = 16;
-    static Word sum;
+    static Word sum;  // static, because nftw's callback cannot capture
     sum = 0;
     auto add = [](const char*, const struct stat* file, int kind, FTW*) {
         if (kind != FTW_NS)
@@ -84,6 +84,7 @@ private:
         return fstatvfs(*file, &disk) == 0 && disk.f_blocks ? disk.f_bavail * disk.f_frsize : UINT64_MAX;
     }
 
+    // A disk's directory is named after its node: "/sys/nodes/n1/" gives "n1".
     static std::string owner_of(const Disk& disk) {
         std::string path = disk.directory.substr(0, disk.directory.size() - 1);
         return path.substr(path.rfind('/') + 1);
@@ -112,6 +113,7 @@ private:
     void limit_files() const {
         for (auto& [number, disk] : disks)
             files_.require(bytes_below(disk.directory), owner_of(disk) + " has written", "of files");
+        // The scan misses unlinked files and those elsewhere, so also check the largest file that any node has written.
         std::string path = isolation->virtual_path(largest_written.path);
         files_.require(largest_written.bytes, largest_written.writer + " has written", "to " + path);
     }
@@ -119,6 +121,7 @@ private:
     // First use a fast estimate that counts shared pages in every process. Measure exactly only above `threshold`.
     static Word memory_usage(const Node& node, Word threshold) {
         Word files = 0, estimate = 0, exact = 0;
+        // The files in a server's private home and temporary folders count as memory.
         if (!node.processes.empty()) files = isolation->private_bytes(node.processes.front().host);
         for (const Process& each : node.processes)
             estimate += sum_proc_fields(each, "status", {"RssAnon:", "RssShmem:", "VmSwap:"});

@@ -11,6 +11,7 @@ inline std::optional<std::string> patched_libstdcxx(const std::string& path) {
     std::string_view code = arch::random_device_patch();
     if (code.empty() || path.find("/libstdc++.so", path.rfind('/')) == std::string::npos) return std::nullopt;
     std::string library = read_file(path);
+    // std::random_device::_M_getval(), which produces each number
     std::optional<Export> getval = find_export(library, "_ZNSt13random_device9_M_getvalEv");
     if (!getval || getval->size < code.size() || getval->offset >= library.size()) return std::nullopt;
     return library.replace(getval->offset, code.size(), code);

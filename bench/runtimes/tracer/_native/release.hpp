@@ -16,6 +16,7 @@ inline void leave_reservations_out_of_core(Thread& thread) {
         Word start, end;
         char readable;
         if (sscanf(line.c_str(), "%" SCNx64 "-%" SCNx64 " %c", &start, &end, &readable) == 3 && readable == '-')
+            // Make the thread call madvise, through the system call instruction in its vDSO.
             inject(thread, vdso_call_address(), SYS_madvise, {start, end - start, MADV_DONTDUMP});
     }
 }
@@ -28,6 +29,7 @@ inline std::string release(Node& node) {
     std::set<pid_t> prepared;
     Word all_signals = -1;
     for (Thread& thread : node.threads) {
+        // Block signals, so that no handler runs once the thread is detached.
         checked_ptrace(PTRACE_SETSIGMASK, thread.id, sizeof all_signals, &all_signals);
         // Replace the pending call with a harmless one, and make it look interrupted.
         if (thread.is_at_entry) {

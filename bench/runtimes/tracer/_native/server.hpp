@@ -1,4 +1,5 @@
 // Serves the bench's requests from standard input. loop/requests.hpp is the other side.
+// The main request, `advance`, runs a node for one *slice*: a short period of virtual time.
 #pragma once
 #include "isolation/with_namespaces.hpp"
 #include "isolation/with_translation.hpp"
@@ -18,18 +19,18 @@ enum class Command : int64_t {
 struct Request {
     Command command;
     int64_t node, processor;
-    Time time, wall_origin;
+    Time time, wall_origin;  // the node's time, and its wall clock's value at time 0
     Word seed, size;
 };
 
 // Followed by the node's output or the request's result, the warnings (one per line), and the woken nodes' numbers.
 // Queries (points.hpp) may precede it; the bench replies to each with a size and that many bytes.
 struct Reply {
-    Time time = 0, next = never;
-    int64_t status = -1;
+    Time time = 0, next = never;  // the node's time after the slice, and when it must run again
+    int64_t status = -1;          // the wait status, once a program has exited
     SliceEnd slice_end = SliceEnd::none;
-    int16_t is_closed = false, was_preempted = false;
-    int32_t has_written = false;
+    int16_t is_closed = false, was_preempted = false;  // `is_closed` refers to the node's standard output
+    int32_t has_written = false;                       // whether it changed a file
     Word output_size = 0, warnings_size = 0, woken_size = 0;
 };
 
@@ -114,7 +115,7 @@ private:
         has_changed_file = false;
         Time next = advance(node, request.time, request.wall_origin);
         end_line_slice();
-        hand_over_options(node);
+        hand_over_options(node);  // Send changed socket options to the bench.
         node.load.add_sent(node.sent);
         if (node.load.is_too_high(node.time)) node.warnings.insert("overloaded");
         // Run again at once: the bench now drains the node's sockets, which may unblock a writer.
@@ -143,7 +144,7 @@ private:
             case Command::terminate:
                 terminate(nodes_.at(request.node), std::stoi(data));
                 return encode_reply({});
-            case Command::release:
+            case Command::release:  // Detach, so that a debugger can attach.
                 return encode_reply({}, release(nodes_.at(request.node)));
             case Command::listening: {
                 std::string addresses;
@@ -151,9 +152,9 @@ private:
                     addresses += address + " ";
                 return encode_reply({}, addresses);
             }
-            case Command::other_sockets:
+            case Command::other_sockets:  // List sockets such as "udp 0.0.0.0:7000".
                 return encode_reply({}, encode_other_sockets(request.node));
-            case Command::mount: {
+            case Command::mount: {  // Start tracking the unsynced changes in a directory.
                 std::vector<std::string> words = split_arguments(data);
                 data_flow.note_start(request.node, disks[request.node]);
                 mount_disk(disks[request.node], words.at(0), SyncScope(std::stoi(words.at(1))), request.seed);
@@ -162,18 +163,19 @@ private:
             case Command::ask_at:  // Enable a kind of fault point.
                 enabled_queries.insert(data);
                 return encode_reply({});
-            case Command::end_stall:
+            case Command::end_stall:  // Resume a suspended thread. This is unrelated to `stall`.
                 return encode_reply({}, end_suspension(nodes_.at(request.node), std::stoll(data)) ? "1" : "");
             case Command::stall:  // No sync returns from now on.
                 disks.at(request.node).is_stalled = true;
                 return encode_reply({});
-            case Command::block:  // Delay file changes for `request.time`.
+            case Command::block:  // Delay writes, truncations and directory changes for `request.time`.
+                // Fallocate, copies that the disk cannot undo, and writes through mappings are not delayed.
                 disks.at(request.node).blocked_until = nodes_.at(request.node).time + request.time;
                 return encode_reply({});
             case Command::sync:
                 for (auto& [number, disk] : disks) disk.persist_all();
                 return encode_reply({});
-            case Command::unsynced:
+            case Command::unsynced:  // List the changes that a power failure may lose.
                 disks.at(request.node).persist_older(request.time);
                 return encode_reply({}, disks.at(request.node).encoded());
             case Command::mapped: {  // List the files whose mapped writes cannot be undone.
@@ -193,18 +195,18 @@ private:
                 note_reset(std::stoul(words.at(0)), std::stoi(words.at(1)), nodes_);
                 return encode_reply({});
             }
-            case Command::dial:
+            case Command::dial:  // Connect a client that runs in the bench's process.
                 connect_inline_client(value_at<uint32_t>(data, 0), value_at<IpPort>(data, sizeof(uint32_t)));
                 return encode_reply({});
-            case Command::listener:
+            case Command::listener:  // Find the listening socket for a new connection.
                 return encode_reply({}, listener_for(std::stoul(data)));
-            case Command::deliver:
+            case Command::deliver:  // Deliver a datagram to a host.
                 return encode_reply({}, deliver(value_at<uint32_t>(data, 0), data.substr(sizeof(uint32_t))) ? "1" : "");
             case Command::clear_memory:  // The host reboots.
                 isolation->clear_volatile_folders(parse_address(data));
                 hosts[parse_address(data)].boots++;
                 return encode_reply({});
-            case Command::route_localhost: {
+            case Command::route_localhost: {  // Make a port of every loopback lead to one host.
                 std::vector<std::string> words = split_arguments(data);
                 localhost_owners[htons(std::stoi(words.at(0)))] = parse_address(words.at(1));
                 return encode_reply({});

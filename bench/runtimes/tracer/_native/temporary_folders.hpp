@@ -18,7 +18,8 @@ constexpr std::pair<const char*, FolderKind> temporary_folders[] = {
     {"/dev/shm", FolderKind::shared_memory},
 };
 
-// A small file may be a script of the user, or a lock that an earlier server has left. A copy is right for both.
+// Files up to this size are copied, and larger ones are bind-mounted. A small file may be the user's script, or a stale
+// lock file that the server must be able to remove.
 constexpr off_t max_copied_file_size = 64 << 10;
 
 inline std::string path_in(const Descriptor& folder, const std::string& name = "") {
@@ -42,21 +43,22 @@ inline bool is_persistent_run_folder(const std::string& name) {
 }
 
 // Expose the real entry `name` in the server's folder. Errors are ignored, because it may be removed concurrently.
+// Files in /run and /dev/shm belong to the real machine's programs, so they are omitted. Most /run folders start empty.
 inline void expose_entry(const Descriptor& real, const Descriptor& tmpfs, const std::string& name, FolderKind kind) {
     std::string from = path_in(real, name), to = path_in(tmpfs, name);
     struct stat entry;
     if (lstat(from.c_str(), &entry) < 0) return;
-    bool is_file = S_ISREG(entry.st_mode) && kind == FolderKind::temporary_files, is_shared;
+    bool is_file = S_ISREG(entry.st_mode) && kind == FolderKind::temporary_files, is_bind_mounted;
     if (S_ISLNK(entry.st_mode)) {
         char target[PATH_MAX]{};
         if (readlink(from.c_str(), target, sizeof target - 1) > 0) std::ignore = symlink(target, to.c_str());
         return;
     } else if (S_ISDIR(entry.st_mode)) {
-        is_shared = kind != FolderKind::runtime_files || is_persistent_run_folder(name);
+        is_bind_mounted = kind != FolderKind::runtime_files || is_persistent_run_folder(name);
         mkdir(to.c_str(), 0700);
     } else if (is_file) {
-        is_shared = entry.st_size > max_copied_file_size;
-        write_file(to, is_shared ? "" : read_file(from));
+        is_bind_mounted = entry.st_size > max_copied_file_size;
+        write_file(to, is_bind_mounted ? "" : read_file(from));
     } else {
         return;
     }
@@ -64,7 +66,7 @@ inline void expose_entry(const Descriptor& real, const Descriptor& tmpfs, const 
     utimensat(AT_FDCWD, to.c_str(), times, 0);
     chmod(to.c_str(), entry.st_mode);
     std::ignore = chown(to.c_str(), entry.st_uid, entry.st_gid);  // an ordinary user stays the owner, and may write
-    if (is_shared) mount(from.c_str(), to.c_str(), nullptr, MS_BIND | MS_REC, nullptr);
+    if (is_bind_mounted) mount(from.c_str(), to.c_str(), nullptr, MS_BIND | MS_REC, nullptr);
 }
 
 struct PrivateMounts {

@@ -49,7 +49,7 @@ inline Time cpu_time(const Process& process) {
 // R for a thread that runs or could, S for one that sleeps, Z for one that has ended.
 inline char kernel_state(const Thread& thread) {
     std::string stat = read_file("/proc/" + std::to_string(thread.id) + "/stat");
-    return stat.empty() ? 'Z' : stat[stat.rfind(')') + 2];
+    return stat.empty() ? 'Z' : stat[stat.rfind(')') + 2];  // "12 (name) S ..."
 }
 
 // The call in which the thread sleeps: the name of one that is known to block, or else its number.
@@ -72,11 +72,13 @@ inline void preempt(Thread& thread, const std::string& reason) {
 
 // Tracks the real time that a thread has used since its last stop that counts for scheduling.
 struct WatchdogState {
-    Time next_idle_check = never;  // the CPU time after which to check for an idle loop (spinning/idle_loops.hpp)
-    Time start_time = -1, slept = 0;
+    Time next_idle_check = never;     // the CPU time after which to check for an idle loop (spinning/idle_loops.hpp)
+    Time start_time = -1, slept = 0;  // the process's CPU time at the first tick, and the time asleep in the kernel
     bool is_preempted = false;
 };
 
+// The CPU time before a thread is first checked for an idle loop, such as a spin lock. A node that has had one is
+// checked sooner. Stored runs of earlier releases (`is_legacy`) had no checks.
 inline Time first_idle_check(const Node& node) {
     return is_legacy ? never : node.has_idle_loops ? 5 * millisecond : 100 * millisecond;
 }
@@ -100,6 +102,7 @@ inline int wait_for_stop(Thread& thread, WatchdogState& watchdog) {
         if (used - start_time + slept < limit) {
             if (used - start_time <= next_idle_check || state != 'R') continue;
             next_idle_check = (used - start_time) * 3 / 2;  // exponential backoff
+            // Stop the thread only so that the scheduler can check it for an idle loop.
             ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
             continue;
         }

@@ -16,7 +16,7 @@ inline bool try_serve_python_hook(Thread& thread) {
     if (thread.call() == SYS_readv && int(thread.argument(0)) == python_buffer_descriptor) {
         thread.process.lines.python_buffer = Word(load<iovec>(thread, thread.argument(1)).iov_base);
         thread.process.lines.awaits_python_hook = false;
-        throw SyscallError{EBADF};
+        throw SyscallError{EBADF};  // The call fails, as it would without the tracer.
     }
     if (thread.call() != SYS_open && thread.call() != SYS_openat) return false;
     int index = open_path_index(thread);
@@ -36,7 +36,7 @@ inline void drain_python_lines(Thread& thread) {
     Word size = buffer ? load<Word>(thread, buffer) : 0;
     if (!size) return;
     store(thread, buffer, Word{0});
-    if (!line_recording.is_in_window) return;
+    if (!line_recording.is_in_window) return;  // The bench does not want the lines of this period.
     auto bytes = load_array<char>(thread, buffer + sizeof size, size);
     std::istringstream entries(std::string(bytes.begin(), bytes.end()));
     std::string text;

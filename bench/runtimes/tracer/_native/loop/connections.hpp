@@ -1,5 +1,8 @@
 // The TCP connections between traced programs: two ends that send each other packets.
 // Each end is a Unix socket of the bench that is connected to the socket of a program (../calls/connections.hpp).
+//
+// A *wire* is a one-way link between machines, whose Python `hooks` apply faults. An *orphan* is an end whose program
+// has closed its socket. A `Port` is a pair of a host address and a port number.
 #pragma once
 #include "ends.hpp"
 
@@ -20,7 +23,7 @@ public:
         send(end, PacketType::syn, sent_at);
     }
 
-    // Collect the data from a slice that ends at `sent_at`. Return false as soon as a message from the tracer is
+    // Collect the data that programs have sent by `sent_at`. Return false as soon as a message from the tracer is
     // pending. It must be handled first, because socket options determine the effect of a close.
     bool collect(Time sent_at) {
         for (std::vector<int64_t> ready; !(ready = ready_ends()).empty();) {
@@ -39,8 +42,9 @@ public:
 
     // Deliver a packet that has passed all faults.
     void deliver(Wire& wire, Packet packet) {
-        arrivals.record(now(), wire, {reinterpret_cast<char*>(&packet.type), 1}, packet.data);
+        arrivals.record(now(), wire, {reinterpret_cast<char*>(&packet.type), 1}, packet.data);  // for the run's hash
         End* end = find(packet.receiver);
+        // Python observes the packets of a tapped wire, and whether each is dropped.
         if (wire.is_tapped) notify(wire, "tap", packet, !end || end->drops_data());
         if (end) receive(*end, packet.type, std::move(packet.data));
     }
@@ -129,9 +133,9 @@ private:
         ssize_t count = recv(*end.socket, buffer_.data(), buffer_.size(), 0);
         if (count < 0 && errno == EAGAIN) return;
         if (count < 0 && is_reset_errno()) return reset(end, sent_at);  // it has closed its socket with unread data
-        size_t size = or_raise(count);
+        size_t size = or_raise(count);  // 0 is EOF, which becomes a FIN, or an RST with a zero SO_LINGER
         if (!size && end.timeouts.options.resets_at_close && end.is_orphan()) return reset(end, sent_at);
-        if (end.was_window_full) wake(end);
+        if (end.was_window_full) wake(end);  // The read has made room for a blocked writer.
         end.peer->bytes_in_flight += size;
         end.was_window_full = end.peer->bytes_in_flight > window_size;
         end.has_sent_fin = !size;
@@ -157,7 +161,7 @@ private:
             establish(end);
             update_epoll(end);
             wake(end);
-        } else if (type == PacketType::rst || !end.has_gap) {
+        } else if (type == PacketType::rst || !end.has_gap) {  // After a permanently lost packet, only RST counts.
             if (type != PacketType::rst) acknowledge(end, data.empty() ? 1 : data.size());
             if (!data.empty()) note_contact(end);
             end.receive_queue.push_back({type, std::move(data)});
@@ -219,7 +223,7 @@ private:
                 shutdown(*end.socket, SHUT_WR);
                 wake(end);
             } else {
-                // Without the error, the program sees a refusal, or a broken pipe.
+                // RST. If no error is reported, the program sees a refusal, or a broken pipe.
                 if (end.is_established && !end.has_received_fin) report_error(end, ECONNRESET);
                 reset(end, now());
                 wake(end);

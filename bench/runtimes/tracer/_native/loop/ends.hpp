@@ -1,4 +1,5 @@
 // The ends of all connections of a run, their sockets and their ports. connections.hpp moves their packets.
+// An *end* simulates one side of a TCP connection. It exchanges data with its program through a Unix socket.
 #pragma once
 #include <sys/epoll.h>
 #include <sys/un.h>
@@ -19,19 +20,20 @@ struct End {
     int64_t number;  // its id in the tracer and in Python
     Port port;
     tracer::Descriptor socket;
-    Wire& wire;        // leads to the peer
+    Wire& wire;        // the one-way link to the peer's machine
     Machine* machine;  // runs its program; none for an address outside the run
     bool is_client;
     size_t filler_size = 0;  // the bytes that keep the program's socket unwritable until the handshake ends
     End* peer = nullptr;
 
     bool is_established = false, has_sent_fin = false, has_received_fin = false;
-    bool has_gap = false;                      // an incoming packet was permanently lost, so later data must be dropped
-    bool was_window_full = false;                              // the program may be waiting because the window was full
-    std::optional<Time> active_close_at;                          // when it sent FIN, if it did so before receiving one
-    Time last_arrival = 0;                                         // the arrival time of the latest incoming packet
-    size_t bytes_in_flight = 0;                                    // incoming bytes not yet passed to its program
-    uint64_t received = 0;                                         // the bytes that have arrived; a FIN counts as one
+    bool has_gap = false;                 // an incoming packet was permanently lost, so later data must be dropped
+    bool was_window_full = false;         // the program may be waiting because the window was full
+    std::optional<Time> active_close_at;  // when it sent FIN, if it did so before receiving one
+    Time last_arrival = 0;                // the arrival time of the latest incoming packet
+    size_t bytes_in_flight = 0;           // incoming bytes not yet passed to its program
+    uint64_t received = 0;                // the bytes that have arrived; a FIN counts as one
+
     std::deque<std::pair<PacketType, std::string>> receive_queue;  // packets not yet written to the program's socket
     uint32_t events = 0;                                           // the registered epoll events
     Timeouts timeouts;
@@ -40,7 +42,8 @@ struct End {
     bool is_closed() const { return !socket; }
     bool is_inline() const { return machine && machine->is_inline; }  // Its client runs in the bench's process.
 
-    // Whether its program has closed the socket.
+    // Whether its program has closed the socket. A server end's socket is unconnected until it is established, and
+    // poll reports that as a hangup too.
     bool is_orphan() const { return (is_client || is_established) && socket.has_hangup_or_error(); }
 
     // Whether data that arrives now cannot reach a program.
@@ -57,23 +60,24 @@ struct End {
     bool can_write() const {
         if (receive_queue.empty() || is_closed()) return false;
         size_t low_water = std::min<size_t>(timeouts.options.low_water, max_packet_size), size = 0;
+        // 1 is the default, which needs no buffering. After a FIN or RST, no more data will come.
         if (low_water == 1 || receive_queue.back().first != PacketType::data) return true;
         int unread = 0;
         or_raise(ioctl(*socket, TIOCOUTQ, &unread));
         for (auto& [type, data] : receive_queue) size += data.size();
-        return unread || size >= low_water;
+        return unread || size >= low_water;  // With unread data, the program's socket is readable already.
     }
 
     uint32_t wanted_events() const {
         if (is_closed()) return 0;
-        if (is_client && !is_established) return EPOLLHUP;
+        if (is_client && !is_established) return EPOLLHUP;  // The program may give up while connecting.
         return (can_read() ? EPOLLIN : 0u) | (can_write() ? EPOLLOUT : 0u);
     }
 };
 
 class Ends {
 public:
-    Arrivals arrivals;
+    Arrivals arrivals;  // counts the delivered packets, and adds them to the run's hash
 
     Ends(Timers& timers, Requests& requests, Machines& machines)
         : timers_(timers), requests_(requests), machines_(machines), epoll_(or_raise(epoll_create1(EPOLL_CLOEXEC))) {
@@ -114,7 +118,7 @@ public:
     }
 
 protected:
-    static constexpr int64_t handover_key = -1;  // the epoll key of the tracer's socket
+    static constexpr int64_t handover_key = -1;  // the epoll key of the socket on which the tracer sends connections
 
     Timers& timers_;
     Requests& requests_;
@@ -139,7 +143,7 @@ protected:
     }
 
     std::vector<int64_t> ready_ends() const {
-        epoll_event events[1023];
+        epoll_event events[1023];  // one batch; the caller repeats until no end is ready
         std::vector<int64_t> numbers(or_raise(epoll_wait(*epoll_, events, std::size(events), 0)));
         for (size_t at = 0; at < numbers.size(); at++) numbers[at] = events[at].data.u64;
         return numbers;

@@ -11,7 +11,7 @@
 namespace bench {
 
 using splitbrain::PythonError;
-using splitbrain::Ref;
+using splitbrain::Ref;  // `Ref(p)` takes over a reference, and throws if it is null. `Ref::to(p)` adds a reference.
 using tracer::never;
 using tracer::Time;
 
@@ -51,7 +51,7 @@ public:
         } else {
             int overflow;
             int64_t number = checked(PyLong_AsLongLongAndOverflow(object_, &overflow));
-            return static_cast<Type>(overflow ? overflow * never : number);
+            return static_cast<Type>(overflow ? overflow * never : number);  // Saturate: `overflow` is 1 or -1.
         }
     }
 
@@ -72,7 +72,7 @@ Value call(const Ref& function, Arguments&&... arguments) {
     return Value(Ref(PyObject_CallObject(Ref::to(function), tuple_of(std::forward<Arguments>(arguments)...))));
 }
 
-// Python looks up attributes much faster by interned strings. `literal` must never change.
+// Python looks up attributes much faster by interned strings. They are cached by the address of `literal`.
 inline PyObject* interned(const char* literal) {
     static std::map<const char*, PyObject*> texts;
     PyObject*& text = texts[literal];

@@ -1,5 +1,8 @@
 // The virtual-time event loop of one run. Unlike the rest of the tracer, it runs in the bench's process.
 // ../_tracer.pyi describes its methods.
+//
+// A *slice* is one period in which a machine runs. An *end* is one side of a TCP connection, and `receiver` is an end's
+// number. A `Ref` holds a Python object; `hooks` are objects whose methods the loop calls.
 #pragma once
 #include "connections.hpp"
 
@@ -12,6 +15,7 @@ public:
         machines_.collect = [this](Machine& machine, Time sent_at) { collect(machine.number, sent_at); };
     }
 
+    // Send a request to the tracer's process, and return its reply as a tuple.
     Ref query(Command command, int64_t node, Time time, Time wall_origin, uint64_t seed, std::string data) {
         return requests_.query({command, node, 0, time, wall_origin, seed}, data).fields();
     }
@@ -34,12 +38,14 @@ public:
         });
     }
 
-    // Run events until one has called back into Python. Return false if the time `until` comes first.
+    // Run events until one sets `should_return`: a scheduled function, an inline machine's slice, or a notification of
+    // a slice, disk event or readable descriptor. Other callbacks, such as those of wires, do not end the step.
+    // Return false if no event is left up to the time `until`.
     bool step(Ref until) {
         Time end = until == Py_None ? never : Value(std::move(until)).as<Time>();
         for (machines_.should_return = false; !machines_.should_return;) {
             handle_signals();
-            connections_.sweep();
+            connections_.sweep();  // Free the closed connections.
             if (!timers_.step(end)) return false;
         }
         return true;
@@ -59,6 +65,7 @@ public:
     }
 
     int64_t count_slices(int64_t machine) { return machines_[machine].slices; }
+    // Set whether Python is notified of every slice, or only of notable ones, such as a program's exit.
     void report_all(int64_t machine, bool all) { machines_[machine].reports_all = all; }
 
     void watch(int64_t machine, int descriptor, Ref on_readable) {
@@ -83,6 +90,7 @@ public:
 
     // The network
 
+    // `hash` receives the delivered packets in batches, for the run's hash.
     void open_network(Ref take_handover, Ref hash) {
         take_handover_ = std::move(take_handover);
         connections_.arrivals.hash = std::move(hash);
@@ -99,7 +107,7 @@ public:
         while (take_handover_ && !connections_.collect(sent_at)) call(take_handover_, machine, sent_at);
     }
 
-    // A wire is a one-way link between two machines.
+    // A wire is a one-way link between two machines. If it `is_tapped`, Python sees each delivered packet.
     int64_t add_wire(Ref hooks, std::string label, Ref random, Time min_latency, Time max_latency, bool is_tapped) {
         wires_.push_back({std::move(hooks), label, std::move(random), min_latency, max_latency, is_tapped});
         return wires_.size() - 1;
@@ -121,6 +129,7 @@ public:
         return connections_.arrivals.count;
     }
 
+    // Start a handshake. Until it ends, `filler_size` dummy bytes keep the client's socket unwritable.
     void dial(Ref client, Ref server, int64_t filler_size, Time sent_at) {
         End client_end = parse_end(client, true);
         connections_.dial(std::move(client_end), parse_end(server, false), filler_size, sent_at);

@@ -1,5 +1,6 @@
 // Decides when each machine runs its next slice, and runs it. ../../machine.py starts and ends the programs.
-// A slice is one period in which a machine runs, until all its threads wait.
+// A slice is one period in which a machine runs. It ends early at a *disk event*, such as the start of a sync, at
+// which Python may inject a fault.
 #pragma once
 #include <deque>
 
@@ -36,7 +37,7 @@ struct Machine {
     Ref hooks;  // `MachineHooks` in ../_tracer.pyi
     bool is_on_network;
     Clock clock;
-    Time wall_origin;
+    Time wall_origin;                   // its wall clock's value at time 0
     bool reports_all = !is_on_network;  // whether Python is notified of every slice, or only of notable ones
     int watched_fd = -1;                // if this descriptor is readable at the end of a slice, `on_readable` is called
     Ref on_readable;
@@ -54,9 +55,9 @@ struct Machine {
 
 class Machines {
 public:
-    // Is called after each slice of a machine on the network, with the time at which the slice ends.
+    // Collects the data that a networked machine has sent. It is called after each slice, with the slice's end time.
     std::function<void(Machine&, Time)> collect;
-    // Set after a callback that Python may be waiting for.
+    // Set after a callback that Python may be waiting for, so that the event loop returns to Python.
     bool should_return = false;
 
     Machines(Timers& timers, Requests& requests) : timers_(timers), requests_(requests) {}
@@ -106,6 +107,7 @@ public:
         bool had_file_query = false;
         Time begin = std::max(current, machine.busy_until);
         tracer::Request request{Command::advance, machine.number, 0, begin, machine.wall_origin};
+        // During the slice, the tracer may ask Python questions. A "file" query offers a crash point at a file change.
         auto on_query = [&](std::string_view query, Time time) {
             had_file_query |= query.substr(0, query.find('\0')) == "file";
             Time delay = machine.clock.delay(time, current);
@@ -163,7 +165,7 @@ private:
         if (machine.wake_at && time >= *machine.wake_at) return;
         machine.wake_at = time;
         timers_.schedule(machine.clock.delay(time, current), [this, &machine, time] {
-            if (machine.wake_at == time) run(machine);
+            if (machine.wake_at == time) run(machine);  // Otherwise, this timer has been superseded.
         });
     }
 
@@ -173,6 +175,7 @@ private:
         should_return = true;
     }
 
+    // `numbers`, such as "1 3 ", lists the machines that a slice has woken through a shared socket or futex.
     void wake_others(const std::string& numbers, Time delay) {
         if (numbers.empty()) return;
         std::istringstream words(numbers);
@@ -183,7 +186,7 @@ private:
         machine.awaits_disk_event = true;
         machine.has_deferred_slice = false;
         timers_.schedule(delay, [this, &machine, slice_end, starts = machine.starts] {
-            if (!machine.is_up || machine.starts != starts) return;
+            if (!machine.is_up || machine.starts != starts) return;  // It was killed or restarted in the meantime.
             machine.awaits_disk_event = false;
             notify(machine, "on_disk_event", int64_t(slice_end));
             if (machine.has_deferred_slice) run(machine);

@@ -9,9 +9,9 @@ using tracer::Command;
 using tracer::SliceEnd;
 
 struct Reply : tracer::Reply {
-    std::string output, warnings, woken;
+    std::string output, warnings, woken;  // `woken` lists the other nodes that have become runnable
 
-    // `Reply` in ../_tracer.pyi
+    // Convert to a Python tuple (`Reply` in ../_tracer.pyi).
     Ref fields() const {
         return tuple_of(time, next, status, int64_t(slice_end), bool(is_closed), bool(was_preempted), bool(has_written),
                         std::string_view(output), std::string_view(warnings));
@@ -26,10 +26,12 @@ public:
 
     int socket() const { return socket_; }
 
-    // `on_query` receives each tracer query (../points.hpp) with the node's time, and returns the reply.
+    // Send a request, and return its reply. The tracer may first ask its own questions, marked `SliceEnd::query`, such
+    // as whether to start a fault. `on_query` receives each with the node's time, and returns the response.
     template <class Handler>
     Reply query(tracer::Request request, const std::string& data, Handler on_query) {
-        // After `close`, the socket is -1, and calling the released function throws.
+        // Periodically choose the CPU that the tracer pins itself to. After `close`, the socket is -1, and this call
+        // throws "the tracer is closed".
         if (count_++ % requests_per_cpu_choice == 0 || socket_ < 0) processor_ = call(choose_processor_).as<int64_t>();
         request.processor = processor_;
         request.size = data.size();
@@ -53,7 +55,7 @@ public:
     }
 
 private:
-    static constexpr uint64_t requests_per_cpu_choice = 500;  // the number of requests between CPU choices
+    static constexpr uint64_t requests_per_cpu_choice = 500;
 
     int socket_, replies_;
     Ref choose_processor_, fail_;
@@ -85,7 +87,7 @@ private:
         for (size_t received = 0; received < size;) {
             ssize_t count =
                 or_raise(blocking([&] { return read(replies_, bytes.data() + received, size - received); }));
-            if (!count) call(fail_);
+            if (!count) call(fail_);  // The tracer has exited. This throws.
             received += count;
         }
         return bytes;

@@ -7,12 +7,14 @@
 
 namespace bench {
 
-// The state of the timers of one end.
+// The state of the timers of one side of a connection.
 struct Timeouts {
     // How long Linux retransmits by default (tcp_retries2).
     static constexpr Time retransmission_limit = 924'600 * tracer::millisecond;
-    static constexpr int max_syn_backoff = 120;         // connect retry intervals double from 1 up to this many seconds
+    static constexpr int max_syn_backoff = 120;  // connect retry intervals double from 1 up to this many seconds
 
+    // The socket's options, initially the defaults. `idle`, `interval`, `probes` and `syn_count` are TCP_KEEPIDLE,
+    // TCP_KEEPINTVL, TCP_KEEPCNT and TCP_SYNCNT. A `user_timeout` (TCP_USER_TIMEOUT) of 0 means unset.
     tracer::BenchOptions options = tracer::options_for_bench({});
     std::optional<Time> connect_started;   // when the handshake began, until it ends
     uint64_t sent = 0, acknowledged = 0;   // in bytes; a FIN counts as one
@@ -44,7 +46,7 @@ struct Timeouts {
         unanswered_probes++;
     }
 
-    // Return the next timeout. Keep-alive is inactive while data is unacknowledged, hence TCP_USER_TIMEOUT.
+    // Return the next timeout. As in Linux, keep-alive applies only while all data is acknowledged.
     Time due() const {
         if (connect_started)
             return *connect_started + std::min(connect_timeout(), user_timeout() ? user_timeout() : never);

@@ -1,4 +1,4 @@
-// The Python type that wraps `Loop`.
+// The Python type that wraps `Loop`. A `Ref` owns a Python reference, and `guarded` turns C++ exceptions into Python's.
 #pragma once
 #include "loop.hpp"
 
@@ -11,6 +11,7 @@ struct LoopObject {
 
 inline Loop& loop_of(PyObject* object) { return *reinterpret_cast<LoopObject*>(object)->loop; }
 
+// Convert each Python argument to its parameter's type, call the member, and convert its result (None for void).
 template <class Result, class... Parameters, size_t... indices>
 Ref invoke(Loop& loop, Result (Loop::*member)(Parameters...), PyObject* const* args, std::index_sequence<indices...>) {
     std::tuple<Loop&, Parameters...> arguments{loop, Value(Ref::to(args[indices])).as<Parameters>()...};
@@ -32,6 +33,7 @@ PyMethodDef method(const char* name) {
     auto function = +[](PyObject* self, PyObject* const* args, Py_ssize_t count) {
         return splitbrain::guarded([&] { return invoke(loop_of(self), member, args, count).release(); });
     };
+    // Casting through `void (*)()` avoids the compiler's warning about incompatible function types.
     return {name, reinterpret_cast<PyCFunction>(reinterpret_cast<void (*)()>(function)), METH_FASTCALL, nullptr};
 }
 

@@ -10,26 +10,26 @@ enum class PacketType : char { syn = 'S', syn_ack = 'A', data = 'D', fin = 'F', 
 inline Ref to_python(PacketType type) { return to_python(int64_t(type)); }
 
 struct Packet {
-    int64_t receiver;  // the number of an end
+    int64_t receiver;  // the number of the connection end that it goes to
     PacketType type;
     std::string data;
     Time sent_at = 0;
 };
 
 struct Wire {
-    Ref hooks;  // `WireHooks` in ../_tracer.pyi
+    Ref hooks;  // the Python object that applies faults: `WireHooks` in ../_tracer.pyi
     std::string label;
     Ref random;  // returns a number in [0, 1); None for a wire within one machine
     Time min_latency, max_latency;
     bool is_tapped;                     // Python is told of each packet that is delivered
-    bool is_blocked = false;            // nothing passes, so acknowledgements have to be packets
+    bool is_blocked = false;            // nothing passes, not even ACKs, which otherwise take effect at once
     bool intercepts_departure = false;  // Python decides when a packet may leave
     bool intercepts_arrival = false;    // Python decides when a packet that has arrived is delivered
     int64_t packets = 0;                // the number that have arrived
 
     Time latency() const {
         if (random == Py_None) return 0;
-        // A fused multiplication and addition would round differently on some processors.
+        // `volatile` prevents a fused multiply-add, which would round differently on some processors.
         volatile double jitter = (max_latency - min_latency) * call(random).as<double>();
         return min_latency + jitter;
     }
@@ -39,7 +39,7 @@ struct Wire {
 class Arrivals {
 public:
     int64_t count = 0;
-    Ref hash;  // takes the bytes
+    Ref hash;  // a Python function that adds bytes to the hash
 
     void record(Time now, Wire& wire, std::string_view header, std::string_view data = "") {
         count++;
