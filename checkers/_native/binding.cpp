@@ -2,6 +2,10 @@
 //
 // Each function borrows its columns from Python, validates them, and runs an engine without the GIL. Its last three
 // arguments are the budget: seconds, bytes and a cancellation flag. A `Meter` throws when the budget is exhausted.
+// `guarded` converts C++ exceptions to Python exceptions.
+//
+// Columns have one entry per operation. `call` and `ret` are positions in the event order, and `ret` is `never` for a
+// pending operation, whose outcome is unknown.
 #include "python.hpp"
 
 #include "cells.hpp"
@@ -23,7 +27,7 @@ int32_t checked_size(Py_ssize_t size) {
 
 void require_positions(const Times& times, Meter& meter) {
     for (int32_t i = 0; i < times.size; ++i) {
-        meter.tick();
+        meter.poll_limits();
         if (times.call[i] < 0 || times.call[i] == never || times.ret[i] < times.call[i])
             throw std::invalid_argument("an operation returns before its call");
     }
@@ -57,7 +61,7 @@ public:
                             values, columns_.initial};
         bool valid = part.initial >= 0 && part.initial < values;
         for (int32_t i = 0; i < size; ++i) {
-            meter.tick();
+            meter.poll_limits();
             valid = valid && part.is_valid(i);
         }
         if (!valid) throw std::invalid_argument("a kind or value is out of range");
@@ -72,7 +76,7 @@ private:
     Buffer kind_, expected_, written_, call_, ret_;
 };
 
-// Holds and validates the programs passed from Python.
+// Holds and validates the bytecode of a bundled model: each operation is a program on a row of cells, the state.
 class ProgramBuffers {
 public:
     explicit ProgramBuffers(PyObject* tuple) {
@@ -144,6 +148,8 @@ PyObject* search_register(PyObject*, PyObject* arguments) {
 }
 
 // Runs the bounded-width search of frontier.hpp.
+// At `width` configurations it drops further ones, or merges them if `is_relaxed`. `counters` has a bit mask for each
+// operation: the usage counters that it increments.
 PyObject* sweep(PyObject*, PyObject* arguments) {
     RegisterArguments raw{};
     PyObject* counter_column;
@@ -231,6 +237,7 @@ PyObject* search_cells(PyObject*, PyObject* arguments) {
             require_positions(times, meter);
             Programs programs(bytecode, meter);
             const auto make_model = [&](const Events&) {
+                // The state is not partial: the initial values of all cells are known.
                 return Cells</*partial=*/false>(programs, bytecode.code, programs.row, meter);
             };
             search_events(times, make_model, options, meter, result);
@@ -240,6 +247,7 @@ PyObject* search_cells(PyObject*, PyObject* arguments) {
     });
 }
 
+// Runs Gibbons & Korach's linear-time check, which applies if each value is written only once.
 PyObject* zones(PyObject*, PyObject* arguments) {
     RegisterArguments raw{};
     Budget budget;
@@ -260,6 +268,7 @@ PyObject* zones(PyObject*, PyObject* arguments) {
     });
 }
 
+// Drops unobserved pending operations, and narrows intervals. Returns the new columns and the original indices.
 PyObject* tighten(PyObject*, PyObject* arguments) {
     RegisterArguments raw{};
     Budget budget;
@@ -283,6 +292,7 @@ PyObject* tighten(PyObject*, PyObject* arguments) {
     });
 }
 
+// Sorts operations by call, and converts timestamps to positions. Returns the new columns and the original indices.
 PyObject* rank(PyObject*, PyObject* arguments) {
     PyObject *kind_column, *expected_column, *written_column, *call_column, *ret_column;
     Budget budget;
@@ -349,6 +359,8 @@ PyObject* registers(PyObject*, PyObject* arguments) {
         const int32_t** const targets[] = {&history.f,      &history.key,  &history.input,
                                            &history.output, &history.call, &history.ret};
         for (int i = 0; i < 6; ++i) *targets[i] = column_buffers[i].get<int32_t>(columns[i], size);
+        // Per value: the kind of operation that it names; a number that equal values share; these numbers for the two
+        // parts of a pair, or -1; and its truth value.
         history.kind = table_buffers[0].get<uint8_t>(tables[0]);
         const Py_ssize_t values = table_buffers[0].size<uint8_t>();
         history.values = checked_size(values);
@@ -369,6 +381,7 @@ PyObject* registers(PyObject*, PyObject* arguments) {
         const StopReason reason = run_with_limits(budget, [&](Meter& meter, WithoutGil& gil) {
             const Registers split(history, canonical_count, meter);
             gil.with_gil([&] {
+                // The leading 0 is StopReason::none.
                 result = Py_BuildValue("iiNNNNNNNNNN", 0, static_cast<int>(split.well_formed), bytes_of(split.ends),
                                        bytes_of(split.values), bytes_of(split.first_rows), bytes_of(split.sizes),
                                        bytes_of(split.rows), bytes_of(split.kind), bytes_of(split.expected),
@@ -418,6 +431,8 @@ PyObject* reference_search(PyObject*, PyObject* arguments) {
 }
 
 // Checks many registers, whose columns are concatenated.
+// The four further columns hold each operation's history row, and each key's end offset, number of values and
+// configuration limit. If the budget runs out, the result has only the keys so far.
 PyObject* decide_registers(PyObject*, PyObject* arguments) {
     RegisterArguments raw{};
     PyObject* columns[4];
@@ -447,6 +462,7 @@ PyObject* decide_registers(PyObject*, PyObject* arguments) {
     });
 }
 
+// The same for strings with get, put and append. The columns refer to `values` by index.
 PyObject* decide_strings(PyObject*, PyObject* arguments) {
     PyObject *tuple, *values;
     Budget budget;

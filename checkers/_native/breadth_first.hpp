@@ -14,6 +14,9 @@ namespace splitbrain {
 // A configuration is a model state, a mask of the linearized open operations, and the number of pending (indeterminate)
 // operations used from each class of identical ones. `window_` holds one configuration at a time, and lists its moves.
 // An event is `n` for the call of operation n, or `~n` for its return.
+//
+// `window_.order` lists the operations that were linearized since the configuration was loaded. `seen_` rejects a
+// configuration that is dominated: equal to a known one, except that it uses at least as many pending operations.
 template <class Model>
 class BreadthFirst {
 public:
@@ -25,14 +28,14 @@ public:
           level_(window_.words(), window_.classes()), next_(level_), work_(level_), meter_(meter) {
         for (int32_t start : starts) {
             window_.state = start;
-            level_.push(window_, -1, 0);
+            level_.push(window_, /*last_step=*/-1, /*pending=*/0);
         }
     }
 
     // Starts or resumes the search. Returns `unknown` after `limit` configurations in total.
     Outcome run(uint64_t limit) {
         for (; position_ < static_cast<int32_t>(window_.events.size()); ++position_) {
-            meter_.tick();
+            meter_.poll_limits();
             const int32_t event = window_.events[position_];
             if (event >= 0) {
                 on_call(event);
@@ -44,11 +47,13 @@ public:
                 std::swap(level_, next_);
             }
             window_.leave(~event);
+            // Compact only after the trail has doubled, which keeps the amortized cost constant.
             if (trail_.size() > 2 * trail_kept_ + min_steps_to_compact) compact_trail();
         }
         return Outcome::valid;
     }
 
+    // A linearization of the events so far.
     std::vector<int32_t> order() const {
         std::vector<int32_t> order;
         for (int32_t step = level_.trail[0]; step >= 0; step = trail_[step].previous)
@@ -126,7 +131,7 @@ private:
         window_.enter(operation);
         if (!(window_.rules & greedy) || !window_.model.is_read_only(operation)) return;
         for (size_t i = 0; i < level_.size(); ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             level_.load(i, window_);
             window_.linearize_if_legal_read(operation);
             if (window_.order.empty()) continue;
@@ -139,11 +144,11 @@ private:
     // Fast path: if every configuration has linearized the operation, frees its bit and returns true.
     bool skip_if_linearized(int32_t operation) {
         for (size_t i = 0; i < level_.size(); ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             if (!window_.is_linearized_in(level_.masks.data() + i * level_.words, operation)) return false;
         }
         for (size_t i = 0; i < level_.size(); ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             window_.clear_linearized_in(level_.masks.data() + i * level_.words, operation);
         }
         return true;
@@ -156,7 +161,7 @@ private:
         seen_.clear();
         for (auto& bucket : buckets_) bucket.clear();
         for (size_t i = 0; i < level_.size(); ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             level_.load(i, window_);
             enqueue(level_.trail[i], level_.pending_count[i]);
         }
@@ -165,7 +170,7 @@ private:
         for (size_t pending_count = 0; pending_count < buckets_.size(); ++pending_count)
             for (size_t k = 0; k < buckets_[pending_count].size(); ++k) {
                 if (visited_count_ >= limit) return false;
-                meter_.tick();
+                meter_.poll_limits();
                 const size_t i = buckets_[pending_count][k];
                 work_.load(i, window_);
                 if (!seen_.add(position_, window_.state, window_.mask.data(), window_.used)) continue;
@@ -198,9 +203,10 @@ private:
         work_.push(window_, trail, pending_count);
     }
 
+    // Appends the newly linearized operations after the step `trail`, and returns the last step.
     int32_t extend_trail(int32_t trail) {
         for (int32_t operation : window_.order) {
-            if (trail_.size() == never) throw LimitReached{StopReason::memory};  // Indices are 32-bit.
+            if (trail_.size() == never) throw LimitReached{StopReason::memory};  // `never` is INT32_MAX.
             trail_.push_back({trail, operation});
             trail = static_cast<int32_t>(trail_.size() - 1);
         }
@@ -210,14 +216,15 @@ private:
     // Garbage-collects the trails of discarded configurations.
     void compact_trail() {
         std::vector<int32_t> new_index = filled_vector<int32_t>(trail_.size(), -1, meter_);
+        // Mark the reachable steps with 0. Then move them to the front, and renumber the links.
         for (int32_t step : level_.trail)
             for (; step >= 0 && new_index[step] < 0; step = trail_[step].previous) {
-                meter_.tick();
+                meter_.poll_limits();
                 new_index[step] = 0;
             }
         int32_t kept = 0;
         for (size_t i = 0; i < trail_.size(); ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             if (new_index[i] < 0) continue;
             new_index[i] = kept;
             trail_[kept++] = {trail_[i].previous < 0 ? -1 : new_index[trail_[i].previous], trail_[i].operation};

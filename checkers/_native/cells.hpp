@@ -5,6 +5,9 @@
 //
 // An amount is a nonnegative number with an unknown initial value, such as a balance. Until it is first read, its cell
 // holds the net change, and the `other` cell the minimum of that change. Afterwards they hold the amount and 1.
+//
+// Programs and list constants are stored concatenated, and `ends` and `list_ends` hold their end offsets. `empty_list`
+// is below all integers, and has the list id 0.
 #pragma once
 
 #include <algorithm>
@@ -43,6 +46,7 @@ public:
             bool is_read_only = true;
             for (; offset < bytecode.ends[i]; ++offset) {
                 Instruction instruction = bytecode.instructions[offset];
+                // `append` keeps the constant's index, because it needs the single elements.
                 if (instruction.opcode != append) instruction.value = interned_value(instruction.value);
                 // `read_amount` changes no amount. It only narrows the set of amounts that the row represents.
                 is_read_only = is_read_only && (instruction.is_test() || instruction.opcode == read_amount);
@@ -86,6 +90,8 @@ private:
 template <bool partial>
 class Cells {
 public:
+    // `supports_segments`: a part of the history can be checked alone.
+    // `reads_keep_state`: a legal read never changes the state number.
     static constexpr bool is_register = false, supports_segments = true;
     const bool reads_keep_state;
 
@@ -107,10 +113,12 @@ public:
             if (instruction->opcode == only_if && row[instruction->cell] != instruction->value) return state;
             if (!passes_test(*instruction, row[instruction->cell])) return -1;
         }
+        // Reading an amount that is already known is also just a test.
         for (; !partial && instruction != end && instruction->opcode == read_amount && row[instruction->other] > 0;
              ++instruction)
             if (row[instruction->cell] != instruction->value) return -1;
         if (instruction == end) return state;
+        // Run the rest of the program on a copy of the row.
         row_.assign(row, row + width_);
         for (; instruction != end; ++instruction) {
             const int64_t value = row_[instruction->cell];
@@ -126,12 +134,14 @@ public:
             if (instruction->opcode <= at_most ? !passes_test(*instruction, value) : !apply_update(*instruction))
                 return -1;
         }
+        // Partial rows skip the fast paths above, so test for an unchanged row before hashing it.
         return partial && std::equal(row_.begin(), row_.end(), rows_.data() + static_cast<size_t>(state) * width_)
                    ? state
                    : intern_row();
     }
 
     bool is_read_only(int32_t operation) const { return programs_.read_only[code_[operation]]; }
+    // Equal for interchangeable operations.
     int32_t identity(int32_t operation) const { return code_[operation]; }
 
     uint64_t bytes() const {
@@ -174,11 +184,12 @@ private:
             case change_amount:
                 value += instruction.value;
                 if (instruction.value >= 0) return true;
-                if (other > 0) return value >= 0;
+                if (other > 0) return value >= 0;  // The amount is known.
                 other = std::min(other, value);
                 return true;
             case read_amount:
                 if (other > 0) return value == instruction.value;
+                // The read implies the initial amount `instruction.value - value`, which must cover the lowest change.
                 if (instruction.value - value + other < 0) return false;
                 value = instruction.value;
                 other = 1;
@@ -188,6 +199,7 @@ private:
     }
 
     // The same if the cell, or the one that it is swapped with, is unknown.
+    // Every test may pass, and a test for equality reveals the value.
     bool apply_to_unknown(const Instruction& instruction) {
         int64_t &value = row_[instruction.cell], &other = row_[instruction.other];
         if (instruction.opcode == is_equal || instruction.opcode == put) value = instruction.value;
@@ -220,7 +232,7 @@ private:
             grow();
             slot = find_slot();
         }
-        if (count_ >= never) throw LimitReached{StopReason::memory};
+        if (count_ >= never) throw LimitReached{StopReason::memory};  // `never` is INT32_MAX.
         rows_.insert(rows_.end(), row_.begin(), row_.end());
         slots_[slot] = static_cast<int32_t>(++count_);
         return slots_[slot] - 1;
@@ -248,10 +260,10 @@ private:
 
     void grow() {
         const size_t size = slots_.size() * 2;
-        slots_ = {};
+        slots_ = {};  // The table is rebuilt from the rows.
         slots_ = filled_vector<int32_t>(size, 0, meter_);
         for (size_t i = 0; i < count_; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             size_t slot = hash_of(rows_.data() + i * width_) & (size - 1);
             while (slots_[slot]) slot = (slot + 1) & (size - 1);
             slots_[slot] = static_cast<int32_t>(i + 1);
@@ -283,7 +295,7 @@ private:
 
 public:
     Cells<true> model;
-    const std::vector<int32_t> starts{0};
+    const std::vector<int32_t> starts{0};  // the possible initial states: only the first row
 };
 
 }  // namespace splitbrain

@@ -22,6 +22,7 @@ namespace splitbrain {
 //   [2 + mask_words_] on  the counts, four per word; or, if they are shared, one block id per word
 //
 // Without pending operations, the last two parts are absent.
+// With many classes, the counts are split into blocks, and `counts_` stores each distinct block once.
 //
 // The table is sharded, so that no single resize takes long.
 class ConfigurationSet {
@@ -53,6 +54,7 @@ public:
             uint64_t* entry = entry_of(shard, shard.slots[slot]);
             if (!std::equal(entry, entry + 1 + mask_words_, candidate_.begin())) continue;
             if (!count_words_) return false;
+            // Same position, state and mask. Unless an entry of this chain dominates, insert after the chain's head.
             for (uint64_t* chained = entry;; chained = entry_of(shard, chained[1 + mask_words_])) {
                 if (dominates_candidate(chained)) return false;
                 if (!chained[1 + mask_words_]) break;
@@ -127,6 +129,7 @@ private:
         return true;
     }
 
+    // Stores the candidate, and returns its 1-based number.
     uint32_t append(Shard& shard) {
         const size_t old_capacity = shard.entries.capacity();
         shard.entries.insert(shard.entries.end(), candidate_.begin(), candidate_.end());
@@ -153,7 +156,7 @@ private:
     int count_words_;     // the number of words for an entry's counts
     size_t stride_;       // the number of words per entry
     bool dominance_;
-    std::vector<uint64_t> candidate_;
+    std::vector<uint64_t> candidate_;  // the entry that is being added
     size_t shard_mask_;
     std::array<Shard, shard_count> shards_;
     SharedCounts counts_;

@@ -23,7 +23,7 @@ public:
         const uint16_t* begin = row.data() + block * block_size;
         const size_t size = std::min<size_t>(block_size, row.size() - block * block_size);
         if (block == previous_row_.size()) {
-            previous_row_.push_back(0);
+            previous_row_.push_back(0);  // a placeholder, since this is the first row
         } else if (std::equal(begin, begin + size, blocks_[previous_row_[block]].begin())) {
             return previous_row_[block];  // Most blocks are unchanged since the previous row.
         }

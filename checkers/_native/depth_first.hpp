@@ -16,13 +16,17 @@ enum class Outcome : int { valid = 0, invalid = 1, unknown = 2 };
 // `window_` holds the current configuration: a model state, a mask of the linearized open operations, and the number of
 // pending (indeterminate) operations used from each class of identical ones. An event is `n` for the call of operation
 // n, or `~n` for its return. A choice is an open operation, or `~c` for one from the pending class c.
+//
+// `layout.slot` has each operation's bit in the mask, and `layout.slots` is the number of bits. With the rule
+// `dominance`, `seen_` also rejects a configuration that differs from a known one only by using more pending
+// operations.
 template <class Model>
 class DepthFirst {
 public:
     DepthFirst(Model& model, const Events& events, const Layout& layout, unsigned rules, Meter& meter)
         : window_(model, events, layout, rules),
           seen_(window_.words(), window_.classes(), rules & dominance, /*never_cleared=*/true,
-                Model::is_register && events.size() < small_event_count &&
+                /*is_small=*/Model::is_register && events.size() < small_event_count &&
                     layout.slots + window_.classes() <= small_concurrency),
           meter_(meter) {
         // Reserved memory costs nothing until it is touched, while reallocating would be slow.
@@ -41,8 +45,9 @@ public:
         }
         while (!frames_.empty()) {
             if (seen_.size() >= limit || seen_.size() - seen_at_last_progress_ >= patience) return Outcome::unknown;
-            meter_.tick();
+            meter_.poll_limits();
             backtrack();
+            // Drop a frame that has no choice left.
             if (choices_.size() == frames_.back().first_choice && !restore_postponed()) {
                 frames_.pop_back();
                 masks_.resize(masks_.size() - window_.words());
@@ -83,7 +88,7 @@ private:
     struct Frame {
         int32_t position, state;
         size_t order_size, first_choice;
-        Choice applied;
+        Choice applied;  // the choice being explored
         int32_t postponed;
     };
 
@@ -97,7 +102,7 @@ private:
         const Events& events = window_.events;
         const auto end = static_cast<int32_t>(events.size());
         for (; position_ < end; ++position_) {
-            meter_.tick();
+            meter_.poll_limits();
             const int32_t event = events[position_];
             if (event >= 0) {
                 window_.enter(event);
@@ -119,6 +124,7 @@ private:
         if (seen_.add(position_, window_.state, window_.mask.data(), window_.used)) {
             frames_.push_back({position_, window_.state, window_.order.size(), choices_.size(), no_choice, 0});
             masks_.insert(masks_.end(), window_.mask.begin(), window_.mask.end());
+            // This appends the choices, the unlikely ones first. They are tried from the back.
             const size_t unlikely = window_.choices(position_, ~events[position_], choices_);
             if (unlikely > max_stored_unlikely) {
                 const auto first = choices_.begin() + static_cast<std::ptrdiff_t>(frames_.back().first_choice);
@@ -143,14 +149,15 @@ private:
     void backtrack() {
         Frame& frame = frames_.back();
         while (position_ > frame.position) {
-            meter_.tick();
+            meter_.poll_limits();
             window_.undo(window_.events[--position_]);
         }
         window_.state = frame.state;
         std::copy(masks_.end() - window_.words(), masks_.end(), window_.mask.begin());
+        // Save the part of the deepest order that is about to be undone.
         while (common_prefix_ > frame.order_size) deepest_suffix_.push_back(window_.order[--common_prefix_]);
         window_.order.resize(frame.order_size);
-        if (frame.applied < 0) --window_.used[~frame.applied];
+        if (frame.applied < 0) --window_.used[~frame.applied];  // Give the pending operation back.
         frame.applied = no_choice;
     }
 
@@ -163,7 +170,7 @@ private:
     std::vector<int32_t> deepest_suffix_;  // the rest of the deepest order, reversed
     bool started_ = false;
     std::vector<Frame> frames_;
-    std::vector<uint64_t> masks_;
+    std::vector<uint64_t> masks_;  // the frames' masks, concatenated
     std::vector<Choice> choices_;
 };
 

@@ -6,6 +6,9 @@
 // Timed-out updates with equal arguments form a class, and are only counted. Applying a write satisfies all open
 // writes, because they can be linearized just before it. They remain available until they are applied themselves.
 //
+// An open operation is satisfied once it may return, and applied once its update has set the value. `layout.slot` gives
+// its bit in these masks. `columns.step(value, operation)` returns the next value, or -1 if that is illegal.
+//
 // An event is `n` for the call of operation n, or `~n` for its return. The Python equivalent is
 // linearizability/engines/python/frontier.py.
 #pragma once
@@ -49,7 +52,7 @@ public:
     void run(uint64_t max_configurations) {
         max_configurations_ = max_configurations;
         for (position_ = 0; position_ < static_cast<int32_t>(events_.size()); ++position_) {
-            meter_.tick();
+            meter_.poll_limits();
             const int32_t event = events_[position_];
             if (event >= 0)
                 invoke(event);
@@ -70,7 +73,7 @@ private:
     struct Configuration {
         uint64_t satisfied = 0, applied = 0;      // masks of open operations
         int32_t value = 0, trail = -1, cost = 0;  // `trail` is the index of its last step in `trail_`.
-        Counts used{};
+        Counts used{};  // per counter: the timed-out updates applied so far
     };
 
     struct Step {
@@ -80,6 +83,7 @@ private:
     // A configuration to visit: `parent` after `operation`, or unchanged if that is -1.
     struct Candidate {
         int32_t cost, rank, parent, operation;
+        // Reversed, so that the priority queue yields the cheapest candidate first.
         bool operator<(const Candidate& other) const {
             return std::tie(cost, rank, parent, operation) >
                    std::tie(other.cost, other.rank, other.parent, other.operation);
@@ -103,9 +107,10 @@ private:
 
     void invoke(int32_t operation) {
         const int32_t slot = layout_.slot[operation];
-        if (slot == Layout::ignored) return;
+        if (slot == Layout::ignored) return;  // a timed-out read
         if (slot < 0) {  // a timed-out update of the class `~slot`
             increment_counters(operation, available_);
+            // The first member represents its class.
             if (layout_.class_members[~slot][0] == operation) updates_.push_back(operation);
         } else if (is_update(operation)) {
             const auto returns_later = [&](int32_t other) {
@@ -158,7 +163,7 @@ private:
                 result_.is_exact = false;
                 break;
             }
-            meter_.tick();
+            meter_.poll_limits();
             const Candidate candidate = queue_.top();
             queue_.pop();
             Configuration next = configuration_of(candidate);
@@ -176,6 +181,7 @@ private:
         }
     }
 
+    // Enqueues a candidate for each update that can follow this configuration.
     void expand(int32_t index) {
         const Configuration& from = parents_[index];
         // Of the updates of one kind that lead to the same value, try only the first available one.
@@ -200,6 +206,7 @@ private:
         return true;
     }
 
+    // Returns `satisfied` and `applied` after the update.
     std::pair<uint64_t, uint64_t> masks_after(const Configuration& from, int32_t operation) const {
         const uint64_t own_bit = columns_.times.pending(operation) ? 0 : bit_of(operation);
         const uint64_t overwritten = columns_.kind[operation] == write ? open_writes_ : 0;
@@ -248,7 +255,7 @@ private:
     int32_t add(Configuration& next, int32_t operation, std::vector<Entry>& entries,
                 std::vector<Configuration>& stored) {
         size_t equal_masks = 0, nearest = 0;
-        int32_t least_excess = never;
+        int32_t least_excess = never;  // INT32_MAX
         for (const Entry& entry : entries) {
             // An entry can dominate only if it has satisfied a superset of the operations, and applied a subset.
             if ((next.satisfied & ~entry.satisfied) | (entry.applied & ~next.applied)) continue;
@@ -266,12 +273,14 @@ private:
             std::min<uint64_t>(result_.configurations + 1 + entries.size() / 64, max_configurations_);
         if (result_.configurations == max_configurations_) throw LimitReached{StopReason::configurations};
         meter_.check_memory(bytes());
+        // Merge into the most similar entry. With the lower of each count, it can do all that either of the two could.
         if (is_relaxed_ && equal_masks >= width_) {
             result_.is_exact = false;
             Counts& used = stored[nearest].used;
             for (size_t i = 0; i < used.size(); ++i) used[i] = std::min(used[i], next.used[i]);
             return static_cast<int32_t>(nearest);
         }
+        // Only a restricted search yields a linearization, so only it records its steps.
         if (!is_relaxed_ && operation >= 0) {
             if (trail_.size() == never) throw LimitReached{StopReason::memory};
             trail_.push_back({next.trail, position_, operation});

@@ -23,6 +23,7 @@ public:
         SearchResult result;
         const bool is_searched = !decide_by_zones(columns, meter, result);
         if (is_searched) search(columns, options, meter, result);
+        // An order that fails the independent check proves nothing.
         if (result.outcome == Outcome::valid &&
             !is_linearization(columns, result.order.data(), result.order.size(), meter))
             result.outcome = Outcome::unknown;
@@ -36,6 +37,7 @@ public:
         bool needs_search = false;
         if (history.read(begin, size, columns, meter)) {
             StringChecker engine(columns, meter);
+            // The linear-time engine applies if each text is nonempty and written only once.
             needs_search = !engine.applies();
             if (!needs_search && engine.run()) {
                 result.outcome = Outcome::valid;
@@ -59,6 +61,7 @@ private:
     // Runs the WGL search, after dropping unobserved operations and narrowing the intervals.
     static void search(const Register& columns, const Options& options, Meter& meter, SearchResult& result) {
         const Tightened tightened(columns, meter);
+        // `kept` has the original indices of the remaining operations, and `gather` selects these from a column.
         const auto kind = gather(columns.kind, tightened.kept);
         const auto expected = gather(columns.expected, tightened.kept),
                    written = gather(columns.written, tightened.kept);
@@ -74,6 +77,7 @@ private:
             for (const int32_t operation : result.order) rows.push_back(history_rows[operation]);
         outcomes.push_back(static_cast<int32_t>(result.outcome));
         searched.push_back(is_searched);
+        // The count saturates at `never`, which is INT32_MAX.
         configurations.push_back(static_cast<int32_t>(std::min<uint64_t>(result.configurations, never)));
         ends.push_back(static_cast<int32_t>(rows.size()));
     }

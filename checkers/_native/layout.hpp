@@ -10,19 +10,20 @@ namespace splitbrain {
 
 // Each completed operation owns a mask slot from its call to its return, so the number of slots is the maximum
 // concurrency. Each pending mutator belongs to a class of identical operations, which share a counter.
+// A pending operation has an unknown outcome, so it has no return event, and its return position is `never`.
 struct Layout {
     // The slot of a pending read, which has no effect.
     static constexpr int32_t ignored = std::numeric_limits<int32_t>::min();
 
     template <class Model>
     Layout(const Model& model, const Times& times, const Events& events, unsigned rules, Meter& meter) {
-        meter.check_memory(2 * sizeof(int32_t) * static_cast<uint64_t>(times.size));
+        meter.check_memory(2 * sizeof(int32_t) * static_cast<uint64_t>(times.size));  // for the next two vectors
         slot = filled_vector<int32_t>(times.size, 0, meter);
         return_position = filled_vector<int32_t>(times.size, never, meter);
-        std::map<decltype(model.identity(0)), int32_t> classes;
+        std::map<decltype(model.identity(0)), int32_t> classes;  // per identity: its latest class
         std::vector<int32_t> free_slots;
         for (size_t i = 0; i < events.size(); ++i) {
-            meter.tick();
+            meter.poll_limits();
             const int32_t event = events[i];  // `n` for the call of operation n, or `~n` for its return
             if (event < 0) {
                 free_slots.push_back(slot[~event]);

@@ -18,15 +18,15 @@ public:
 
     // Returns the list with `element` appended.
     int32_t appended(int32_t list, int32_t element) {
-        meter_.tick();
+        meter_.poll_limits();
         size_t slot = find_slot(list, element);
         if (slots_[slot]) return slots_[slot];
         if (merged_list_) return merged_list_;
-        if (nodes_.size() * 2 > slots_.size()) {
+        if (nodes_.size() * 2 > slots_.size()) {  // Keep the load factor near 1/2 at most.
             grow();
             slot = find_slot(list, element);
         }
-        if (nodes_.size() >= never) throw LimitReached{StopReason::memory};  // List numbers are 32-bit.
+        if (nodes_.size() >= never) throw LimitReached{StopReason::memory};  // `never` is INT32_MAX.
         slots_[slot] = static_cast<int32_t>(nodes_.size());
         // The tail of a list with one element is the empty list.
         nodes_.push_back({list, element, list ? nodes_[list].first : element, list ? not_computed : 0});
@@ -34,9 +34,11 @@ public:
     }
 
     // From now on all new lists share one number. If lists only grow, none of them will equal a list that exists now.
+    // That number belongs to the placeholder list [-1].
     void merge_new_lists() { merged_list_ = appended(0, -1); }
 
     // Returns the list without its first element. The result is derived from the list's ancestors, and cached.
+    // For example, the tail of [1, 2, 3] is the tail of its parent [1, 2], with 3 appended.
     int32_t tail(int32_t list) {
         const size_t begin = path_.size();
         for (; nodes_[list].tail == not_computed; list = nodes_[list].parent) path_.push_back(list);
@@ -76,7 +78,7 @@ private:
         slots_ = {};
         slots_ = filled_vector<int32_t>(size, 0, meter_);
         for (size_t i = 1; i < nodes_.size(); ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             slots_[find_slot(nodes_[i].parent, nodes_[i].last)] = static_cast<int32_t>(i);
         }
     }

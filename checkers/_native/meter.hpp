@@ -16,19 +16,20 @@ struct LimitReached {
     StopReason reason;
 };
 
-// Checks the limits periodically. `poll` checks the clock and the cancellation flag.
+// Checks the limits periodically. `poll_stop` checks the clock and the cancellation flag.
 class Meter {
 public:
-    Meter(std::function<StopReason()> poll, uint64_t max_bytes) : poll_(std::move(poll)), max_bytes_(max_bytes) {}
+    Meter(std::function<StopReason()> poll_stop, uint64_t max_bytes)
+        : poll_stop_(std::move(poll_stop)), max_bytes_(max_bytes) {}
 
     // Call once per step. A step should take no more than a few tens of microseconds.
-    void tick() {
-        if (++ticks_ % ticks_per_check == 0) check_limits();
+    void poll_limits() {
+        if (++steps_ % steps_per_check == 0) check_limits();
     }
 
     void check_limits() {
         if (memory_use_) check_memory(memory_use_());
-        const StopReason reason = poll_();
+        const StopReason reason = poll_stop_();
         if (reason != StopReason::none) throw LimitReached{reason};
     }
 
@@ -41,11 +42,11 @@ public:
     void track_memory(std::function<uint64_t()> memory_use) { memory_use_ = std::move(memory_use); }
 
 private:
-    static constexpr uint64_t ticks_per_check = 1024;
+    static constexpr uint64_t steps_per_check = 1024;
 
-    std::function<StopReason()> poll_;
+    std::function<StopReason()> poll_stop_;
     std::function<uint64_t()> memory_use_;
-    uint64_t max_bytes_, ticks_ = 0;
+    uint64_t max_bytes_, steps_ = 0;
 };
 
 // Returns `size` copies of `value`. Touching new memory is slow, so the limits are checked after each mebibyte.

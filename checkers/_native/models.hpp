@@ -3,6 +3,9 @@
 // `step` returns the next state number, or -1 if the operation is illegal. Interchangeable operations have an equal
 // `identity`. `reads_keep_state` means that a legal read-only operation never changes the state number. That is false
 // for a table, where a number may represent a set of states that a read narrows.
+//
+// A segment is a part of a history that is checked alone. A pending operation has an unknown outcome. `failed_cas` is a
+// compare-and-set that returned false, so it observed any value but the expected one.
 #pragma once
 
 #include <algorithm>
@@ -38,7 +41,7 @@ struct Lookahead {
           last_cas_return(columns.values, -1), last_writer_call(columns.values, -1), has_pending_cas(columns.values),
           has_pending_writer(columns.values) {
         for (size_t i = 0; i < events.size(); ++i) {
-            meter.tick();
+            meter.poll_limits();
             record_event(columns, events[i], static_cast<int32_t>(i));
         }
     }
@@ -117,6 +120,7 @@ public:
 
 private:
     // Each value that an operation tests for, and one that represents all others.
+    // That extra value gets the first unused number, so the segment's register has one value more than the whole.
     std::vector<int32_t> possible_starts(const RegisterModel& whole) const {
         const int32_t values = whole.columns.values;
         std::vector<int32_t> candidates{values};
@@ -154,7 +158,7 @@ public:
         size_t slot = find_slot(key);
         if (slots_[slot].key != key) {
             const int32_t next = compute_step_(state, code);
-            if (++count_ * 4 > slots_.size() * 3) grow();
+            if (++count_ * 4 > slots_.size() * 3) grow();  // at a load factor of 3/4
             slot = find_slot(key);
             slots_[slot] = {key, next};
         }

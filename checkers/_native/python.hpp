@@ -1,4 +1,5 @@
 // Connects the kernel to Python: buffers, the GIL, limits and exceptions.
+// `PythonError` is thrown where Python has set an exception. A `Meter` throws `LimitReached` when the budget runs out.
 #pragma once
 
 #include "../../splitbrain/support/python.hpp"
@@ -72,6 +73,7 @@ private:
 // Checks the deadline, Ctrl-C, and the cancellation flag that another thread may set.
 class StopConditions {
 public:
+    // A negative or NaN `seconds` means no time limit.
     StopConditions(double seconds, const volatile uint8_t* stop, WithoutGil& gil)
         : unlimited_(!(seconds >= 0 && seconds < max_seconds)), deadline_(Clock::now()), stop_(stop), gil_(gil),
           last_signal_check_(Clock::now()) {
@@ -88,7 +90,7 @@ public:
             last_signal_check_ = now;
             gil_.with_gil([] {
                 if (PyErr_CheckSignals() < 0) throw PythonError{};
-                return 0;
+                return 0;  // `with_gil` needs a result.
             });
         }
         return StopReason::none;
@@ -145,7 +147,7 @@ inline std::vector<std::string_view> texts_of(PyObject* values) {
         if (text)
             texts[i] = {text, static_cast<size_t>(size)};
         else
-            PyErr_Clear();
+            PyErr_Clear();  // A string with a lone surrogate has no UTF-8 form.
     }
     return texts;
 }
@@ -162,7 +164,7 @@ public:
     void add(std::vector<Element>&& elements, Meter& meter, WithoutGil& gil) {
         Element* target = add_empty<Element>(elements.size(), gil);
         for (size_t i = 0; i < elements.size(); ++i) {
-            meter.tick();
+            meter.poll_limits();
             target[i] = elements[i];
         }
         std::vector<Element>().swap(elements);
@@ -173,7 +175,7 @@ public:
     void add_gathered(const Element* column, const std::vector<int32_t>& indices, Meter& meter, WithoutGil& gil) {
         Element* target = add_empty<Element>(indices.size(), gil);
         for (size_t i = 0; i < indices.size(); ++i) {
-            meter.tick();
+            meter.poll_limits();
             target[i] = column[indices[i]];
         }
     }

@@ -27,7 +27,7 @@ public:
         std::vector<Entry> by_call, by_return;
         by_call.reserve(size);
         for (int32_t i = 0; i < size; ++i) {
-            meter.tick();
+            meter.poll_limits();
             if (returns[i] < calls[i]) throw std::invalid_argument("an operation returns before its call");
             by_call.push_back({calls[i], i});
         }
@@ -37,21 +37,22 @@ public:
         ret = filled_vector<int32_t>(size, never, meter);
         by_return.reserve(size);
         for (int32_t i = 0; i < size; ++i) {
-            meter.tick();
+            meter.poll_limits();
             order.push_back(by_call[i].operation);
             if (returns[order[i]] != no_time) by_return.push_back({returns[order[i]], i});
         }
         sort(by_return);
+        // Merge the two sorted lists, and number the events.
         int32_t position = 0;
         auto next_return = by_return.begin();
         for (const Entry& entry : by_call) {
-            meter.tick();
+            meter.poll_limits();
             for (; next_return != by_return.end() && next_return->time < entry.time; ++next_return)
                 ret[next_return->operation] = position++;
             call.push_back(position++);
         }
         for (; next_return != by_return.end(); ++next_return) {
-            meter.tick();
+            meter.poll_limits();
             ret[next_return->operation] = position++;
         }
     }
@@ -65,7 +66,7 @@ private:
     // A stable LSD radix sort by time.
     void sort(std::vector<Entry>& entries) {
         const auto earlier = [this](const Entry& x, const Entry& y) {
-            meter_.tick();
+            meter_.poll_limits();
             return x.time < y.time;
         };
         if (std::is_sorted(entries.begin(), entries.end(), earlier)) return;
@@ -73,6 +74,7 @@ private:
         const auto min_time = static_cast<uint64_t>(first->time);
         const uint64_t range = static_cast<uint64_t>(last->time) - min_time;
         std::vector<Entry> sorted = filled_vector<Entry>(entries.size(), {}, meter_);
+        // Each pass is a counting sort by one digit of `time - min_time`. Digits above the range are 0, and need none.
         constexpr int digit_bits = 11;
         for (int shift = 0; shift < 64 && range >> shift; shift += digit_bits) {
             const auto digit = [=](const Entry& entry) {
@@ -80,12 +82,12 @@ private:
             };
             std::array<uint32_t, (1 << digit_bits) + 1> offsets{};
             for (const Entry& entry : entries) {
-                meter_.tick();
+                meter_.poll_limits();
                 ++offsets[digit(entry) + 1];
             }
             for (size_t i = 1; i < offsets.size(); ++i) offsets[i] += offsets[i - 1];
             for (const Entry& entry : entries) {
-                meter_.tick();
+                meter_.poll_limits();
                 sorted[offsets[digit(entry)]++] = entry;
             }
             entries.swap(sorted);

@@ -23,9 +23,11 @@ public:
 
     // Runs an operation's program, and returns whether it is legal. If not, the state is left unspecified.
     bool apply(int32_t operation) {
+        // Programs are concatenated. `code` is the index of this one, and `ends` has their end offsets.
         const int32_t code = bytecode_->code[operation];
         for (int32_t i = code ? bytecode_->ends[code - 1] : 0; i < bytecode_->ends[code]; ++i) {
             const Instruction& instruction = bytecode_->instructions[i];
+            // A false `only_if` ends the program successfully.
             if (instruction.opcode == only_if && !equals(cells_[instruction.cell], instruction.value)) break;
             if (!run(instruction.opcode, cells_[instruction.cell], instruction.value, cells_[instruction.other]))
                 return false;
@@ -36,6 +38,7 @@ public:
     // Appends a canonical encoding of the state.
     void encode(std::string& bytes) const {
         for (const Cell& cell : cells_) {
+            // An integer encodes as itself, and a list as `empty_list - length`, followed by its elements.
             const int64_t number_or_length = cell.number - static_cast<int64_t>(cell.list.size());
             bytes.append(reinterpret_cast<const char*>(&number_or_length), sizeof number_or_length);
             bytes.append(reinterpret_cast<const char*>(cell.list.data()), cell.list.size() * sizeof(int32_t));
@@ -87,6 +90,7 @@ private:
         return bytecode_->elements + (value <= empty_list ? bytecode_->list_ends[empty_list - value] : 0);
     }
 
+    // Here and in `set`, the maximum keeps an integer, and maps every list constant to `empty_list`.
     bool equals(const Cell& cell, int64_t value) const {
         return cell.number == std::max(value, empty_list) &&
                std::equal(cell.list.begin(), cell.list.end(), begin(value), end(value));
@@ -121,8 +125,9 @@ public:
         // Try completed operations before pending ones.
         for (const uint64_t group : {completed_, ~completed_})
             for (int32_t i = 0; i < static_cast<int32_t>(predecessors_.size()); ++i) {
+                // Take only an unlinearized member of the group whose predecessors are all linearized.
                 if (!(group & ~linearized & bit(i)) || (predecessors_[i] & ~linearized)) continue;
-                meter_.tick();
+                meter_.poll_limits();
                 states_[depth + 1] = states_[depth];
                 if (states_[depth + 1].apply(i) && is_linearizable(linearized | bit(i), depth + 1)) return true;
             }

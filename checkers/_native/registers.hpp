@@ -15,7 +15,7 @@ struct HistoryColumns {
     const int32_t *f, *key, *input, *output, *call, *ret;
     const uint8_t* outcome;
 
-    // For an operation name: its Kind, or an out-of-range value if registers do not support it.
+    // For an operation name: read, write or cas; or an out-of-range value if registers do not support it.
     const uint8_t* kind;
     // A canonical number that equal values share. The initial value is 0.
     const int32_t* canonical;
@@ -23,7 +23,7 @@ struct HistoryColumns {
     const int32_t *first, *second;
     // Whether the value is false (0), true (1), or neither.
     const uint8_t* truth;
-    int32_t values;
+    int32_t values;  // the size of each table
 
     bool is_valid() const {
         const auto is_number = [this](int32_t number) { return number >= 0 && number < values; };
@@ -38,6 +38,7 @@ class Registers {
 public:
     // Per register: its end in the columns, its number of values, one history row with its key, and its row count.
     std::vector<int32_t> ends, values, first_rows, sizes;
+    // Per operation: its history row, the values that it read and wrote, its event positions, and its kind.
     std::vector<int32_t> rows, expected, written, call, ret;
     std::vector<uint8_t> kind;
     // False if an operation is malformed.
@@ -56,7 +57,7 @@ public:
         std::vector<Access> accesses(size);
         std::vector<int32_t> end(begin);
         for (int32_t row = 0; row < history.size; ++row) {
-            meter.tick();
+            meter.poll_limits();
             const auto key = static_cast<size_t>(history.canonical[history.key[row]]);
             int32_t& next = end[static_cast<size_t>(register_of_key[key])];
             if (decode(row, accesses[static_cast<size_t>(next)])) ++next;
@@ -67,11 +68,12 @@ public:
         call.reserve(size);
         ret.reserve(size);
         kind.reserve(size);
+        // Then fill the columns, and number the values of each register from 0.
         for (size_t register_index = 0; register_index < sizes.size(); ++register_index) {
             values.push_back(0);
             local_value(0, register_index);  // The initial value gets number 0 in every register.
             for (int32_t i = begin[register_index]; i < end[register_index]; ++i) {
-                meter.tick();
+                meter.poll_limits();
                 const Access& access = accesses[static_cast<size_t>(i)];
                 rows.push_back(access.row);
                 call.push_back(access.call);
@@ -85,7 +87,7 @@ public:
     }
 
 private:
-    enum Outcome : uint8_t { ok = 0, fail = 1 };
+    enum Outcome : uint8_t { ok = 0, fail = 1 };  // Any other outcome is unknown (pending).
 
     // `expected` is the value read and `written` the value written, or -1 for none.
     struct Access {
@@ -97,7 +99,7 @@ private:
     std::vector<int32_t> assign_registers(Meter& meter) {
         std::vector<int32_t> register_of_key(local_number_.size(), -1);
         for (int32_t row = 0; row < history_.size; ++row) {
-            meter.tick();
+            meter.poll_limits();
             int32_t& register_index = register_of_key[static_cast<size_t>(history_.canonical[history_.key[row]])];
             if (register_index < 0) {
                 register_index = static_cast<int32_t>(sizes.size());
@@ -138,7 +140,7 @@ private:
         } else if (access_kind == cas) {
             access.expected = history_.first[input];
             if (outcome == ok && !history_.truth[output])
-                access.kind = failed_cas;
+                access.kind = failed_cas;  // It returned false, so it saw any value but the expected one.
             else
                 access.written = history_.second[input];
         } else {

@@ -19,6 +19,7 @@ namespace splitbrain {
 //
 // It can find a linearization, but cannot prove that none exists. An event is `n` for the call of operation n, or `~n`
 // for its return.
+// `columns_.step(value, operation)` returns the register's next value, or -1 if the operation is illegal.
 class RepairSearch {
 public:
     RepairSearch(const RegisterModel& model, const Events& events, Meter& meter)
@@ -27,17 +28,18 @@ public:
           previous_(filled_vector(head_ + 1, 0, meter)), taken_before_(filled_vector(events.size(), size_t{0}, meter)) {
         next_[head_] = previous_[head_] = head_;
         for (size_t position = 0; position < events.size(); ++position) {
-            meter.tick();
+            meter.poll_limits();
             const int32_t event = events[position];
             (event < 0 ? plans_[~event].return_position : plans_[event].call_position) = static_cast<int32_t>(position);
         }
     }
 
     // Starts or resumes the search. Returns true on success, or false after `limit` configurations in total.
+    // Each return of an operation that is not yet taken counts as one configuration.
     bool run(uint64_t limit) {
         const auto end = static_cast<int32_t>(events_.size());
         while (position_ < end) {
-            meter_.tick();
+            meter_.poll_limits();
             taken_before_[position_] = taken_.size();
             const int32_t event = events_[position_];
             if (event >= 0) {
@@ -74,10 +76,11 @@ public:
 private:
     // Tuning choices, which cannot change a verdict. Odds of n mean a probability of 1/n.
     static constexpr unsigned random_plan_odds = 5, hurry_odds = 5, wait_odds = 4;
+    // A random rewind goes back by at most 2^k events, for a random k below `rewind_scales`.
     static constexpr unsigned rewind_scales = 7, max_wait_events = 50;
 
     struct Plan {
-        int32_t call_position = 0, return_position = never;
+        int32_t call_position = 0, return_position = never;  // An operation of unknown outcome never returns.
         int32_t wait_until = 0;  // the earliest position at which it may help a target
         bool hurries = false;    // whether it is taken at the first harmless opportunity
         size_t step = 0;         // its index in `taken_`, if it is taken
@@ -130,7 +133,7 @@ private:
     bool is_legal(int32_t operation) const { return columns_.step(value(), operation) >= 0; }
     bool is_taken(int32_t operation) const {
         const size_t step = plans_[operation].step;
-        return step < taken_.size() && taken_[step].operation == operation;
+        return step < taken_.size() && taken_[step].operation == operation;  // A rewind leaves `step` outdated.
     }
 
     bool can_take_eagerly(int32_t operation) const {
@@ -183,8 +186,10 @@ private:
                 plans_[other].wait_until <= position_)
                 candidates_.push_back(other);
         });
+        // Prefer the update that returns first: the others stay available for longer.
         std::sort(candidates_.begin(), candidates_.end(),
                   [this](int32_t x, int32_t y) { return plans_[x].return_position < plans_[y].return_position; });
+        // Search breadth first, backwards from the target. `enablers_` is the queue.
         for (size_t i = 0; i < enablers_.size(); ++i)
             for (int32_t& other : candidates_) {
                 if (other == head_ || !enables(other, enablers_[i])) continue;
@@ -205,12 +210,15 @@ private:
     void unblock(int32_t target) {
         const int32_t call_position = plans_[target].call_position;
         changes_.clear();
+        // Any operation that overlaps the target may be delayed, whether it is open or has returned.
         for_each_open([&](int32_t other) { propose_delay(other, call_position); });
         for (int32_t position = position_ - 1; position > call_position; --position) {
-            meter_.tick();
+            meter_.poll_limits();
             if (events_[position] < 0) propose_delay(~events_[position], call_position);
         }
+        // A compare-and-set that returned false needs any value but its expected one, so restoring that cannot help.
         if (columns_.kind[target] != failed_cas) propose_earlier_value(target);
+        // Sometimes ignore the proposals, because they may undo each other.
         if (changes_.empty() || random_() % random_plan_odds == 0) {
             plan_at_random();
             return;
@@ -219,6 +227,7 @@ private:
         if (change.first == change.last) plans_[target].hurries = true;
         for (size_t step = change.first; step < change.last; ++step) {
             Plan& plan = plans_[taken_[step].operation];
+            // An operation can wait for the target's call only if it is still open then.
             if (plan.return_position > call_position)
                 plan.wait_until = call_position;
             else
@@ -242,26 +251,30 @@ private:
     void propose_earlier_value(int32_t target) {
         const int32_t call_position = plans_[target].call_position, expected = columns_.expected[target];
         const auto has_expected = [expected](const Step& step) { return step.value == expected; };
-        const auto call = taken_.cbegin() + static_cast<std::ptrdiff_t>(taken_before_[call_position]);
-        const int32_t value = call == taken_.cbegin() ? columns_.initial : (call - 1)->value;
-        if (value == expected || std::any_of(call, taken_.cend(), has_expected)) {
+        const auto step_at_call = taken_.cbegin() + static_cast<std::ptrdiff_t>(taken_before_[call_position]);
+        const int32_t value = step_at_call == taken_.cbegin() ? columns_.initial : (step_at_call - 1)->value;
+        if (value == expected || std::any_of(step_at_call, taken_.cend(), has_expected)) {
             if (!plans_[target].hurries) changes_.push_back({call_position, 0, 0});
             return;
         }
-        auto overwrite = call;  // becomes the step that overwrote the value
-        int32_t latest_call = 0;
-        for (; overwrite != taken_.cbegin() && !has_expected(*(overwrite - 1)); --overwrite) {
-            const int32_t operation = (overwrite - 1)->operation;
+        // Walk back to the step that overwrote the value. For example, the order is write 1, write 2, and the target
+        // reads 1. If write 2 is open at the target's call, it can wait. Otherwise it must hurry, and precede write 1.
+        auto held_until = step_at_call;
+        int32_t earliest_rewind = 0;  // the latest call among the writes that must hurry, which cannot move before it
+        for (; held_until != taken_.cbegin() && !has_expected(*(held_until - 1)); --held_until) {
+            const int32_t operation = (held_until - 1)->operation;
             const Plan& plan = plans_[operation];
             if (model_.is_read_only(operation) || plan.return_position > call_position) continue;
             // This update returned before the target's call, so it cannot wait. Give up unless it can move earlier.
-            latest_call = std::max(latest_call, plan.call_position);
-            if (columns_.kind[operation] != write || plan.hurries || (overwrite - 1)->position < latest_call) return;
+            earliest_rewind = std::max(earliest_rewind, plan.call_position);
+            if (columns_.kind[operation] != write || plan.hurries || (held_until - 1)->position < earliest_rewind)
+                return;
         }
-        auto first = overwrite;
+        // Rewind to the step that produced the value, provided that the hurrying writes can go before it.
+        auto first = held_until;
         while (first != taken_.cbegin() && has_expected(*(first - 1))) --first;
-        if (first != overwrite && first->position >= latest_call)
-            changes_.push_back({first->position, index_of(overwrite), index_of(call)});
+        if (first != held_until && first->position >= earliest_rewind)
+            changes_.push_back({first->position, index_of(held_until), index_of(step_at_call)});
     }
 
     // Rewinds by a random, usually short distance, and randomizes the plans of the operations open there.
@@ -278,7 +291,7 @@ private:
 
     void rewind(int32_t position) {
         while (position_ > position) {
-            meter_.tick();
+            meter_.poll_limits();
             const int32_t event = events_[--position_];
             if (event < 0)
                 reopen(~event);
@@ -292,7 +305,7 @@ private:
     const Register& columns_;
     const Events& events_;
     Meter& meter_;
-    const int32_t head_;
+    const int32_t head_;  // the number of operations; also stands for "no operation"
     std::vector<Plan> plans_;
     std::vector<int32_t> next_, previous_;
     std::vector<size_t> taken_before_;  // per event: the number of operations taken before it

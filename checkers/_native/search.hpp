@@ -3,6 +3,8 @@
 //
 // Work is measured in visited configurations. When the depth-first search stalls, two cheaper methods run: a check of
 // the segment around the stall may refute the history, and a local search (repair) may find a linearization.
+// The stall is at `depth_first_.deepest()`, the furthest event reached. `rules` is a bit mask of pruning rules, and
+// `layout` has each operation's return position and its bit in a configuration.
 #pragma once
 
 #include <algorithm>
@@ -72,6 +74,7 @@ private:
             if (is_enabled(Method::depth) &&
                 run_depth_first(std::min(budget, limit_ - total_configurations() + depth_first_.configurations())))
                 return;
+            // With `Method::all`, repair runs inside `run_depth_first` instead.
             if (method_ == Method::repair && run_repair(std::min(budget, limit_))) return;
             if (is_enabled(Method::breadth) &&
                 run_breadth_first(std::min(budget, limit_ - total_configurations() + breadth_first_.configurations())))
@@ -82,6 +85,7 @@ private:
 
     bool is_enabled(Method method) const { return method_ == Method::all || method_ == method; }
 
+    // Whenever the search stalls for `patience_` configurations, tries the two cheaper methods and resumes.
     bool run_depth_first(uint64_t limit) {
         for (;; patience_ *= 2) {
             const Outcome outcome = depth_first_.run(limit, method_ == Method::all ? patience_ : limit);
@@ -127,6 +131,7 @@ private:
     bool finish(Outcome outcome, Method method) {
         result_.outcome = outcome;
         result_.method = method;
+        // If the depth-first search reached the failing operation, report its order up to there, except for registers.
         // The search of a register looks ahead, so it may stop before the longest partial linearization ends.
         if (outcome == Outcome::invalid && !Model::is_register &&
             result_.operation == operation_at(depth_first_.deepest()))
@@ -139,6 +144,7 @@ private:
     // search.
     bool is_refuted_by_segment() {
         if constexpr (Model::supports_segments) {
+            // The work of earlier segment checks plus a new budget, but no more than the overall limit leaves.
             const uint64_t limit = std::min(segment_configurations_ + min_segment_budget + patience_,
                                             segment_configurations_ + limit_ - total_configurations());
             for (int64_t width = min_segment_width; segment_configurations_ < limit; width *= 2) {
@@ -156,6 +162,7 @@ private:
         const int32_t stuck = depth_first_.deepest();
         const Segment segment(model_, events_, layout_, stuck, width, meter_);
         const Events events = events_of(segment.times(), meter_);
+        // `part.starts` covers every state, or only the initial one if the segment begins the history.
         SegmentModel<Model> part(model_, segment.operations, segment.times(), segment.begin == 0, events, meter_);
         const Layout layout(part.model, segment.times(), events, rules_, meter_);
         BreadthFirst<decltype(part.model)> search(part.model, events, layout, part.starts, rules_, meter_);
@@ -166,7 +173,7 @@ private:
         if (outcome != Outcome::invalid) return outcome;
         const int32_t operation = segment.operations[~events[search.position()]];
         // Only the rule `live` looks ahead. Without it, the events before the stall are linearizable, so a failure at
-        // the stall is the first one.
+        // the stall is the first one. A failure elsewhere may not be.
         if (!(rules_ & live) && layout_.return_position[operation] != stuck) return Outcome::unknown;
         result_.operation = operation;
         result_.segment_start = operation_at(segment.begin);

@@ -23,27 +23,28 @@ public:
         const auto size = static_cast<int32_t>(events.size());
         const auto end = static_cast<int32_t>(std::min<int64_t>(size, int64_t{stuck} + 1 + width / 2));
         // Choose `begin`, between `width` and `width / 2` events before `stuck`.
-        int32_t open_mutators = 0, fewest_open = never;
+        int32_t open_mutators = 0, fewest_open = never;  // `never` is INT32_MAX.
         for (int32_t i = 0, latest_begin = std::max(0, stuck - width / 2); i <= latest_begin; ++i) {
-            meter.tick();
+            meter.poll_limits();
             if (i >= stuck - width && open_mutators <= fewest_open) {
                 begin = i;
                 fewest_open = open_mutators;
             }
             const bool is_return = events[i] < 0;
             const int32_t operation = is_return ? ~events[i] : events[i];
+            // Count only the mutators that return. The others are pending wherever the segment begins.
             if (is_mutator(operation) && layout.return_position[operation] != never)
                 open_mutators += is_return ? -1 : 1;
         }
         // Add the mutators that are open at `begin`.
         for (int32_t i = 0; i < begin; ++i) {
-            meter.tick();
+            meter.poll_limits();
             const int32_t event = events[i];
             if (event >= 0 && layout.return_position[event] >= begin && is_mutator(event)) add(event, 0, never);
         }
         // Add the operations that are called inside the segment.
         for (int32_t i = begin; i < end; ++i) {
-            meter.tick();
+            meter.poll_limits();
             const int32_t event = events[i];
             if (event < 0) continue;
             const bool returns_inside = layout.return_position[event] < end;

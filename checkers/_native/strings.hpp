@@ -18,6 +18,7 @@ namespace splitbrain {
 // A history's columns without failures, grouped by key. `texts` are its values; value 0 is None.
 struct StringHistory {
     const uint8_t* outcome;
+    // `f` (the operation name), `input` and `output` index `texts`. `call` and `ret` are event positions.
     const int32_t *f, *input, *output, *call, *ret, *rows;
     std::vector<std::string_view> texts;
 
@@ -28,7 +29,7 @@ struct StringHistory {
         columns.written.resize(size);
         columns.observed.resize(size);
         for (int32_t i = 0, row = begin; i < size; ++i, ++row) {
-            meter.tick();
+            meter.poll_limits();
             const std::string_view name = texts.at(f[row]);
             const auto kind = name == "get" ? columns.get : name == "put" ? columns.put : columns.append;
             columns.kind[i] = kind;
@@ -36,7 +37,7 @@ struct StringHistory {
             // Only an ok (0) get, or an ok append with an output, shows the string.
             if (outcome[row] != 0 || kind == columns.put || (kind == columns.append && !output[row])) continue;
             columns.observed[i] = texts.at(output[row]);
-            if (!columns.observed[i].data()) return false;
+            if (!columns.observed[i].data()) return false;  // A value that is not a string has a null view.
             __builtin_prefetch(columns.observed[i].data());
         }
         return true;
@@ -48,7 +49,7 @@ public:
     StringChecker(const StringColumns& columns, Meter& meter)
         : columns_(columns), times_(columns.times), meter_(meter) {}
 
-    // Must be called before `run`.
+    // Whether each text is nonempty and written only once. Must be called before `run`.
     bool applies() {
         constexpr uint64_t bytes_per_operation = 96;  // an estimate of the peak
         meter_.check_memory(bytes_per_operation * static_cast<uint64_t>(times_.size));
@@ -70,6 +71,7 @@ private:
     static constexpr int32_t no_operation = -1;
 
     // A put, with the appends to its text and the reads of these strings. The last block has no put.
+    // A block's index is that of its put. `longest` is the longest of its strings that was read.
     struct Block {
         Text longest;
         int32_t first_return = never, last_call = -1;
@@ -97,7 +99,7 @@ private:
     }
 
     int32_t& writer_of(Text text) {
-        meter_.tick();
+        meter_.poll_limits();
         const size_t mask = writers_.size() - 1;
         size_t at = std::hash<Text>()(text) & mask;
         while (writers_[at] != no_operation && columns_.written[writers_[at]] != text) at = (at + 1) & mask;
@@ -128,6 +130,7 @@ private:
     bool build_order(bool forward) {
         std::vector<Block> blocks = filled_vector(static_cast<size_t>(times_.size) + 1, Block{}, meter_);
         std::vector<Version> versions = filled_vector(times_.size, Version{}, meter_);
+        // Assign each response to its block.
         for (int32_t i = 0; i < times_.size; ++i) {
             const Text observed = columns_.observed[i];
             if (!observed.data()) continue;
@@ -136,6 +139,7 @@ private:
             versions[i] = {block, observed.size()};
             if (observed.size() > blocks[block].longest.size()) blocks[block].longest = observed;
         }
+        // Split each block's longest string into its texts, which gives each writer its place in the block.
         for (int32_t block = 0; block <= times_.size; ++block)
             for (Text rest = blocks[block].longest; !rest.empty();) {
                 const size_t length_before = rest.size();
@@ -161,6 +165,7 @@ private:
             block.last_call = std::max(block.last_call, times_.call[i]);
             order.push_back(i);
         }
+        // As in Gibbons & Korach's check, a block's time is the earlier of its first return and its last call.
         const auto sort_key = [&](int32_t i) {
             const auto [number, length] = versions[i];
             const Block& block = blocks[number];
@@ -168,7 +173,7 @@ private:
                               columns_.kind[i] == StringColumns::get);
         };
         std::stable_sort(order.begin(), order.end(), [&](int32_t x, int32_t y) {
-            meter_.tick();
+            meter_.poll_limits();
             return sort_key(x) < sort_key(y);
         });
     }

@@ -13,6 +13,9 @@ namespace splitbrain {
 // First, omits each pending operation whose value no remaining operation can have read. Second, narrows intervals: a
 // value with only one possible writer was written before any of its readers returned, and read after that write was
 // called. etcd's robustness tests do the same using the write-ahead log; here the history is enough.
+//
+// A pending operation has an unknown outcome, and returns at `never`. An operation reads the value `expected`, and
+// writes the value `written`. `failed_cas` is a compare-and-set that returned false.
 class Tightened {
 public:
     std::vector<int32_t> kept;       // the remaining operations, in their original order
@@ -26,7 +29,7 @@ public:
         call_.reserve(times_.size);
         ret_.reserve(times_.size);
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter.tick();
+            meter.poll_limits();
             call_.push_back(times_.call[i]);
             ret_.push_back(times_.ret[i]);
         }
@@ -38,7 +41,7 @@ public:
         call.reserve(times_.size);
         ret.reserve(times_.size);
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter.tick();
+            meter.poll_limits();
             if (!keep_[i]) continue;
             kept.push_back(i);
             call.push_back(is_consistent ? call_[i] : times_.call[i]);
@@ -62,7 +65,7 @@ private:
         std::vector<int32_t> next_writer = filled_vector<int32_t>(times_.size, no_operation, meter_);
         int32_t last_failed_cas_return = -1;
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             if (times_.pending(i)) {
                 keep_[i] = false;
                 if (!writes(i)) continue;
@@ -75,10 +78,11 @@ private:
                 last_failed_cas_return = std::max(last_failed_cas_return, times_.ret[i]);
             }
         }
+        // Visit each value's pending writers, and again whenever the value gains a reader.
         std::vector<int32_t> worklist = filled_vector<int32_t>(columns_.values, 0, meter_);
         std::iota(worklist.begin(), worklist.end(), 0);
         while (!worklist.empty()) {
-            meter_.tick();
+            meter_.poll_limits();
             const int32_t value = worklist.back();
             worklist.pop_back();
             for (int32_t i = first_writer[value]; i != no_operation; i = next_writer[i]) {
@@ -98,13 +102,13 @@ private:
         std::vector<int32_t> writer = filled_vector<int32_t>(columns_.values, no_operation, meter_);
         writer[columns_.initial] = ambiguous;  // A read of the initial value needs no writer.
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             if (keep_[i] && writes(i))
                 writer[columns_.written[i]] = writer[columns_.written[i]] == no_operation ? i : ambiguous;
         }
         source_ = filled_vector<int32_t>(times_.size, no_operation, meter_);
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             // The maximum turns `ambiguous` into `no_operation`.
             if (keep_[i] && reads(i) && writer[columns_.expected[i]] != i)
                 source_[i] = std::max(writer[columns_.expected[i]], no_operation);
@@ -115,17 +119,17 @@ private:
     void lower_returns() {
         std::vector<int32_t> by_return;
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             if (source_[i] != no_operation && ret_[i] != never) by_return.push_back(i);
         }
         std::sort(by_return.begin(), by_return.end(), [this](int32_t x, int32_t y) {
-            meter_.tick();
+            meter_.poll_limits();
             return ret_[x] < ret_[y];
         });
         // In this order no return is lowered twice, and the walk terminates even on cycles.
         for (int32_t operation : by_return)
             for (int32_t i = operation; source_[i] != no_operation && ret_[source_[i]] > ret_[i]; i = source_[i]) {
-                meter_.tick();
+                meter_.poll_limits();
                 ret_[source_[i]] = ret_[i];
             }
     }
@@ -136,10 +140,11 @@ private:
         std::vector<uint8_t> mark = filled_vector<uint8_t>(times_.size, unvisited, meter_);
         std::vector<int32_t> path;
         for (int32_t start = 0; start < times_.size; ++start) {
-            meter_.tick();
+            meter_.poll_limits();
+            // Follow the chain of sources, then pass the calls back along it.
             int32_t i = start;
             for (; i != no_operation && mark[i] == unvisited; i = source_[i]) {
-                meter_.tick();
+                meter_.poll_limits();
                 mark[i] = on_path;
                 path.push_back(i);
             }
@@ -156,7 +161,7 @@ private:
 
     bool are_intervals_valid() const {
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             if (keep_[i] && ret_[i] < call_[i]) return false;
         }
         return true;

@@ -16,16 +16,17 @@ bool is_linearization(const Times& times, const int32_t* order, size_t size, Met
     std::vector<bool> seen = filled_vector<bool>(times.size, false, meter);
     int32_t latest_call = -1;
     for (size_t i = 0; i < size; ++i) {
-        meter.tick();
+        meter.poll_limits();
         const int32_t operation = order[i];
         if (operation < 0 || operation >= times.size || seen[operation]) return false;
         seen[operation] = true;
+        // Real time: it must not have returned before the call of an operation that precedes it in the order.
         if (times.ret[operation] < latest_call) return false;
         if (times.call[operation] > latest_call) latest_call = times.call[operation];
         if (!apply(operation)) return false;
     }
     for (int32_t i = 0; i < times.size; ++i) {
-        meter.tick();
+        meter.poll_limits();
         if (!seen[i] && !times.pending(i)) return false;
     }
     return true;

@@ -15,6 +15,9 @@ namespace splitbrain {
 //
 // A pending operation has an unknown outcome, and identical ones form a class. `layout.slot` is `~c` for a member of
 // class c. The target is the operation that returns next. `model.step` returns the next state, or -1 if illegal.
+//
+// `rules` is a bit mask of the enabled pruning rules. For each register value, `model.lookahead` tells where the
+// history last reads or writes it, and whether a pending operation does.
 template <class Model>
 class Window {
 public:
@@ -33,7 +36,7 @@ public:
 
     void enter(int32_t operation) {
         const int32_t slot = layout.slot[operation];
-        if (slot == Layout::ignored) return;
+        if (slot == Layout::ignored) return;  // a pending read, which has no effect
         if (slot < 0) {
             ++available_[~slot];
             return;
@@ -82,6 +85,7 @@ public:
     size_t choices(int32_t position, int32_t target, std::vector<Choice>& result) {
         candidates_.clear();
         const bool skips_reads = model.reads_keep_state && (rules & greedy);  // Legal reads are already linearized.
+        // Visit each open, unlinearized operation: `ctz` finds the lowest set bit, and `x &= x - 1` clears it.
         for (int i = 0; i < words(); ++i) {
             for (uint64_t remaining = open_[i] & ~mask[i] & ~(skips_reads ? open_reads_[i] : 0); remaining;
                  remaining &= remaining - 1)
@@ -135,6 +139,7 @@ private:
         int32_t return_position;
         int32_t operation;
 
+        // Greater means less promising: it does not enable the target, or else it returns later.
         bool operator>(const Candidate& other) const {
             return enables_target != other.enables_target ? other.enables_target
                                                           : return_position > other.return_position;
@@ -172,6 +177,7 @@ private:
         const int32_t next = model.step(state, operation);
         if (next < 0 || ((rules & live) && loses_needed_value(position, operation, next))) return;
         const bool enables_target = operation == target || (Model::is_register && model.step(next, target) >= 0);
+        // Position -1 makes the target itself the most promising candidate.
         candidates_.push_back(
             {enables_target, operation == target ? -1 : layout.return_position[operation], operation});
     }
@@ -192,6 +198,7 @@ private:
         const int32_t next = model.step(state, operation);
         if (next < 0 || next == state) return false;
         if constexpr (Model::is_register) {
+            // Rule DOMINANCE: do not use up a pending operation without need.
             if ((rules & dominance) && !is_observable(next)) return false;
         }
         return !(rules & live) || !loses_needed_value(position, operation, next);
@@ -213,6 +220,7 @@ private:
         if constexpr (Model::is_register) {
             if (next == state) return false;
             const Lookahead& lookahead = model.lookahead;
+            // A pending, future or open writer can restore the value.
             if (lookahead.has_pending_writer[state] || lookahead.last_writer_call[state] >= position) return false;
             const Register& columns = model.columns;
             bool has_observer = lookahead.last_observer_call[state] >= position, has_writer = false;
@@ -221,7 +229,7 @@ private:
                 const uint8_t kind = columns.kind[other];
                 if (kind == cas || kind == read) has_observer |= columns.expected[other] == state;
                 if (kind == cas || kind == write) has_writer |= columns.written[other] == state;
-                return has_writer;
+                return has_writer;  // Stop at the first writer.
             });
             return has_observer && !has_writer;
         }

@@ -8,6 +8,8 @@
 // forward: it holds the register throughout the zone. Otherwise it is backward, and needs only one instant in the zone.
 // The history is linearizable if and only if each block is internally consistent, no two forward blocks overlap, and no
 // backward block lies inside a forward one.
+//
+// A pending operation has an unknown outcome. `failed_cas` is a compare-and-set that returned false.
 #pragma once
 
 #include <algorithm>
@@ -59,7 +61,7 @@ private:
     bool find_writers() {
         writer_ = filled_vector<int32_t>(columns_.values, no_operation, meter_);
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             if (i && times_.call[i] < times_.call[i - 1]) return false;  // The later steps rely on call order.
             if (columns_.kind[i] == failed_cas && !times_.pending(i)) failed_cas_.push_back(i);
             if (!writes(i)) continue;
@@ -75,19 +77,19 @@ private:
     void group_readers() {
         first_reader_ = filled_vector<int32_t>(static_cast<size_t>(columns_.values) + 1, 0, meter_);
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             if (columns_.kind[i] == read && !times_.pending(i)) ++first_reader_[columns_.expected[i] + 1];
         }
         std::vector<int32_t> next_offset;
         next_offset.reserve(columns_.values);
         for (int32_t value = 0; value < columns_.values; ++value) {
-            meter_.tick();
+            meter_.poll_limits();
             next_offset.push_back(first_reader_[value]);
             first_reader_[value + 1] += first_reader_[value];
         }
         readers_ = filled_vector<int32_t>(first_reader_[columns_.values], 0, meter_);
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             if (columns_.kind[i] == read && !times_.pending(i)) readers_[next_offset[columns_.expected[i]]++] = i;
         }
     }
@@ -97,15 +99,15 @@ private:
         included_ = filled_vector<bool>(times_.size, false, meter_);
         std::vector<int32_t> observed;
         for (int32_t value = 0; value < columns_.values; ++value) {
-            meter_.tick();
+            meter_.poll_limits();
             if (first_reader_[value] < first_reader_[value + 1]) observed.push_back(value);
         }
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             if (columns_.kind[i] == cas && !times_.pending(i)) observed.push_back(columns_.expected[i]);
         }
         while (!observed.empty()) {
-            meter_.tick();
+            meter_.poll_limits();
             const int32_t writer = writer_[observed.back()];
             observed.pop_back();
             if (writer == no_operation || !times_.pending(writer) || included_[writer]) continue;
@@ -118,12 +120,12 @@ private:
     bool link_cas_chains() {
         cas_from_ = filled_vector<int32_t>(columns_.values, no_operation, meter_);
         for (int32_t value = 0; value < columns_.values; ++value) {
-            meter_.tick();
+            meter_.poll_limits();
             const bool observed = first_reader_[value] < first_reader_[value + 1];
             if (observed && writer_[value] == no_operation && value != columns_.initial) return false;
         }
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             if (columns_.kind[i] != cas || !took_effect(i)) continue;
             const int32_t value = columns_.expected[i];
             if (cas_from_[value] != no_operation || (writer_[value] == no_operation && value != columns_.initial))
@@ -138,9 +140,9 @@ private:
         blocks_.reserve(static_cast<size_t>(columns_.values));
         Block block{columns_.initial, -1, -1};  // The initial value is written at position -1.
         if (!compute_zone(block)) return false;
-        if (block.last_call >= 0) blocks_.push_back(block);
+        if (block.last_call >= 0) blocks_.push_back(block);  // only if an operation saw the initial value
         for (int32_t i = 0; i < times_.size; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             if (columns_.kind[i] != write || !took_effect(i)) continue;
             block = {columns_.written[i], times_.ret[i], times_.call[i]};
             if (!compute_zone(block)) return false;
@@ -154,13 +156,13 @@ private:
         for (int32_t value = block.root;;) {
             const int32_t latest_call = block.last_call;
             for (int32_t k = first_reader_[value]; k < first_reader_[value + 1]; ++k) {
-                meter_.tick();
+                meter_.poll_limits();
                 const int32_t reader = readers_[k];
                 if (times_.ret[reader] < latest_call) return false;
                 block.first_return = std::min(block.first_return, times_.ret[reader]);
                 block.last_call = std::max(block.last_call, times_.call[reader]);
             }
-            meter_.tick();
+            meter_.poll_limits();
             const int32_t successor = cas_from_[value];
             if (successor == no_operation) return true;
             if (times_.ret[successor] < block.last_call) return false;
@@ -179,8 +181,10 @@ private:
         int32_t forward_end = -2;  // the end of the latest forward block; initially before all positions
         std::vector<int32_t> deferred;
         for (int32_t number : by_start_) {
-            meter_.tick();
+            meter_.poll_limits();
             const Block& block = blocks_[number];
+            // The block starts after the forward zone; or has a return inside it, which is a conflict; or can follow
+            // it.
             if (block.start() > forward_end || (block.start() == forward_end && block.is_forward())) {
                 emit(deferred);
                 if (block.is_forward()) forward_end = block.last_call;
@@ -198,11 +202,11 @@ private:
     void sort_blocks() {
         const int64_t max_position = last_position(times_, meter_) + int64_t{1};
         by_start_ = filled_vector<int32_t>(blocks_.size(), 0, meter_);
-        // A counting sort pays off only if the positions are dense.
+        // A counting sort pays off only if the positions are dense: up to about 8 per operation.
         if (max_position <= 8 * static_cast<int64_t>(times_.size) + 64 && sort_by_counting(max_position)) return;
         for (size_t i = 0; i < blocks_.size(); ++i) by_start_[i] = static_cast<int32_t>(i);
         std::sort(by_start_.begin(), by_start_.end(), [this](int32_t x, int32_t y) {
-            meter_.tick();
+            meter_.poll_limits();
             const auto key = [](const Block& block, int32_t number) {
                 // At equal positions, calls come before returns.
                 return std::tuple(block.start(), block.is_forward(), block.first_return, number);
@@ -216,14 +220,14 @@ private:
         std::vector<int32_t> block_at =
             filled_vector<int32_t>(static_cast<size_t>(max_position) + 1, no_operation, meter_);
         for (size_t i = 0; i < blocks_.size(); ++i) {
-            meter_.tick();
-            int32_t& slot = block_at[blocks_[i].start() + 1];
+            meter_.poll_limits();
+            int32_t& slot = block_at[blocks_[i].start() + 1];  // The initial value's block starts at -1.
             if (slot != no_operation) return false;
             slot = static_cast<int32_t>(i);
         }
         size_t count = 0;
         for (int32_t number : block_at) {
-            meter_.tick();
+            meter_.poll_limits();
             if (number != no_operation) by_start_[count++] = number;
         }
         return true;
@@ -237,7 +241,7 @@ private:
     void emit(const Block& block) {
         if (block.root != columns_.initial) order.push_back(writer_[block.root]);
         for (int32_t value = block.root;; value = columns_.written[cas_from_[value]]) {
-            meter_.tick();
+            meter_.poll_limits();
             for (int32_t k = first_reader_[value]; k < first_reader_[value + 1]; ++k) order.push_back(readers_[k]);
             if (cas_from_[value] == no_operation) return;
             order.push_back(cas_from_[value]);
@@ -256,7 +260,7 @@ private:
         int32_t value = columns_.initial;
         held_from[value] = 0;
         for (int32_t i = 0; i < end_index; ++i) {
-            meter_.tick();
+            meter_.poll_limits();
             const int32_t operation = order[i];
             if (!times_.pending(operation)) returned.emplace_back(times_.ret[operation], i + 1);
             if (!writes(operation)) continue;
@@ -266,26 +270,27 @@ private:
         }
         held_until[value] = end_index;
         std::sort(returned.begin(), returned.end(), [this](auto& x, auto& y) {
-            meter_.tick();
+            meter_.poll_limits();
             return x < y;
         });
         std::vector<std::pair<int32_t, int32_t>> insertions;  // (index in `order`, operation)
         std::vector<int32_t> by_return(failed_cas_);
         std::sort(by_return.begin(), by_return.end(), [this](int32_t x, int32_t y) {
-            meter_.tick();
+            meter_.poll_limits();
             return times_.ret[x] < times_.ret[y];
         });
         std::vector<int32_t> index_of = filled_vector<int32_t>(times_.size, 0, meter_);
         size_t next = 0, next_failed = 0;
         int32_t earliest = 0;
         for (int32_t operation : failed_cas_) {
-            meter_.tick();
+            meter_.poll_limits();
             // It must follow every operation that returned before its call, including the ones inserted here.
             for (; next < returned.size() && returned[next].first < times_.call[operation]; ++next)
                 earliest = std::max(earliest, returned[next].second);
             for (; next_failed < by_return.size() && times_.ret[by_return[next_failed]] < times_.call[operation];
                  ++next_failed)
                 earliest = std::max(earliest, index_of[by_return[next_failed]]);
+            // It returned false, so it cannot go where the register holds its expected value. Skip that range.
             const int32_t rejected = columns_.expected[operation];
             int32_t index = earliest;
             if (rejected >= 0 && rejected < columns_.values && held_from[rejected] <= index &&
@@ -296,7 +301,7 @@ private:
             insertions.emplace_back(index, operation);
         }
         std::stable_sort(insertions.begin(), insertions.end(), [this](auto& x, auto& y) {
-            meter_.tick();
+            meter_.poll_limits();
             return x.first < y.first;
         });
         return merge(insertions);
@@ -308,7 +313,7 @@ private:
         merged.reserve(order.size() + insertions.size());
         int32_t latest_call = -1;
         auto add = [&](int32_t operation) {
-            meter_.tick();
+            meter_.poll_limits();
             if (times_.ret[operation] < latest_call) return false;
             latest_call = std::max(latest_call, times_.call[operation]);
             merged.push_back(operation);
@@ -329,7 +334,7 @@ private:
     Meter& meter_;
     std::vector<int32_t> writer_, cas_from_;       // per value: its writer, and the compare-and-set that replaced it
     std::vector<int32_t> first_reader_, readers_;  // per value: the offset of its reads in `readers_`
-    std::vector<bool> included_;
+    std::vector<bool> included_;  // per pending operation: whether it took effect
     std::vector<int32_t> failed_cas_;  // compare-and-sets that returned false, in call order
     std::vector<Block> blocks_;
     std::vector<int32_t> by_start_;

@@ -1,5 +1,6 @@
 // Python bindings for the history readers and column functions, using the limited API. See _reader.pyi for the return
 // values.
+// `guarded` converts C++ exceptions to Python exceptions, and `Py_BuildValue("")` is None.
 #include "../../splitbrain/support/python.hpp"
 
 #include <exception>
@@ -43,6 +44,8 @@ PyObject* move_to_bytes(std::vector<Element>& column) {
     return bytes_of(std::exchange(column, {}));
 }
 
+// The columns refer to the list `values_json` by index. `other_lines` locates the lines that Python parses itself, such
+// as nemesis events.
 PyObject* columns_of(Rows& rows, const std::string& values_json, const std::vector<int64_t>& other_lines) {
     return Py_BuildValue("NNNNNNNNNNNNNy#", move_to_bytes(rows.process), move_to_bytes(rows.f), move_to_bytes(rows.key),
                          move_to_bytes(rows.input), move_to_bytes(rows.output), move_to_bytes(rows.outcome),
@@ -52,31 +55,34 @@ PyObject* columns_of(Rows& rows, const std::string& values_json, const std::vect
 }
 
 // Returns (count, first line, first client) for operations that were moved to new processes.
-PyObject* split_of(const ProcessNumbering::Split& split) {
-    return Py_BuildValue("LLL", static_cast<long long>(split.count), static_cast<long long>(split.line),
-                         static_cast<long long>(split.client));
+// That happens if a client continues after an unknown outcome, or while another of its operations is pending.
+PyObject* summary_of(const ProcessNumbering::Reassignments& reassignments) {
+    return Py_BuildValue("LLL", static_cast<long long>(reassignments.count), static_cast<long long>(reassignments.line),
+                         static_cast<long long>(reassignments.client));
 }
 
 PyObject* to_python(SplitbrainReader& reader, Text) {
     return columns_of(reader.rows, reader.texts.json_list(), reader.other_lines);
 }
 
+// `roles` tells for each value whether it was used as an operation name, a node, an error or a field name.
 PyObject* to_python(ThirdPartyReader& reader, Text) {
     return Py_BuildValue("NNNNLiN", columns_of(reader.rows, reader.texts.json_list(), reader.other_lines),
-                         bytes_of(reader.roles), split_of(reader.processes.after_unknown),
-                         split_of(reader.processes.while_pending), static_cast<long long>(reader.connect_errors),
-                         int{reader.is_order_ambiguous}, bytes_of(reader.processes.continuations()));
+                         bytes_of(reader.roles), summary_of(reader.processes.after_unknown),
+                         summary_of(reader.processes.while_pending), static_cast<long long>(reader.connect_errors),
+                         int{reader.is_order_ambiguous}, bytes_of(reader.processes.fresh_process_owners()));
 }
 
 template <bool is_json>
 PyObject* to_python(JepsenReader<is_json>& reader, Text data) {
+    // EDN values without a JSON form are null in this list. `unconverted` locates them for Python's parser.
     const std::string values_json = reader.json_list(data);
     std::string unknown_fields;
     for (const Text name : reader.unknown_fields) (unknown_fields += name) += ' ';
     return Py_BuildValue("NNNNNsiN(NN)", columns_of(reader.rows, values_json, reader.other_lines),
-                         split_of(reader.processes.after_unknown), split_of(reader.processes.while_pending),
+                         summary_of(reader.processes.after_unknown), summary_of(reader.processes.while_pending),
                          bytes_of(reader.has_output_field), bytes_of(reader.unconverted), unknown_fields.c_str(),
-                         reader.has_times | reader.has_keys << 1, bytes_of(reader.processes.continuations()),
+                         reader.has_times | reader.has_keys << 1, bytes_of(reader.processes.fresh_process_owners()),
                          move_to_bytes(reader.invocation_lines), move_to_bytes(reader.completion_lines));
 }
 
@@ -216,6 +222,7 @@ PyObject* py_group_equal_rows(PyObject*, PyObject* columns) {
         std::vector<int32_t> groups, first_rows;
         for (Py_ssize_t i = 0; i < PyTuple_Size(columns); ++i)
             first_rows = with_column(PyTuple_GetItem(columns, i), [&](const auto& column) {
+                // All rows start in group 0, and each column splits the groups further.
                 groups.resize(i ? common_length(column, groups) : column.size());
                 return split_groups(groups, column.data());
             });
@@ -298,7 +305,7 @@ PyObject* guarded_or_none(Body body) {
 
 // The first rows with the least and with the greatest positive time; 0 if there is none.
 std::pair<Py_ssize_t, Py_ssize_t> extreme_rows(const std::vector<int64_t>& times) {
-    const auto is_earlier = [](int64_t x, int64_t y) { return x > 0 && (y <= 0 || x < y); };
+    const auto is_earlier = [](int64_t x, int64_t y) { return x > 0 && (y <= 0 || x < y); };  // Times <= 0 sort last.
     return {std::min_element(times.begin(), times.end(), is_earlier) - times.begin(),
             std::max_element(times.begin(), times.end()) - times.begin()};
 }
@@ -326,6 +333,7 @@ PyObject* to_python(RecordColumns& columns, Text data, bool is_json) {
                          move_to_bytes(spans), move_to_bytes(types));
 }
 
+// Takes (data, CSV delimiter or "", nanoseconds per unit for each timestamp field, record limit, is_edn).
 PyObject* scan_records(PyObject*, PyObject* arguments) {
     const char *bytes, *delimiter;
     Py_ssize_t size, max_records;
@@ -353,6 +361,7 @@ PyObject* scan_records(PyObject*, PyObject* arguments) {
     });
 }
 
+// Returns some cells of `scan_records` as one JSON list. A reserved cell has an empty span, and becomes null.
 PyObject* cells_as_json(PyObject*, PyObject* arguments) {
     const char* bytes;
     Py_ssize_t size;
@@ -383,6 +392,7 @@ PyObject* cells_as_json(PyObject*, PyObject* arguments) {
     });
 }
 
+// Pairs each invocation with the next completion of the same owner: a client, or an operation id.
 PyObject* pair_events(PyObject*, PyObject* arguments) {
     PyObject* objects[3];
     if (!PyArg_ParseTuple(arguments, "OOO", &objects[0], &objects[1], &objects[2])) return nullptr;
@@ -410,8 +420,8 @@ PyObject* order_operations(PyObject*, PyObject* arguments) {
             {clients.data(), calls.data(), returns.data(), lines.data(), outcomes.data(), keeps_process.data(), size});
         return Py_BuildValue("NNNN(NN)iN", move_to_bytes(ordered.rows), move_to_bytes(ordered.process),
                              move_to_bytes(ordered.call), move_to_bytes(ordered.ret),
-                             split_of(ordered.processes.after_unknown), split_of(ordered.processes.while_pending),
-                             int{ordered.is_order_ambiguous}, bytes_of(ordered.processes.continuations()));
+                             summary_of(ordered.processes.after_unknown), summary_of(ordered.processes.while_pending),
+                             int{ordered.is_order_ambiguous}, bytes_of(ordered.processes.fresh_process_owners()));
     });
 }
 

@@ -42,7 +42,7 @@ public:
                 skip_string();
             } else if (first == '#' && !begins_set()) {
                 skip_tag();
-            } else if (first == '#') {
+            } else if (first == '#') {  // a set: #{
                 ++depth;
                 cursor_ += 2;
             } else if (first == '[' || first == '(' || first == '{') {
@@ -58,6 +58,7 @@ public:
         return {begin, static_cast<size_t>(cursor_ - begin)};
     }
 
+    // Skips a tag such as `#inst`, or a map's namespace such as `#:db`.
     void skip_tag() {
         require(cursor_ + 1 < end_ && (is_letter(cursor_[1]) || cursor_[1] == ':'));
         ++cursor_;
@@ -116,6 +117,7 @@ public:
     }
 
 private:
+    // Deeper lists and longer numbers are left to Python. 18 digits always fit into 64 bits.
     static constexpr int max_depth = 50;
     static constexpr size_t max_integer_digits = 18, decimal_length_limit = 30;
 
@@ -145,6 +147,7 @@ private:
         return true;
     }
 
+    // Copies a string if it is also valid JSON: it has no control characters, and only escapes that both share.
     bool convert_string() {
         const char* begin = cursor_++;
         for (; cursor_ < end_ && *cursor_ != '"'; ++cursor_) {
@@ -166,7 +169,7 @@ private:
                 json_ += text;
             } else {
                 if (text.size() == 1 && keyword) return false;
-                ((json_ += '"') += text.substr(keyword)) += '"';
+                ((json_ += '"') += text.substr(keyword)) += '"';  // Both :ok and ok become "ok".
             }
             return true;
         }
@@ -188,6 +191,7 @@ private:
             (text[begin] == '0' && (integer_digits > 1 || text.size() == 2)))
             return false;
         if (at == text.size()) return true;
+        // The rest must be a fraction, without an exponent or a suffix.
         return text[at++] == '.' && skip_digits() > 0 && at == text.size() && text.size() < decimal_length_limit;
     }
 

@@ -21,7 +21,7 @@ public:
         while (forms.peek() != closing) {
             read_record(forms);
             record_end = forms.offset();
-            if (columns_.is_full()) return columns_.finish(record_end);
+            if (columns_.is_full()) return columns_.finish(record_end);  // The caller wants no more records.
             if (columns_.lines.size() % signal_check_interval == 0) check_signals();
         }
         if (closing) forms.advance();
@@ -41,7 +41,7 @@ private:
         size_t field;
     };
 
-    // The parent of the top-level fields.
+    // The parent of the top-level fields: an index that no field has.
     static constexpr size_t top_level = RecordColumns::max_fields;
 
     void read_record(FormReader& forms) {
@@ -51,7 +51,7 @@ private:
         lines_counted_to_ = begin;
         columns_.add_record(begin, line_, data_.size());
         require(!has_namespace(data_.substr(begin)));
-        if (forms.peek() == '#') forms.skip_tag();
+        if (forms.peek() == '#') forms.skip_tag();  // as in #jepsen.history.Op{...}
         read_map(forms, top_level, 0);
     }
 
@@ -67,18 +67,20 @@ private:
         const bool is_nemesis = parent == top_level && std::any_of(entries.begin(), entries.end(), is_nemesis_process);
         for (const auto& [key, value] : entries) {
             const size_t field = field_of(parent, key);
-            require(value != "null" && (is_nemesis || !has_namespace(value)));  // `null` is a symbol.
+            // Cells use JSON's spelling of nil, so the EDN symbol `null` would be mistaken for it.
+            require(value != "null" && (is_nemesis || !has_namespace(value)));
             const bool is_single_value = parent == top_level && key == ":value" && has_numbered_keys(value);
             if (value[0] != '{' || is_single_value) {
                 columns_.set(field, value == "nil" ? "null" : value, /*is_json=*/true);
                 continue;
             }
-            columns_.set_object(field);
+            columns_.set_object(field);  // The cell only records that the value is a map.
             FormReader inner(value, 0);
             if (!is_nemesis) read_map(inner, field, depth + 1);
         }
     }
 
+    // Returns the key's column, which is added on first use. In {:a {:b 1}}, the inner one is named "a.b".
     size_t field_of(size_t parent, Text key) {
         for (const Child& child : children_[parent])
             if (child.key == key) return child.field;

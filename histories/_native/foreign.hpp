@@ -15,6 +15,7 @@ class ThirdPartyReader {
 public:
     InternTable texts;
     Rows rows;
+    // Gives each operation an idle process of its client, or a fresh one. The numbers are provisional until `finish`.
     ProcessNumbering processes;
     std::vector<int64_t> other_lines;  // the start and end offset of each nemesis line
     int64_t connect_errors = 0;
@@ -50,6 +51,7 @@ protected:
     }
 
 private:
+    // For each known field, the field that followed it the last time. That one is tried first.
     FieldPrediction predictions_[16];
 };
 
@@ -57,7 +59,7 @@ private:
 class EventsReader : public ThirdPartyReader {
 public:
     void read(Text data, size_t begin, const std::function<void()>& check_signals) {
-        for_each_line(data, begin, 1, check_signals, [&](Text line, size_t offset, int64_t number) {
+        for_each_line(data, begin, /*number=*/1, check_signals, [&](Text line, size_t offset, int64_t number) {
             Text values[field_count];
             read_fields(line, field_names, values);
             if (values[process] == "\"nemesis\"") {
@@ -80,6 +82,7 @@ private:
         processes.register_client(client);
         const int32_t f_id = intern(values[f], as_name), key_id = intern(values[key]), value_id = intern(values[value]);
         const int32_t node_id = intern(values[node], as_node), error_id = intern(values[error], as_error);
+        // A failed connection attempt is not an operation, so it is only counted.
         if (values[type] == "\"connect-error\"") {
             ++connect_errors;
             return;
@@ -130,12 +133,12 @@ private:
 class PairedReader : public ThirdPartyReader {
 public:
     void read(Text data, size_t begin, const std::function<void()>& check_signals) {
-        constexpr size_t short_line_bytes = 80;
+        constexpr size_t short_line_bytes = 80;  // to estimate the number of lines
         records_.reserve(data.size() / short_line_bytes);
-        for_each_line(data, begin, 1, check_signals,
+        for_each_line(data, begin, /*number=*/1, check_signals,
                       [&](Text line, size_t, int64_t number) { read_row(line, number); });
         rows.reserve(records_.size());
-        const TimeOrder order(records_);
+        const TimeOrder order(records_);  // all calls and returns, sorted by time
         is_order_ambiguous = order.is_order_ambiguous;
         int64_t done = 0;
         for (const TimedEvent& event : order.events) {
@@ -183,13 +186,13 @@ private:
     void add_event(const TimedEvent& event) {
         Record& row = records_[static_cast<size_t>(event.row)];
         if (event.is_return) {
-            rows.complete(row.operation, row.ret, ok, row.output, 0);
+            rows.complete(row.operation, row.ret, ok, row.output, /*error_id=*/0);
             processes.release(row.client, rows.process[static_cast<size_t>(row.operation)]);
             return;
         }
         row.operation = static_cast<int32_t>(rows.size());
         rows.invoke(processes.acquire(row.client, row.line), row.call, row.f, row.key, row.input, row.node);
-        if (row.ret == no_time) processes.retire(row.client);
+        if (row.ret == no_time) processes.retire(row.client);  // Its outcome is unknown.
     }
 
     std::vector<Record> records_;

@@ -25,6 +25,7 @@ public:
         for (int probes = 0; slots_[at].id != no_id; at = (at + 1) & (slots_.size() - 1)) {
             require(++probes < max_probes);
             const Slot& slot = slots_[at];
+            // A slot holds a text of up to eight bytes itself, but only the hash of a longer one.
             if (slot.bytes == wanted.bytes && slot.size == wanted.size && (text.size() <= 8 || texts_[slot.id] == text))
                 return slot.id;
         }
@@ -67,11 +68,13 @@ private:
             if (digit < '0' || digit > '9') return nullptr;
             value = 10 * value + static_cast<uint64_t>(digit - '0');
         }
+        // A direct-mapped table: the first page to claim a slot keeps it.
         Page& page = pages_[value / page_size % page_slots];
         if (page.index == Page::none) {
             page.index = value / page_size;
             // Limit the pages, because scattered integers would each allocate one.
-            if (++page_count_ <= free_pages + texts_.size() / texts_per_extra_page) page.ids.assign(page_size, no_id);
+            if (++page_count_ <= base_page_limit + texts_.size() / texts_per_extra_page)
+                page.ids.assign(page_size, no_id);
         }
         return page.index == value / page_size && !page.ids.empty() ? &page.ids[value % page_size] : nullptr;
     }
@@ -83,7 +86,7 @@ private:
     };
 
     static constexpr size_t page_size = 2048, page_slots = 4096;
-    static constexpr size_t free_pages = 256, texts_per_extra_page = 256;
+    static constexpr size_t base_page_limit = 256, texts_per_extra_page = 256;
     static constexpr size_t max_integer_digits = 18;  // These always fit into 64 bits.
     static constexpr int32_t no_id = -1;
     static constexpr size_t max_texts = size_t{1} << 30;
@@ -169,7 +172,7 @@ bool extract_fields(Text line, const Text (&names)[FieldCount], Text (&values)[F
         if (index == FieldCount) {
             all_known = false;
         } else {
-            require(values[index].empty());
+            require(values[index].empty());  // Otherwise the field occurs twice.
             values[index] = value;
             next = index + 1;
         }
@@ -198,12 +201,13 @@ void extract_fields(Text line, const Text (&names)[FieldCount], Text (&values)[F
     size_t next = 0;
     Text name, value;
     for (FieldReader fields(line);;) {
+        // Try the predicted field first. Otherwise parse the name, and update the prediction.
         FieldPrediction& expected = predictions[next];
         size_t index = expected.index;
         if (!fields.next_if(expected.prefix, value)) {
             if (!fields.next(name, value)) return;
             index = index_of(name, names, next);
-            const Text prefix(name.data() - 1, name.size() + 3);
+            const Text prefix(name.data() - 1, name.size() + 3);  // with both quotes and the next character
             if (index < FieldCount && prefix.back() == ':') expected = {prefix, index};
         }
         if (index < FieldCount) {
@@ -212,7 +216,7 @@ void extract_fields(Text line, const Text (&names)[FieldCount], Text (&values)[F
             next = index + 1;
         } else {
             require(is_unescaped_ascii(name));
-            on_unknown(Text(name.data() - 1, name.size() + 2));
+            on_unknown(Text(name.data() - 1, name.size() + 2));  // with its quotes
             if (value[0] != '"' || !is_unescaped_ascii(value.substr(1, value.size() - 2))) texts.intern(value);
         }
     }

@@ -17,6 +17,7 @@ class JepsenReader {
 public:
     InternTable texts;
     Rows rows;
+    // Gives each operation a process of its client. `release` frees that for reuse, and `retire` ends it for good.
     ProcessNumbering processes;
     // For each nemesis line: its start offset, its end offset and its position among all events.
     std::vector<int64_t> other_lines;
@@ -52,6 +53,7 @@ public:
 
     void read(Text data, size_t begin, const std::function<void()>& check_signals) {
         FormReader forms(data, begin);
+        // The operations may be wrapped in one vector or list.
         char closing = forms.peek() == '[' ? ']' : forms.peek() == '(' ? ')' : '\0';
         if (closing) forms.advance();
         lines_counted_to_ = data.data() + begin;
@@ -77,7 +79,7 @@ public:
 
 private:
     static constexpr size_t max_extra_fields = 16, max_unknown_fields = 100;  // per operation; per file
-    static constexpr size_t max_trivial_length = 18;
+    static constexpr size_t max_trivial_length = 18;  // A value is trivial if it is this short and converts to JSON.
 
     enum Field { process, type, f, value, time, index, error, key, node, output, outcome, what, field_count };
     static constexpr Text field_names[field_count] = {"process", "type", "f",    "value",  "time",    "index",
@@ -86,7 +88,7 @@ private:
     // Whether this is a valid separator between JSON operations: one comma in a list, and otherwise a newline.
     bool is_separator(Text between, char closing) const {
         const auto commas = std::count(between.begin(), between.end(), ',');
-        if (closing) return commas == (position_ > 0);
+        if (closing) return commas == (position_ > 0);  // None precedes the first operation.
         return commas == 0 && (position_ == 0 || between.find('\n') != Text::npos);
     }
 
@@ -117,6 +119,7 @@ private:
         for (size_t i = 0; i < extra_count; ++i) {
             if (std::find(unknown_fields.begin(), unknown_fields.end(), extra_names[i]) != unknown_fields.end())
                 continue;
+            // The names are passed to Python as one string, separated by spaces.
             require(unknown_fields.size() < max_unknown_fields && is_unescaped_ascii(extra_names[i]) &&
                     extra_names[i].find(' ') == Text::npos);
             unknown_fields.push_back(extra_names[i]);
@@ -183,7 +186,9 @@ private:
         }
         require(pending->second >= 0);
         const auto row = static_cast<size_t>(pending->second);
+        // If the completion names a function and a key, they must be those of the invocation.
         require(!f_id || (rows.f[row] == f_id && (!key_id || rows.key[row] == key_id)));
+        // Explicit `outcome` and `output` fields override `type` and `value`.
         const Outcome result = parse_outcome(bare_name(values[values[outcome].empty() ? type : outcome]));
         // Without an error field, a keyword value such as :timeout is the error.
         const bool has_error = !values[error].empty() && values[error] != (is_json ? "null" : "nil");
@@ -220,6 +225,7 @@ private:
         require(timestamp > -(INT64_MAX / 4) && timestamp < INT64_MAX / 4);  // so that differences cannot overflow
         earliest_ = std::min(earliest_, timestamp);
         latest_ = std::max(latest_, timestamp);
+        // Indices determine the order, so times that go back matter only without them.
         if (!indexed) max_time_regression_ = std::max(max_time_regression_, latest_ - timestamp);
         return timestamp;
     }

@@ -8,13 +8,13 @@ namespace splitbrain {
 
 class SplitbrainReader {
 public:
-    InternTable texts;
+    InternTable texts;  // the distinct JSON values, to which the rows refer by id
     Rows rows;
     // The start and end offsets of the lines that are neither invocations nor completions.
     std::vector<int64_t> other_lines;
 
     void read(Text data, size_t begin, const std::function<void()>& check_signals) {
-        for_each_line(data, begin, 1, check_signals, [&](Text line, size_t offset, int64_t) {
+        for_each_line(data, begin, /*number=*/1, check_signals, [&](Text line, size_t offset, int64_t) {
             if (read_event(line)) return;
             other_lines.push_back(static_cast<int64_t>(offset));
             other_lines.push_back(static_cast<int64_t>(offset + line.size()));
@@ -28,7 +28,7 @@ private:
     bool read_event(Text line) {
         static constexpr Text field_names[field_count] = {"type", "operation", "process", "time",   "f",
                                                           "key",  "input",     "node",    "output", "error"};
-        Text values[field_count];
+        Text values[field_count];  // raw JSON, so strings keep their quotes; empty for a missing field
         if (!extract_fields(line, field_names, values)) return false;
         const int64_t operation_id = parse_integer(values[operation]), process_id = parse_integer(values[process]),
                       timestamp = parse_integer(values[time]);

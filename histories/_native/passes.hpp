@@ -17,7 +17,7 @@ void for_each_distinct(const int32_t* column, size_t size, Visit visit) {
     std::vector<uint8_t> seen;
     for (size_t row = 0; row < size; ++row) {
         const auto number = static_cast<size_t>(column[row]);
-        if (number >= seen.size()) seen.resize(2 * number + 64);
+        if (number >= seen.size()) seen.resize(2 * number + 64);  // Grow geometrically.
         if (seen[number]) continue;
         seen[number] = true;
         visit(column[row]);
@@ -74,6 +74,7 @@ inline std::vector<PairCount> count_pairs(const int32_t* first, const uint8_t* s
 }
 
 // Splits the row groups in `groups` by one more column. Returns the first row of each new group.
+// For example, the groups [0, 0, 1, 0] and the column [7, 8, 7, 7] give the groups [0, 1, 2, 0].
 template <class Element>
 std::vector<int32_t> split_groups(std::vector<int32_t>& groups, const Element* column) {
     std::vector<int32_t> first_rows;
@@ -111,6 +112,7 @@ std::vector<int32_t> rows_with(const Element* column, size_t size, const uint8_t
     size_t count = 0;
     for (size_t row = 0; row < size && wanted_size; ++row) {  // branchless, because matches are unpredictable
         const auto number = static_cast<size_t>(column[row]);
+        // Always store the row, but keep it only on a match. The minimum keeps the lookup in bounds.
         rows[count] = static_cast<int32_t>(row);
         count += (number < wanted_size) & (wanted[std::min(number, wanted_size - 1)] != 0);
     }
@@ -153,8 +155,9 @@ inline bool are_times_monotonic(const int32_t* call, const int64_t* invoked, con
     using Event = std::pair<int32_t, int64_t>;
     std::priority_queue<Event, std::vector<Event>, std::greater<>> open_returns;
     int64_t now = INT64_MIN;
-    const auto advance_to = [&](int64_t time) { return std::exchange(now, time) <= time; };
+    const auto advance_to = [&](int64_t time) { return std::exchange(now, time) <= time; };  // false if time goes back
     for (size_t row = 0;; ++row) {
+        // Visit the returns that precede this call or, after the last call, all remaining ones.
         for (; !open_returns.empty() && (row == size || open_returns.top().first < call[row]); open_returns.pop())
             if (!advance_to(open_returns.top().second)) return false;
         if (row == size) return true;

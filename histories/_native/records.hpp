@@ -13,7 +13,7 @@ namespace splitbrain {
 // The cells of all records. A cell is a number that identifies a field's text.
 class RecordColumns {
 public:
-    // Cells with a fixed number. The texts follow them.
+    // Cells with a fixed number. The text with id n is the cell `null + n`, and the text "null" has id 0.
     static constexpr int32_t absent = 0, object = 1, null = 2;
     // Within these limits, formats/rows/table.py also gives each nested field a column.
     static constexpr size_t max_fields = 60;
@@ -50,6 +50,7 @@ public:
         lines.push_back(static_cast<int32_t>(line));
     }
 
+    // Sets a field of the current record. Timestamps are parsed, and other texts are interned.
     void set(size_t index, Text text, bool is_json) {
         Field& field = next_cell_of(index);
         if (!field.unit) return field.cells.push_back(text.empty() ? absent : null + texts.intern(text));
@@ -106,13 +107,13 @@ public:
         for (int64_t previous_line = 0;;) {
             const int64_t line = line_;
             columns_.add_record(static_cast<size_t>(cursor_ - begin_), line, static_cast<size_t>(end_ - begin_));
-            read_object(0, 0);
+            read_object(/*parent=*/0, /*depth=*/0);
             require(is_array || (line > previous_line && line_ == line));  // JSON Lines: one record per line
             previous_line = line;
             const auto record_end = static_cast<size_t>(cursor_ - begin_);
             skip_space();
             if (columns_.is_full()) return columns_.finish(record_end);
-            if (is_array ? !consume(',') : cursor_ == end_) {
+            if (is_array ? !consume(',') : cursor_ == end_) {  // after the last record
                 require((!is_array || consume(']')) && cursor_ == end_);
                 return columns_.finish(record_end);
             }
@@ -133,6 +134,8 @@ private:
         bool is_nemesis = false;
         for (size_t previous = 0; peek() != '}';) {
             require(!previous || consume(','));
+            // Predict the name from the previous field, or from the parent for a first field. Then update the
+            // prediction.
             const size_t node = read_name(parent, previous ? nodes_[previous].next : nodes_[parent].first);
             (previous ? nodes_[previous].next : nodes_[parent].first) = node;
             previous = node;
@@ -155,6 +158,7 @@ private:
         ++cursor_;
     }
 
+    // Consumes a field's name, and returns its node. A new name gets a node and a column.
     size_t read_name(size_t parent, size_t expected) {
         const Text rest(cursor_, static_cast<size_t>(end_ - cursor_)), predicted = nodes_[expected].quoted_name;
         if (expected && rest.substr(0, predicted.size()) == predicted) {
@@ -207,6 +211,7 @@ private:
     }
 
     void skip_space() {
+        // The comparison with ' ' rejects most characters at once.
         for (; cursor_ < end_ && *cursor_ <= ' ' &&
                (*cursor_ == ' ' || *cursor_ == '\n' || *cursor_ == '\r' || *cursor_ == '\t');
              ++cursor_)
@@ -260,6 +265,7 @@ private:
         const bool is_quoted = take_prefix(line, '"');
         size_t end = 0;
         if (is_quoted) {
+            // Find the closing quote, skipping doubled ones.
             while ((end = line.find('"', end)) != Text::npos && line.substr(end, 2) == "\"\"") end += 2;
             require(end != Text::npos);
         } else {
@@ -315,6 +321,7 @@ inline bool may_be_literal(Text text) {
 
 // A regular number is short, and has no leading or trailing zeros. 0 and 1 are irregular, as they may mean booleans.
 inline CellType type_of(Text text, bool is_json) {
+    // Lengths in characters. Longer numbers are left to Python.
     constexpr size_t max_int64_digits = 19, max_json_decimal = 24, max_csv_decimal = 16;
     Text rest = text;
     const Text whole = take_digits(rest);

@@ -1,4 +1,5 @@
 // Builds a history's columns from events, with one row per operation in invocation order.
+// For unsupported input `require` throws, and Python reads the file instead.
 #pragma once
 
 #include <vector>
@@ -10,6 +11,7 @@ namespace splitbrain {
 // As in Jepsen, `info` is an unknown outcome.
 enum Outcome : uint8_t { ok = 0, fail = 1, info = 2 };
 
+// `type` is raw JSON, with its quotes.
 inline Outcome outcome_of(Text type) {
     if (type == "\"ok\"") return ok;
     if (type == "\"fail\"") return fail;
@@ -64,7 +66,7 @@ public:
         output[row] = output_id;
         error[row] = error_id;
         outcome[row] = result;
-        if (result != info) ret[row] = next_position_;
+        if (result != info) ret[row] = next_position_;  // After an unknown outcome, it may still take effect.
         ++next_position_;
     }
 

@@ -28,6 +28,7 @@ void for_each_line(Text data, size_t begin, int64_t number, const std::function<
         size_t end = data.find('\n', begin);
         if (end == Text::npos) end = data.size();
         const Text line = data.substr(begin, end - begin);
+        // Most lines begin with a brace, which saves the search for a non-blank character.
         if (data[begin] == '{' || line.find_first_not_of(" \t\r") != Text::npos) body(line, begin, number);
         begin = end + 1;
         if (number % signal_check_interval == 0) check_signals();
@@ -47,6 +48,7 @@ constexpr uint64_t in_each_byte = 0x0101010101010101;
 // Zero if the character is not among the bytes. Otherwise the lowest bit that is set is in the first byte that holds
 // it.
 inline uint64_t match_byte(uint8_t character, uint64_t bytes) {
+    // Matching bytes become 0. Subtracting 1 then sets their high bit, and `~bytes` excludes those that had it before.
     bytes ^= character * in_each_byte;
     return (bytes - in_each_byte) & ~bytes & 0x80 * in_each_byte;
 }
@@ -93,7 +95,7 @@ public:
         };
         for (size_t offset = 0; offset + 4 < prefix.size(); offset += 4)
             if (differ(offset)) return false;
-        if (differ(prefix.size() - 4)) return false;
+        if (differ(prefix.size() - 4)) return false;  // The last four bytes may overlap the previous ones.
         cursor_ += prefix.size();
         finish_field(value);
         return true;
@@ -131,6 +133,7 @@ private:
     }
 
     void skip_space() {
+        // The comparison with ' ' rejects most characters at once.
         while (cursor_ < end_ && *cursor_ <= ' ' && (*cursor_ == ' ' || *cursor_ == '\t' || *cursor_ == '\r'))
             ++cursor_;
     }
@@ -173,6 +176,7 @@ private:
         return text_since(begin);
     }
 
+    // Covers numbers, true, false and null.
     static bool is_atom_char(char c) {
         return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || c == '-' || c == '+' || c == '.' || c == 'E';
     }

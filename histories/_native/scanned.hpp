@@ -23,6 +23,7 @@ struct EventPairs {
         pairs.reserve(size / 2 + 1024);  // with a margin for operations that never complete
         for (int32_t event = 0; static_cast<size_t>(event) < size; ++event) {
             Owner& owner = states.at(static_cast<size_t>(owners[event]));
+            // Each event needs a time, and one owner's times must not decrease.
             require(times[event] != no_time && (owner.last_event < 0 || times[owner.last_event] <= times[event]));
             owner.last_event = event;
             is_sorted &= !event || times[event - 1] <= times[event];
@@ -47,7 +48,8 @@ struct EventPairs {
     }
 };
 
-// Columns of operations. `keeps_process` is true where the client continues as the same process.
+// Columns of operations. `calls` and `returns` are timestamps, or `no_time` if missing.
+// `keeps_process` is true where the client continues as the same process.
 struct Intervals {
     const int64_t *clients, *calls, *returns;
     const int32_t* lines;
@@ -66,7 +68,7 @@ struct Intervals {
 struct OrderedOperations {
     std::vector<int32_t> rows, call, ret;
     std::vector<int64_t> process;
-    ProcessNumbering processes;
+    ProcessNumbering processes;  // gives each operation an idle process of its client, or a fresh one
     bool is_order_ambiguous;  // Equal timestamps left the order of some events open.
 
     explicit OrderedOperations(const Intervals& intervals)
@@ -76,7 +78,7 @@ struct OrderedOperations {
                     (intervals.returns[row] == no_time || intervals.returns[row] >= intervals.calls[row]));
             processes.register_client(intervals.clients[row]);
         }
-        const TimeOrder order(intervals);
+        const TimeOrder order(intervals);  // all calls and returns, sorted by time
         is_order_ambiguous = order.is_order_ambiguous;
         std::vector<int32_t> operation_of(intervals.size());
         int32_t position = 0, next_operation = 0;
@@ -96,6 +98,7 @@ struct OrderedOperations {
                 intervals.keeps_process[row] ? processes.release(client, process[operation]) : processes.retire(client);
             ++position;
         }
+        // Fresh processes have had provisional numbers. Their final ones follow the highest client.
         for (int64_t& number : process) number = processes.final_number(number);
     }
 };

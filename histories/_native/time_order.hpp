@@ -15,13 +15,14 @@ struct TimedEvent {
     bool is_return;
     int32_t row;
 
+    // By time, then calls before returns, then by row.
     bool operator<(const TimedEvent& other) const {
         if (time != other.time) return time < other.time;
         return is_return != other.is_return ? other.is_return : row < other.row;
     }
 };
 
-// Each of the operations has a `client`, a `call` and a `ret`.
+// Each of the operations has a `client`, a `call` time, and a `ret` time, which is `no_time` if it never returned.
 template <class Operations>
 class TimeOrder {
 public:
@@ -59,6 +60,9 @@ private:
     // Orders events with equal times. Calls precede returns, so that touching operations are concurrent, but each
     // client's events stay sequential. The result has all leading calls, then each client's run from its first return
     // to its last call, then all trailing returns.
+    //
+    // For example, A returns and calls again, B calls, and C returns. The order is: B calls, A returns, A calls, C
+    // returns.
     void break_ties(typename std::vector<TimedEvent>::iterator begin, typename std::vector<TimedEvent>::iterator end) {
         // Fast path: two events of different clients are already in order.
         if (end - begin == 2 && operations_[begin[0].row].client != operations_[begin[1].row].client) return;
@@ -66,7 +70,7 @@ private:
         for (auto tied = begin; tied != end; ++tied)
             by_client[operations_[static_cast<size_t>(tied->row)].client].push_back(*tied);
         std::vector<TimedEvent> calls, returns;
-        std::map<TimedEvent, std::vector<TimedEvent>> middle_runs;
+        std::map<TimedEvent, std::vector<TimedEvent>> middle_runs;  // ordered by each client's earliest event
         for (auto& [client, client_events] : by_client) {
             const TimedEvent earliest = client_events.front();
             std::sort(client_events.begin(), client_events.end(), [this](const TimedEvent& x, const TimedEvent& y) {
@@ -74,6 +78,7 @@ private:
             });
             const auto is_return = [](const TimedEvent& event) { return event.is_return; };
             const auto first_return = std::find_if(client_events.begin(), client_events.end(), is_return);
+            // The position just after the client's last call.
             const auto calls_end = std::find_if_not(client_events.rbegin(), client_events.rend(), is_return).base();
             calls.insert(calls.end(), client_events.begin(), first_return);
             returns.insert(returns.end(), std::max(first_return, calls_end), client_events.end());
@@ -89,6 +94,7 @@ private:
     }
 
     // The sort key for one client's tied events: returns of earlier calls, then instantaneous operations, then calls.
+    // A call that never returns counts as instantaneous.
     std::tuple<int, int32_t, bool> client_order_key(const TimedEvent& event) const {
         const auto& row = operations_[static_cast<size_t>(event.row)];
         if (row.ret == row.call || row.ret == no_time) return {1, event.row, event.is_return};

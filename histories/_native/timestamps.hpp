@@ -1,4 +1,4 @@
-// Parses common timestamp formats exactly as formats/parsers/times.py does. Other formats throw `UnsupportedInput`.
+// Parses common timestamp formats exactly as formats/parsers/times.py does. For other formats `require` throws.
 #pragma once
 
 #include <cmath>
@@ -10,6 +10,7 @@
 namespace splitbrain {
 
 // `TimeType` in formats/sampled/scan.py has the same numbers. `never` is a placeholder for "did not return".
+// A `whole_decimal` is a decimal without a fractional part, such as 12.0.
 enum class TimeType : uint8_t { missing, never, zero, integer, whole_decimal, decimal, date };
 
 struct Timestamp {
@@ -65,6 +66,7 @@ inline int64_t take_days(Text& text) {
     require(take_prefix(text, '-'));
     const bool is_leap = year % 4 == 0;
     const int64_t day = take_number(text, 2, 1, days_before[month] - days_before[month - 1] + (is_leap && month == 2));
+    // `(year - 1969) / 4` counts the leap days of earlier years, starting with 1972.
     return 365 * (year - 1970) + (year - 1969) / 4 + days_before[month - 1] + (is_leap && month > 2) + day - 1;
 }
 
@@ -80,7 +82,7 @@ inline Timestamp parse_date(Text text) {
     if (text == "0001-01-01T00:00:00Z") return {TimeType::never, no_time};  // Go's zero time
     int64_t minutes = 24 * 60 * take_days(text);
     require(take_prefix(text, 'T') || take_prefix(text, ' '));
-    minutes += take_minutes(text, true);
+    minutes += take_minutes(text, /*needs_colon=*/true);
     require(take_prefix(text, ':'));
     const int64_t seconds = take_number(text, 2, 0, 60);  // 60 is a leap second.
     int64_t fraction = 0;
@@ -90,9 +92,9 @@ inline Timestamp parse_date(Text text) {
         fraction = value_of_digits(digits) * power_of_ten(9 - digits.size());
     }
     if (take_prefix(text, '+'))
-        minutes -= take_minutes(text, false);
+        minutes -= take_minutes(text, /*needs_colon=*/false);
     else if (take_prefix(text, '-'))
-        minutes += take_minutes(text, false);
+        minutes += take_minutes(text, /*needs_colon=*/false);
     else
         take_prefix(text, 'Z');
     require(text.empty());
@@ -105,14 +107,16 @@ inline double parse_decimal(Text text) {
     const Text whole = take_digits(rest);
     const bool has_point = take_prefix(rest, '.');
     const Text fraction = take_digits(rest);
+    // As in JSON: no leading zero, and digits on both sides of a point.
     require(!whole.empty() && (whole[0] != '0' || whole.size() == 1) && has_point != fraction.empty());
     if (rest.empty() && whole.size() + fraction.size() <= 18) {  // 18 digits fit into 64 bits.
         const int64_t digits = value_of_digits(fraction, value_of_digits(whole));
-        // If both operands are exact, the quotient is rounded correctly.
+        // A double holds integers below 2^53 exactly. If both operands are exact, the quotient is rounded correctly.
         if (digits < int64_t{1} << 53)
             return static_cast<double>(digits) / static_cast<double>(power_of_ten(fraction.size()));
     }
     require(rest.empty() || rest.substr(0, 2) == "e-" || rest.substr(0, 2) == "e+" || rest.substr(0, 2) == "E-");
+    // `strtod` needs a terminated copy. A longer text is cut off, and then fails the length check.
     char terminated[40] = {}, *end;
     text.copy(terminated, sizeof terminated - 1);
     const double value = std::strtod(terminated, &end);
@@ -122,7 +126,8 @@ inline double parse_decimal(Text text) {
 
 // Parses a numeric timestamp. `unit` is the number of nanoseconds per unit.
 inline Timestamp parse_number(Text text, int64_t unit) {
-    if (text == "-1" || text == "9223372036854775807") return {TimeType::never, no_time};  // INT64_MAX
+    // Recorders write -1 or INT64_MAX for an operation that did not return.
+    if (text == "-1" || text == "9223372036854775807") return {TimeType::never, no_time};
     Text rest = text;
     take_digits(rest);
     if (rest.empty()) {

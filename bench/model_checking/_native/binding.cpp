@@ -1,4 +1,5 @@
 // Binds the search to a Space (../space.py). State space queries to Python are memoized.
+// A `Ref` owns a Python reference. It throws `PythonError` if the call that should have returned one has failed.
 #include "../../runtimes/simulated/_native/objects.hpp"
 
 #include <new>
@@ -23,7 +24,7 @@ Ref tuple_of(const Number* numbers, std::size_t count) {
     return result;
 }
 
-// Wraps the Python object. A `Row` is a global state: counters such as row[SUCCEEDED], then from row[NODES] on the
+// Wraps the Python object. A `Row` is a global state: counters such as row[SUCCEEDED], then from row[FIRST_NODE] on the
 // state id of each node and of each automaton (a checked property), then the messages in flight.
 class Space {
     PyObject *const space_, *const should_continue_;
@@ -31,14 +32,16 @@ class Space {
 public:
     Space(PyObject* space, PyObject* should_continue) : space_(space), should_continue_(should_continue) {}
 
+    // The number of nodes (servers, then clients) and of servers, and the row index of the first message.
     const Number nodes = number_attribute("nodes"), servers = number_attribute("servers"),
                  first_message = number_attribute("network");
     // `reduced` enables the state space reduction. A milestone is an intermediate goal at which the search ends.
     const bool fifo = bool_attribute("fifo"), reliable = bool_attribute("reliable"),
-               keeps_messages = bool_attribute("lasting"), reduced = bool_attribute("reduced");
+               keeps_delivered = bool_attribute("lasting"), reduced = bool_attribute("reduced");
     const bool has_milestone = bool_attribute("milestone");
 
     // The possible effects of an event on a node in this state.
+    // `argument` is the id of the received message, or the number of the invoked operation.
     const std::vector<Transition>& transitions(Number state, Number kind, Number argument, Number clock) {
         const Number key[] = {state, kind, argument, clock};
         return *transitions_.get(key, 4, [&] { return store_transitions(call_python("transitions", key, 4)); });
@@ -54,7 +57,7 @@ public:
 
     bool reaches_milestone(const Row& row) {
         Row key{row[SUCCEEDED]};
-        key.insert(key.end(), row.begin() + NODES, row.begin() + NODES + nodes);
+        key.insert(key.end(), row.begin() + FIRST_NODE, row.begin() + FIRST_NODE + nodes);
         return cached(reached_, "reached", key.data(), key.size());
     }
 

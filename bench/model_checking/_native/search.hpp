@@ -12,11 +12,14 @@
 
 // Row indices. The first five count the events that the bounds still allow. A wait advances all clocks, and CLOCK
 // counts the waits so far. CLIENTS counts the active clients. STALLED is 1 + the node that must restart next, or 0.
-enum Counter { OPERATIONS, TIMERS, KILLS, DUPLICATES, WAITS, CLOCK, INVOKED, SUCCEEDED, CLIENTS, STALLED, NODES };
+// INVOKED and SUCCEEDED count operations. FIRST_NODE is not a counter, but the index of the first node's state id.
+enum Counter { OPERATIONS, TIMERS, KILLS, DUPLICATES, WAITS, CLOCK, INVOKED, SUCCEEDED, CLIENTS, STALLED, FIRST_NODE };
 // The kinds of events. FIRE is a timer with a delay, and PROMPT a timer without one.
 enum Kind : Number { RECEIVE, FIRE, PROMPT, RESTART, INVOKE };
+// All states were visited; a limit was hit; a violation was found; the milestone (an intermediate goal) was reached.
 enum StopReason { EXHAUSTED, STOPPED, FAILED, REACHED };
 // BROKEN is the state id of a node or an automaton after a violation.
+// Eager deliveries (see `finish_step`) are limited, because two nodes could exchange messages forever.
 inline constexpr Number BROKEN = 0xffffffffu, STATES_PER_LIMIT_CHECK = 256, MAX_EAGER_DELIVERIES = 64;
 
 // The effect of an event on one node.
@@ -33,6 +36,9 @@ struct SearchResult {
 };
 
 // Computes the states that follow a state. An empty row stands for a violation.
+//
+// `Space` supplies the handlers' effects and the network model. With `keeps_delivered`, a delivered message stays in
+// the network, and can arrive again. That allows a `reduced` search, which skips redundant states and delivery orders.
 template <class Space>
 class Successors {
 public:
@@ -43,14 +49,14 @@ public:
     // Returns the number of successors.
     std::size_t of(const Row& row) {
         count_ = 0;
-        const Number killable = row[KILLS] ? space_.killable_mask(&row[NODES]) : 0;
+        const Number killable = row[KILLS] ? space_.killable_mask(&row[FIRST_NODE]) : 0;
         if (row[STALLED]) {
             if (killable >> (row[STALLED] - 1) & 1) add_successors(row, row[STALLED] - 1, RESTART);
             return count_;
         }
         // Deliver the head of each link or group of equal messages. A lossy FIFO link may also skip ahead.
         for (std::size_t i = space_.first_message, head = i; i < row.size(); ++i) {
-            if (sort_key(row[i]) != sort_key(row[head])) head = i;
+            if (queue_of(row[i]) != queue_of(row[head])) head = i;
             if (i == head || (space_.fifo && !space_.reliable))
                 add_successors(row, row[i] % space_.nodes, RECEIVE, row[i], head, i + 1);
         }
@@ -66,7 +72,8 @@ public:
     }
 
 private:
-    Number sort_key(Number message) const { return space_.fifo ? message % (space_.nodes * space_.nodes) : message; }
+    // Messages are sorted into queues: one per FIFO link, or else one for the copies of each message.
+    Number queue_of(Number message) const { return space_.fifo ? message % (space_.nodes * space_.nodes) : message; }
 
     Row& new_successor() {
         if (count_ == rows_.size()) rows_.emplace_back();
@@ -79,11 +86,14 @@ private:
                         std::size_t consumed_end = 0) {
         for (Number wait = 0; wait < 2; ++wait) {
             bool reads_clock = false;
-            for (const auto& transition : space_.transitions(row[NODES + node], kind, argument, row[CLOCK] + wait)) {
+            for (const auto& transition :
+                 space_.transitions(row[FIRST_NODE + node], kind, argument, row[CLOCK] + wait)) {
                 reads_clock |= transition.reads_clock;
-                if (transition.stalls && !row[KILLS]) continue;
-                const bool is_skippable = kind != INVOKE && !wait && !space_.fifo;
-                if (is_skippable && changes_no_state(row, node, transition) && !sends_new_message(row, transition))
+                if (transition.stalls && !row[KILLS]) continue;  // The restart would exceed the bounds.
+                // Skip an event without effect, as it leads to nothing new. Invocations and waits always advance a
+                // counter, and on a FIFO link even an ignored message makes way for the next one.
+                const bool needs_effect = kind != INVOKE && !wait && !space_.fifo;
+                if (needs_effect && changes_no_state(row, node, transition) && !sends_new_message(row, transition))
                     continue;
                 successor_ = row;
                 if (!apply(successor_, node, transition)) {
@@ -91,12 +101,13 @@ private:
                     continue;
                 }
                 update_counters(successor_, node, kind, wait);
+                // A delivery may also spend a duplicate, and leave the message in the network.
                 if (kind == RECEIVE && row[DUPLICATES]) {
                     Row& duplicated = new_successor() = successor_;
                     --duplicated[DUPLICATES];
                     finish_step(duplicated, node, transition);
                 }
-                if (!space_.keeps_messages)
+                if (!space_.keeps_delivered)
                     successor_.erase(successor_.begin() + consumed_begin, successor_.begin() + consumed_end);
                 finish_step(successor_, node, transition);
                 new_successor().swap(successor_);
@@ -106,16 +117,16 @@ private:
     }
 
     bool changes_no_state(const Row& row, Number node, const Transition& transition) {
-        if (transition.state != row[NODES + node] || transition.stalls) return false;
+        if (transition.state != row[FIRST_NODE + node] || transition.stalls) return false;
         for (std::size_t at = 0; at < transition.inputs.size(); at += 2) {
-            const Number automaton = transition.inputs[at], state = row[NODES + space_.nodes + automaton];
+            const Number automaton = transition.inputs[at], state = row[FIRST_NODE + space_.nodes + automaton];
             if (space_.step_automaton(automaton, state, transition.inputs[at + 1]) != state) return false;
         }
         return true;
     }
 
     bool is_new(const Row& row, Number message) const {
-        return !space_.keeps_messages || !std::binary_search(row.begin() + space_.first_message, row.end(), message);
+        return !space_.keeps_delivered || !std::binary_search(row.begin() + space_.first_message, row.end(), message);
     }
 
     bool sends_new_message(const Row& row, const Transition& transition) const {
@@ -125,11 +136,11 @@ private:
 
     // Updates the node and the automata. Returns false on a violation.
     bool apply(Row& row, Number node, const Transition& transition) {
-        row[NODES + node] = transition.state;
+        row[FIRST_NODE + node] = transition.state;
         row[SUCCEEDED] += transition.succeeds;
         row[STALLED] = transition.stalls ? node + 1 : 0;
         for (std::size_t at = 0; at < transition.inputs.size(); at += 2) {
-            Number& state = row[NODES + space_.nodes + transition.inputs[at]];
+            Number& state = row[FIRST_NODE + space_.nodes + transition.inputs[at]];
             state = space_.step_automaton(transition.inputs[at], state, transition.inputs[at + 1]);
             if (state == BROKEN) return false;
         }
@@ -153,12 +164,14 @@ private:
         eager_messages_.clear();
         add_messages(row, transition);
         if (!space_.reduced || row[STALLED]) return;
+        // The node's state may have changed, so its earlier messages may now have a different effect.
         for (std::size_t i = space_.first_message; i < row.size(); ++i)
             if (row[i] % space_.nodes == node) eager_messages_.push_back(row[i]);
         for (Number steps = 1; !eager_messages_.empty() && steps <= MAX_EAGER_DELIVERIES;) {
             const Number message = eager_messages_.back(), receiver = message % space_.nodes;
             eager_messages_.pop_back();
-            for (const Transition& delivery : space_.transitions(row[NODES + receiver], RECEIVE, message, row[CLOCK])) {
+            for (const Transition& delivery :
+                 space_.transitions(row[FIRST_NODE + receiver], RECEIVE, message, row[CLOCK])) {
                 if (!sends_new_message(row, delivery) || !changes_no_state(row, receiver, delivery)) continue;
                 add_messages(row, delivery);
                 ++steps;
@@ -171,7 +184,7 @@ private:
             if (!is_new(row, message)) continue;
             std::size_t i = row.size();
             row.push_back(message);
-            for (; i > space_.first_message && sort_key(row[i - 1]) > sort_key(message); --i) row[i] = row[i - 1];
+            for (; i > space_.first_message && queue_of(row[i - 1]) > queue_of(message); --i) row[i] = row[i - 1];
             row[i] = message;
             eager_messages_.push_back(message);
         }
@@ -190,18 +203,20 @@ private:
 // subset filter, then varints: its length, the timers, the kills, and the delta-encoded serials.
 class MaximalStates {
 public:
-    MaximalStates(Number first_message, Number nodes) : first_message_(first_message), links_(nodes * nodes) {}
+    MaximalStates(Number first_message, Number nodes) : first_message_(first_message), link_count_(nodes * nodes) {}
 
     // Returns whether the state is new. It then replaces the states that it covers.
     bool add(const Row& row) {
         List& list = encode_and_find_list(row);
+        // Stop if a stored state covers this one. It cannot if its mask lacks one of this state's bits.
         for (Cursor at = list.cbegin(); at != list.cend(); at = end_of(at))
             if ((mask_ & ~mask_at(at)) == 0 && covers(decode(at), resources_)) return false;
+        // Rebuild the list in `entries_`: this state's entry, then the stored ones that it does not cover.
         for (Cursor at = list.cbegin(); at != list.cend(); at = end_of(at))
             if ((mask_at(at) & ~mask_) || !covers(resources_, decode(at)))
                 entries_.insert(entries_.end(), at, end_of(at));
         bytes_ += entries_.size() - list.size();
-        List(entries_).swap(list);
+        List(entries_).swap(list);  // The copy has no spare capacity.
         return true;
     }
 
@@ -229,7 +244,7 @@ private:
         write_varint(body_, row[TIMERS]);
         write_varint(body_, row[KILLS]);
         for (Number i = first_message_, last = 0; i < row.size(); ++i) {
-            const Number serial = row[i] / links_;
+            const Number serial = row[i] / link_count_;
             resources_.push_back(serial);
             mask_ |= Hash{1} << serial % 64;
             write_varint(body_, serial - std::exchange(last, serial));
@@ -238,6 +253,7 @@ private:
         std::memcpy(entries_.data(), &mask_, sizeof mask_);
         write_varint(entries_, static_cast<Number>(body_.size()));
         entries_.insert(entries_.end(), body_.begin(), body_.end());
+        // The list's key is the row without its resources.
         scratch_.assign(row.begin(), row.begin() + first_message_);
         scratch_[TIMERS] = scratch_[KILLS] = 0;
         return *list_by_nodes_.get(scratch_.data(), scratch_.size(), [&] { return &lists_.emplace_back(); });
@@ -263,12 +279,13 @@ private:
         return scratch_;
     }
 
+    // Both rows are (timers, kills, sorted serials...).
     static bool covers(const Row& more, const Row& less) {
         return more[0] >= less[0] && more[1] >= less[1] &&
                std::includes(more.begin() + 2, more.end(), less.begin() + 2, less.end());
     }
 
-    const Number first_message_, links_;
+    const Number first_message_, link_count_;
     Memo<List*> list_by_nodes_;
     std::deque<List> lists_;
     std::size_t bytes_ = 0;
@@ -279,6 +296,7 @@ private:
 
 template <class Space>
 SearchResult search(Space& space, Row row) {
+    // A state is successor number `position` of the state `parent`. States are numbered in order of discovery.
     struct Origin {
         Number parent, position;
     };
@@ -290,6 +308,7 @@ SearchResult search(Space& space, Row row) {
     std::vector<Hash> hashes;
     SearchResult result;
     const auto finish_with_path = [&](StopReason end, Origin last) {
+        // Follow the parents back to the initial state, number 0, and collect the position of each step.
         for (result.path = {last.position}; last.parent; result.path.push_back(last.position))
             last = origins[last.parent];
         std::reverse(result.path.begin(), result.path.end());
@@ -317,6 +336,7 @@ SearchResult search(Space& space, Row row) {
         }
         queue.pop(row);
         if (space.reduced && !maximal.has(row)) continue;  // A later state has covered it.
+        // Hash all successors first, so that their table slots are in the cache when they are looked up.
         hashes.resize(successors.of(row));
         for (Number position = 0; position < hashes.size(); ++position)
             visited.prefetch(hashes[position] = hash_of(successors[position].data(), successors[position].size()));

@@ -12,6 +12,7 @@ using Hash = std::uint64_t;
 using Row = std::vector<Number>;
 
 // A 64-bit multiply-and-fold hash. It is never 0, which marks an empty slot.
+// It consumes two numbers at a time. The multiplier is 2^64 divided by the golden ratio, as in Fibonacci hashing.
 inline Hash hash_of(const Number* numbers, std::size_t count) {
     const auto mix = [](Hash hash, Hash word) {
         const __uint128_t product = static_cast<__uint128_t>(hash ^ word) * 0x9e3779b97f4a7c15u;
@@ -57,6 +58,7 @@ private:
         std::size_t count = 0;
     };
 
+    // Linear probing. Returns the slot with this hash, or the empty slot where it belongs.
     static Hash& probe(std::vector<Hash>& slots, Hash hash) {
         std::size_t at = hash & (slots.size() - 1);
         while (slots[at] && slots[at] != hash) at = (at + 1) & (slots.size() - 1);
@@ -115,7 +117,7 @@ public:
         if (const Slot& slot = probe(slots_, hash); slot.hash) return slot.value;
         const Value value = compute();
         probe(slots_, hash) = {hash, value};
-        if (++count_ * 2 > slots_.size()) {
+        if (++count_ * 2 > slots_.size()) {  // Keep the load factor at most 1/2.
             std::vector<Slot> larger(2 * slots_.size());
             for (const Slot& each : slots_)
                 if (each.hash) probe(larger, each.hash) = each;

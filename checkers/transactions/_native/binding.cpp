@@ -1,4 +1,5 @@
 // The Python binding, which uses the limited API. kernel.py shows the arguments of each function.
+// `guarded` converts C++ exceptions to Python exceptions, and `Py_BuildValue("")` is None.
 #include "../../../splitbrain/support/python.hpp"
 
 #include <deque>
@@ -83,7 +84,7 @@ PyObject* find_dependencies(PyObject*, PyObject* columns) {
         BorrowedBuffers buffers;
         const Transactions history = transactions_of(buffers, columns);
         const Dependencies dependencies = without_gil([&] { return Dependencies(history); });
-        std::vector<int32_t> unread, ends;
+        std::vector<int32_t> unread, ends;  // the writers of all lists, concatenated; each list's end offset
         for (const Dependencies::UnreadAppends& appends : dependencies.unread) {
             if (appends.writers.size() < 2) continue;
             unread.insert(unread.end(), appends.writers.begin(), appends.writers.end());
@@ -98,7 +99,8 @@ PyObject* find_dependencies(PyObject*, PyObject* columns) {
 }
 
 // Parses (transactions, nodes, split, calls, returns, edge columns). The first two edge columns are `rw_edges`.
-// In a split graph, transaction t starts at node t and commits at node `nodes + t`.
+// For snapshot isolation the graph is split: transaction t starts at node t and commits at node `nodes + t`.
+// `nodes` counts the transactions and the auxiliary nodes that join many readers to many writers.
 Graph graph_of(BorrowedBuffers& buffers, PyObject* arguments) {
     Graph graph;
     int split = 0;
@@ -117,6 +119,7 @@ Graph graph_of(BorrowedBuffers& buffers, PyObject* arguments) {
 }
 
 // Returns the commit nodes that are forced past their transaction's return, or None if the graph has a cycle.
+// Such a node is late: it depends on a transaction that was called only after that return.
 PyObject* find_schedule(PyObject*, PyObject* arguments) {
     return guarded([&]() -> PyObject* {
         BorrowedBuffers buffers;
@@ -155,6 +158,7 @@ PyObject* find_real_time_violation(PyObject*, PyObject* arguments) {
     });
 }
 
+// Returns the transactions in a topological order that stays close to the order of their returns.
 PyObject* find_order(PyObject*, PyObject* arguments) {
     PyObject *graph_tuple, *return_column;
     if (!PyArg_ParseTuple(arguments, "OO", &graph_tuple, &return_column)) return nullptr;
@@ -180,6 +184,7 @@ PyObject* find_missed(PyObject*, PyObject* arguments) {
         BorrowedBuffers buffers;
         const Transactions history = transactions_of(buffers, columns);
         const auto committed = buffers.get<uint8_t>(committed_column);
+        // `previous` has each transaction's predecessor in its session, or -1. It is empty if sessions are ignored.
         const auto order = buffers.get<int32_t>(order_column), previous = buffers.get<int32_t>(sessions);
         const auto size = static_cast<size_t>(history.size());
         bool valid = committed.size == size && order.size == size && (!previous.size || previous.size == size);

@@ -19,10 +19,10 @@ namespace splitbrain {
 class Dependencies {
 public:
     explicit Dependencies(const Transactions& history) : history_(history), nodes(history.size()) {
-        problems.assign(history.anomalies.begin(), history.anomalies.end());
+        problems.assign(history.anomalies.begin(), history.anomalies.end());  // found while reading the file
         find_committed();
         is_intermediate_.assign(history.writers.size, 0);
-        clean_versions_.assign(history.key_type.size, never);
+        clean_versions_.assign(history.key_type.size, never);  // INT32_MAX: all versions are clean so far.
         unread_of_.assign(history.key_type.size, -1);
         order_writes();
         check_own_writes();
@@ -84,6 +84,7 @@ private:
             for (int32_t i = history_.version_offsets[k]; i < history_.version_offsets[k + 1]; ++i) {
                 const int32_t writer = history_.writers[i];
                 if (writer < 0 || !committed[writer]) {
+                    // A version is dirty if it was aborted or never written. One with several writers may be neither.
                     if (writer != ambiguous_writer && !found_dirty) {
                         clean_versions_[k] = i - history_.version_offsets[k];
                         found_dirty = true;
@@ -98,6 +99,7 @@ private:
 
     // Finds intermediate versions and misordered appends, and orders unread appends after each list's last writer.
     void check_own_writes() {
+        // Per key: the transaction and the version of the last write visited.
         std::vector<int32_t> writer(history_.key_type.size, -1), latest(history_.key_type.size, 0);
         for (int32_t t = 0; t < history_.size(); ++t)
             for (int32_t step = history_.steps_begin[t]; step < history_.steps_end[t]; ++step) {
@@ -106,13 +108,14 @@ private:
                 if (writer[k] == t) {
                     const int32_t previous = latest[k];
                     if (previous > 0 && committed[t]) is_intermediate_[history_.version_offsets[k] + previous - 1] = 1;
+                    // This append was read, but the transaction's previous one is missing or comes later in the list.
                     const bool is_out_of_order = version && (!previous || version <= previous);
                     if (is_out_of_order && committed[t] && history_.key_type[k] != register_key)
                         add_problem(misplaced, t, step);
                 }
                 writer[k] = t;
                 latest[k] = version;
-                if (!version && committed[t]) {
+                if (!version && committed[t]) {  // an append that was never read
                     if (unread_of_[k] < 0) {
                         unread_of_[k] = static_cast<int32_t>(unread.size());
                         unread.push_back({k, {}, {}});
@@ -164,19 +167,21 @@ private:
         // Internal consistency: the read must show the transaction's own writes, on top of one unchanging version.
         int32_t external = version;
         if (access.own_writes) {
+            // For example, after two appends of its own, a read of five elements must show them as versions 4 and 5.
             external = is_list ? version - access.own_writes : access.external_version;
             if (!version || access.last_written != version || (is_list && access.first_written != external + 1))
                 add_problem(internal, t, step);
         }
         if (access.external_version != -1 && access.external_version != external) add_problem(internal, t, step);
         access.external_version = external;
-        const int32_t next_index = history_.version_offsets[k] + version;
+        const int32_t next_index = history_.version_offsets[k] + version;  // in `writers`, of the next version
         if (version) {
             const int32_t writer = history_.writers[next_index - 1];
             // A read of a list shows all versions up to its own, and a read of a register only one.
             const bool is_dirty = writer == no_writer || (writer >= 0 && !committed[writer]);
             if (version > clean_versions_[k] || (!is_list && is_dirty)) report_dirty_read(t, step);
             if (writer == t) {
+                // The read must not show a write that its own transaction makes later.
                 if (access.last_written != version && !wrote_before(t, step)) add_problem(future, t, step);
             } else if (writer >= 0 && committed[writer]) {
                 if (is_intermediate_[next_index - 1]) add_problem(intermediate, t, step);
@@ -184,6 +189,7 @@ private:
             }
         }
         if (history_.key_type[k] == register_key) return;
+        // The reader precedes the writer of the next version or, after the last one, those of the unread appends.
         if (next_index < history_.version_offsets[k + 1]) {
             const int32_t writer = history_.writers[next_index];
             if (writer >= 0 && writer != t && committed[writer]) rw_edges.add(t, writer);
@@ -233,7 +239,7 @@ private:
             if (reader != hub) rw_edges.add(reader, hub);
         for (const int32_t writer : writers)
             if (writer != hub) rw_edges.add(hub, writer);
-        nodes += hub == nodes;
+        nodes += hub == nodes;  // Count the hub if it is a new node.
     }
 
     void sort_problems() {

@@ -87,15 +87,16 @@ struct Graph {
                 for (size_t i = 0; i < edges.source.size; ++i) add(commit_offset + edges.source[i], edges.target[i]);
             for (size_t i = 0; i < rw_edges.source.size; ++i) {
                 const int32_t to = rw_edges.target[i];
-                add(rw_edges.source[i], to < transactions ? commit_offset + to : to);
+                add(rw_edges.source[i], to < transactions ? commit_offset + to : to);  // Hubs are not split.
             }
-            for (int32_t t = 0; split && t < transactions; ++t) add(t, nodes + t);
+            for (int32_t t = 0; split && t < transactions; ++t) add(t, nodes + t);  // A start precedes its commit.
         });
     }
 };
 
 // Appends to `late` the commit nodes that are forced past their transaction's return. Returns false on a cycle.
 // This is Kahn's topological sort, which also computes the earliest time of each node.
+// That time is the latest call among the node and its ancestors.
 inline bool schedule(const Graph& graph, std::vector<int32_t>& late) {
     const Adjacency successors = graph.successors();
     const int32_t size = successors.size();
@@ -173,7 +174,8 @@ inline std::vector<int32_t> short_cycle(const Graph& graph, int64_t max_steps) {
     for (int32_t start = 0; start < successors.size(); ++start) {
         if (component[start] < 0) continue;
         layer.assign(1, start);
-        seen[start] = start;
+        seen[start] = start;  // Each search marks nodes with its own start, so `seen` needs no reset.
+        // Search only as deep as a shorter cycle is possible.
         for (size_t depth = 1; !layer.empty() && (best.empty() || depth < best.size()); ++depth) {
             next_layer.clear();
             bool is_found = false;
@@ -196,7 +198,7 @@ inline std::vector<int32_t> short_cycle(const Graph& graph, int64_t max_steps) {
                 }
             layer.swap(next_layer);
         }
-        if (!best.empty() && (best.size() == 2 || steps > max_steps)) break;
+        if (!best.empty() && (best.size() == 2 || steps > max_steps)) break;  // No cycle has fewer than 2 nodes.
     }
     return best;
 }
@@ -210,7 +212,7 @@ inline std::vector<int32_t> real_time_violation(const Graph& graph, const ArrayV
     for (const int32_t end : late) {
         const int32_t limit = graph.ret[graph.split ? end - graph.nodes : end];
         layer.assign(1, end);
-        seen[end] = end;
+        seen[end] = end;  // Each search marks nodes with its own end, so `seen` needs no reset.
         for (size_t depth = 1; !layer.empty() && (best.empty() || depth + 1 < best.size()); ++depth) {
             next_layer.clear();
             bool is_found = false;
@@ -231,7 +233,7 @@ inline std::vector<int32_t> real_time_violation(const Graph& graph, const ArrayV
                 }
             layer.swap(next_layer);
         }
-        if (!best.empty() && (best.size() == 2 || steps > max_steps)) break;
+        if (!best.empty() && (best.size() == 2 || steps > max_steps)) break;  // No path has fewer than 2 nodes.
     }
     return best;
 }
@@ -248,6 +250,7 @@ inline std::vector<int32_t> topological_order(const Graph& graph, const ArrayVie
     enum : uint8_t { unvisited, expanded, emitted };
     std::vector<uint8_t> seen(graph.transactions);
     order.reserve(roots.size());
+    // A depth-first search emits each transaction after its predecessors.
     for (const int32_t root : roots) {
         stack.push_back(root);
         while (!stack.empty()) {

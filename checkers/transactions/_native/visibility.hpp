@@ -74,8 +74,9 @@ private:
     }
 
     // The visibility path from a suspect to t, or an empty one if t sees no suspect.
+    // It searches backwards from t, breadth first. A transaction that ranks below all suspects cannot see one.
     std::vector<int32_t> path_to(int32_t t) {
-        int32_t min_rank = never;
+        int32_t min_rank = never;  // INT32_MAX
         for (const int32_t suspect : suspects_) min_rank = std::min(min_rank, rank_[suspect]);
         std::vector<int32_t> touched(1, t), layer(1, t), next_layer, path;
         next_on_path_[t] = t;
@@ -111,6 +112,7 @@ private:
             seen_.push_back(predecessor);
             predecessor = is_transitive_ ? -1 : session_predecessor_[predecessor];
         }
+        // Only a transaction that returned ok has known reads.
         for (int32_t step = history_.steps_begin[t]; history_.outcome[t] == ok && step < history_.steps_end[t];
              ++step) {
             const int32_t k = history_.key[step], version = history_.version[step], base = history_.version_offsets[k];
@@ -121,7 +123,7 @@ private:
                 const int32_t writer = history_.writers[index];
                 ++steps_;
                 if (writer < 0 || !committed_[writer]) continue;
-                if (rank_[writer] < min_rank) break;
+                if (rank_[writer] < min_rank) break;  // The writers of earlier versions rank lower still.
                 if (writer != t) seen_.push_back(writer);
             }
         }

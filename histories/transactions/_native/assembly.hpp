@@ -40,6 +40,7 @@ public:
     // `storage_order` lists the transactions in the order in which their steps were added.
     std::vector<int32_t> call, ret, steps_begin, steps_end, storage_order;
     std::vector<uint8_t> kind;
+    // Version v of key k was written by the transaction `writers[version_offsets[k] + v - 1]`.
     std::vector<int32_t> key, version, version_offsets, writers;
     std::vector<uint8_t> key_type;
     std::vector<int32_t> anomalies;  // flat (Problem, transaction, step or key) triples
@@ -49,7 +50,7 @@ public:
     int32_t add_transaction(int64_t process_id, int32_t position, Span input) {
         require(process.size() < max_transactions);
         process.push_back(process_id);
-        outcome.push_back(info);
+        outcome.push_back(info);  // unknown until it completes
         call.push_back(position);
         ret.push_back(never);
         steps_begin.push_back(0);
@@ -95,6 +96,7 @@ public:
 
     // Adds a read of the list whose elements start at `at`. Returns the position of the closing bracket.
     // Most reads repeat a prefix of the longest read so far, so their bytes are only compared.
+    // `parse_elements(from, is_continued, texts)` collects the elements from there on, and returns the closing bracket.
     template <class ParseElements>
     const char* read_list(int32_t k, const char* at, const char* end, ParseElements parse_elements) {
         KeyState& longest = key_states_[k];
@@ -110,11 +112,13 @@ public:
         }
         // The text is not a prefix of the longest known list, so it has to be parsed.
         element_texts_.clear();
+        // If it continues that list, as [1 2 3] continues [1 2], only the new elements are parsed.
         const bool extends_longest = size == longest.size && size > 0 && (at[size] == ',' || at[size] == ' ');
         const char* closing_bracket = parse_elements(extends_longest ? at + size : at, extends_longest, element_texts_);
         const size_t skipped = extends_longest ? longest.elements.size() : 0;
         element_ids_.clear();
         for (const Text each : element_texts_) element_ids_.push_back(values_.intern(each));
+        // One list must be a prefix of the other. Otherwise the read is an anomaly, and its version is unknown (-1).
         const size_t overlap = std::min(longest.elements.size() - skipped, element_ids_.size());
         if (!std::equal(element_ids_.begin(), element_ids_.begin() + static_cast<ptrdiff_t>(overlap),
                         longest.elements.begin() + static_cast<ptrdiff_t>(skipped))) {
@@ -123,7 +127,7 @@ public:
             add_step(read, k, -1);
             return closing_bracket;
         }
-        if (element_ids_.size() + skipped > longest.elements.size()) {
+        if (element_ids_.size() + skipped > longest.elements.size()) {  // This is the new longest read.
             if (!extends_longest) {
                 longest.ends.clear();
                 longest.elements.clear();
@@ -232,6 +236,7 @@ private:
             if (writers[base + last_occurrence] >= 0)
                 for (const int32_t number : {int32_t{duplicate}, writers[base + last_occurrence], k})
                     anomalies.push_back(number);
+            // The append was credited to the last occurrence, so an earlier one has no definite writer.
             writers[base + i] = writers[base + last_occurrence] == no_writer ? no_writer : ambiguous_writer;
         }
     }

@@ -1,4 +1,5 @@
 // Python bindings for the transaction reader, using the limited API. See _plain.pyi for the return values.
+// `guarded` converts C++ exceptions to Python exceptions.
 #include "../../../splitbrain/support/python.hpp"
 
 #include "reader.hpp"
@@ -18,6 +19,7 @@ PyObject* read(PyObject*, PyObject* arguments) {
     return guarded([&]() -> PyObject* {
         if (begin < 0 || begin > size) throw std::invalid_argument("a place outside of the text");
         PyThreadState* state = PyEval_SaveThread();
+        // The reader calls this periodically. It takes the GIL briefly, so that Python can handle Ctrl-C.
         const auto check_signals = [&] {
             PyEval_RestoreThread(state);
             const bool interrupted = PyErr_CheckSignals() < 0;
@@ -36,6 +38,7 @@ PyObject* read(PyObject*, PyObject* arguments) {
         }
         PyEval_RestoreThread(state);
         const ColumnBuilder& columns = reader.builder;
+        // The columns for the checker, then a tuple of details for reports. Each vector becomes a bytes object.
         return Py_BuildValue(
             "NNNNNNNNNNNNNNNNNN(NNNNNNNNO)", bytes_of(columns.process), bytes_of(columns.outcome),
             bytes_of(columns.call), bytes_of(columns.ret), bytes_of(columns.steps_begin), bytes_of(columns.steps_end),

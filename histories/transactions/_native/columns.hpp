@@ -8,6 +8,7 @@
 
 namespace splitbrain {
 
+// As in Jepsen, `info` is an unknown outcome.
 enum Outcome : uint8_t { ok = 0, fail = 1, info = 2 };
 enum Kind : uint8_t { read = 0, write = 1 };
 enum KeyType : uint8_t { register_key = 0, list_key = 1 };
@@ -47,6 +48,7 @@ struct Transactions {
     ArrayView<uint8_t> outcome;
     ArrayView<int32_t> call, ret, steps_begin, steps_end;
     // Per step. A version counts from 1. It is 0 for the initial state or an unread append, and -1 if unknown.
+    // For a list, it is the length that a read saw, or the position of an append in the longest read.
     ArrayView<uint8_t> kind;
     ArrayView<int32_t> key, version;
     // Version v of key k was written by the transaction `writers[version_offsets[k] + v - 1]`.

@@ -41,6 +41,7 @@ public:
     void read(size_t begin, const std::function<void()>& check_signals) {
         cursor_ += begin;
         skip_space();
+        // Jepsen's and elle-cli's events may be wrapped in one list.
         is_list_ =
             notation != Notation::splitbrain && cursor_ < end_ && (*cursor_ == '[' || (is_edn && *cursor_ == '('));
         const char closing = is_list_ ? (*cursor_++ == '[' ? ']' : ')') : '\0';
@@ -73,6 +74,7 @@ public:
             ++cursor_;
             skip_space();
         }
+        // The whole file must be consumed, and at least one transaction must have a step.
         require(cursor_ == end_ &&
                 std::any_of(request_steps_.begin(), request_steps_.end(), [](int32_t steps) { return steps > 0; }));
         // Transactions that are not ok have unknown reads, so add only their writes.
@@ -208,6 +210,7 @@ private:
         const auto size = static_cast<size_t>(cursor_ - begin);
         const size_t digits = size - (first == '-');
         // Up to 18 digits always fit into 64 bits.
+        // Only 0 itself may begin with a zero, so that equal numbers have equal texts.
         require(digits > 0 && digits < 19 && (begin[size - digits] != '0' || size == 1) && cursor_ < end_ &&
                 is_delimiter(*cursor_));
         return {begin, size};
@@ -249,12 +252,12 @@ private:
                 require(--depth >= 0);
                 ++cursor_;
             } else {
-                require(first != ';' && first != '#' && first != '\\');
+                require(first != ';' && first != '#' && first != '\\');  // EDN comments, tags, sets and characters
                 const char* begin = cursor_;
                 while (cursor_ < end_ && !is_delimiter(*cursor_) && *cursor_ != '[' && *cursor_ != '{' &&
                        *cursor_ != '"' && *cursor_ != '(' && *cursor_ != ')')
                     ++cursor_;
-                cursor_ += cursor_ == begin;
+                cursor_ += cursor_ == begin;  // Step over a lone delimiter, such as JSON's comma.
             }
         } while (depth > 0);
     }
@@ -315,7 +318,7 @@ private:
             } else if (field == (is_splitbrain ? "output" : "value")) {
                 event.add(output_field);
                 peek();
-                event.output = cursor_;
+                event.output = cursor_;  // `peek` has skipped the whitespace.
                 // Parse the value now if it is known to be a response. Otherwise, skip it.
                 const bool by_client = event.has(process_field) && !event.by_nemesis;
                 const bool is_ok = event.type == Type::completed && event.outcome == ok;
@@ -343,12 +346,12 @@ private:
             } else if (field == "f") {
                 event.add(read_any() == (is_edn ? ":txn" : "\"txn\"") ? f_field : unsupported_field);
             } else {
-                // Any other field may change what the rest means.
+                // A null key is harmless. Any other field may change what the rest means.
                 event.add(read_any().empty() && field == "key" ? key_field : unsupported_field);
             }
         }
         const Text event_text(begin, static_cast<size_t>(cursor_ - begin));
-        require(is_edn || is_list_ || event_text.find('\n') == Text::npos);
+        require(is_edn || is_list_ || event_text.find('\n') == Text::npos);  // JSON Lines: one line per event
         if (event_count_ == 0) has_times = event.has(time_field);
         require(event.has(time_field) == has_times);
         if (event.by_nemesis) {
@@ -391,10 +394,12 @@ private:
             last_time_ = event.time;
         }
         if (event.type == Type::invoke) {
+            // Jepsen uses `value` for requests and responses alike, and it was stored as the output.
             const char* input = is_splitbrain ? event.input : event.output;
             require(input && *input == '[');
             request_steps_.push_back(event.steps >= 0 ? event.steps : count_steps_at(input));
             const int64_t offset = input - data_.data();
+            // Only the offset of the steps is stored now. They are added once the outcome is known.
             const int32_t t = builder.add_transaction(event.process, next_position(), {offset, offset});
             if (is_splitbrain) require(event.operation == t);
             int32_t& pending = pending_of(event.process);
@@ -435,7 +440,7 @@ private:
         Text error_text = event.error;
         if (event.outcome != ok && event.output && event.output_text != (is_edn ? "nil" : "null")) {
             if (*event.output == '[') {
-                count_steps_at(event.output);
+                count_steps_at(event.output);  // only to validate them
             } else {
                 require(is_edn && *event.output == ':' && error_text.empty());
                 error_text = event.output_text;
@@ -505,6 +510,7 @@ private:
 
     void read_result(int32_t k) {
         if (peek() == '[') {
+            // The builder calls this for the part of the list that it cannot match with an earlier read.
             const auto parse_elements = [this](const char* from, bool is_continued, std::vector<Text>& elements) {
                 cursor_ = from;
                 for (bool first = !is_continued; has_next(']', first);) elements.push_back(read_atom());

@@ -15,6 +15,8 @@
 //   timer:   (ticket, part, handler, arguments)
 //
 // A ticket identifies one setting of a timer, an epoch one life of a node, and a mark the writes that a sync covers.
+//
+// A `Ref` owns a Python reference: `Ref(x)` takes over a new one, or throws if it is null, and `Ref::to(x)` adds one.
 #include "heap.hpp"
 #include "objects.hpp"
 
@@ -40,7 +42,7 @@ struct Names {
 #undef NAME
     // A Name caches its slot for only one class, so these are separate from the Names used with Host.
     Name timers_of_part{"timers"}, outputs_held{"outputs"};
-    PyObject* const whole = PyUnicode_InternFromString("");  // the path of the top-level node in Host.parts
+    PyObject* const root_path = PyUnicode_InternFromString("");  // the path of the top-level node in Host.parts
 };
 
 Names* names;
@@ -104,6 +106,7 @@ public:
             PyObject* const payload = tuple_item(event, 4);
             switch (as_integer(tuple_item(event, 2))) {
                 case message_event:
+                    // A partition has cut the link while the message was in flight.
                     if (is_attr_true(target, names->cuts))
                         call_method(self_, names->_cut, tuple_item(event, 1), target, payload, tuple_item(event, 5),
                                     tuple_item(event, 6));
@@ -131,6 +134,7 @@ public:
     void settle(PyObject* host, PyObject* event) {
         watch(host, event);
         const Ref outputs = get_attr(host, names->outputs);
+        // They wait if the handler requested a sync, earlier outputs still wait, or the host is blocked.
         if (get_attr(host, names->mark) != Py_None || is_attr_true(host, names->held) ||
             is_attr_true(host, names->blocked))
             hold(host, event);
@@ -155,6 +159,7 @@ private:
                     py_int(as_integer(now_) + as_integer(tuple_item(delay_quantiles_, draw & quantile_mask)) +
                            (draw >> 12 & jitter_mask));
                 PyObject* const original = tuple_item(output, 2);
+                // With a codec, the receiver gets a copy of the message.
                 const Ref message =
                     codec_ == Py_None ? Ref::to(original) : call_method(self_, names->_copied, host, original);
                 if (is_attr_true(link, names->faulty))
@@ -188,8 +193,8 @@ private:
             return;
         }
         const Ref extra_delays = apply_link_faults(link, message, path, identity, serial);
-        if (PyUnicode_Check(extra_delays)) {
-            next_sequence();
+        if (PyUnicode_Check(extra_delays)) {  // "drop" or "hold"
+            next_sequence();  // The message uses up a sequence number even so; see `parcel`.
             record(tuple(now_, extra_delays, get_attr(link, names->dst), get_attr(link, names->src), message, now_));
             return;
         }
@@ -217,6 +222,7 @@ private:
             set_attr(effect, names->count, py_int(as_integer(get_attr(effect, names->count)) + 1));
         };
         PyObject *fault_id, *rule;
+        // A fault that holds the whole link takes precedence over the faults of single messages.
         for (Py_ssize_t index = 0; PyDict_Next(rules, &index, &fault_id, &rule);) {
             if (!equals_ascii(get_attr(tuple_item(rule, 0), names->family), "links.hold")) continue;
             count_effect(tuple_item(rule, 1));
@@ -226,11 +232,13 @@ private:
         Ref extra_delay = py_int(0), extra_delays(PyList_New(0));
         for (Py_ssize_t index = 0; PyDict_Next(rules, &index, &fault_id, &rule);) {
             PyObject* const fault = tuple_item(rule, 0);
+            // A deterministic number in [0, 1). Draw 0 decides whether the fault applies, and draw 1 sets its delay.
             const auto uniform_draw = [&](long which) {
                 return (PyObject_Hash(tuple(identity, serial, seed_, fault_id, py_int(which))) & fraction_mask) /
                        (fraction_mask + 1.0);
             };
             const Ref type = get_attr(fault, names->type);
+            // On a FIFO link, a message must not overtake a held one, whatever the fault's message type and rate.
             const bool is_behind_held = is_attr_true(link, names->ordered) && dict_get(held_by_fault, fault_id);
             if (!is_behind_held && is_true(type) && !equal(type, name)) continue;
             if (!is_behind_held && uniform_draw(0) >= as_double(get_attr(fault, names->rate))) continue;
@@ -254,7 +262,7 @@ private:
         heap_.push(tuple(arrival(link, due), next_sequence(), py_int(message_event), link, message, path, now_));
     }
 
-    // Mirrors Link.in_order for FIFO links.
+    // Returns the arrival time, which on a FIFO link is after that of the previous message. Mirrors Link.in_order.
     static Ref arrival(PyObject* link, PyObject* due) {
         if (!is_attr_true(link, names->ordered)) return Ref::to(due);
         const Ref latest = get_attr(link, names->latest);
@@ -288,6 +296,7 @@ private:
     void expire(PyObject* host, PyObject* name, PyObject* ticket) {
         const Ref timers = get_attr(host, names->timers);
         const Ref timer = Ref::to(dict_get(timers, name) ? dict_get(timers, name) : Py_None);
+        // Ignore a timer that was cancelled or set again.
         if (timer == Py_None || as_integer(tuple_item(timer, 0)) != as_integer(ticket)) return;
         if (is_attr_true(host, names->blocked)) {
             call_method(self_, names->_expire, host, name, ticket);
@@ -341,7 +350,7 @@ private:
             const Ref done(PyObject_CallFunctionObjArgs(hook, host, event, nullptr));
         }
         if (!PyList_Size(armed_triggers_) || !is_up(host)) return;
-        const Ref role = call_method(host, names->believes);
+        const Ref role = call_method(host, names->believes);  // the role that the node claims, such as leader
         if (equal(role, get_attr(host, names->role))) return;
         set_attr(host, names->role, role);
         call_method(get_attr(self_, names->_faults), names->fire, names->role, role, host);
@@ -350,7 +359,7 @@ private:
     // Mirrors Monitors.look in monitors.py.
     void run_monitors(const Ref& watches, PyObject* host, PyObject* event) {
         const Ref parts = get_attr(host, names->parts), name = get_attr(host, names->name);
-        const Ref node = get_attr(dict_get(parts, names->whole), names->instance);
+        const Ref node = get_attr(dict_get(parts, names->root_path), names->instance);
         for (Py_ssize_t index = 0; index < PyTuple_Size(watches); ++index) {
             PyObject* const watch = tuple_item(watches, index);
             const Ref state = get_attr(watch, names->state), observe = get_attr(watch, names->observe);
@@ -379,6 +388,7 @@ private:
         const long long finish_time =
             as_integer(now_) + as_integer(tuple_item(get_attr(self_, names->_syncs), draw & quantile_mask));
         set_attr(host, names->syncs, py_int(as_integer(sync_count) + 1));
+        // A host's syncs finish in the order in which they started.
         if (finish_time > as_integer(get_attr(host, names->last_sync)))
             set_attr(host, names->last_sync, py_int(finish_time));
         const Ref due = get_attr(host, names->last_sync), epoch = get_attr(host, names->epoch);
@@ -386,6 +396,7 @@ private:
         fire(names->sync_start, event, host);
     }
 
+    // Completes the oldest running sync, unless the node has crashed since it began.
     void synced(PyObject* host, PyObject* epoch, PyObject* mark) {
         if (as_integer(get_attr(host, names->epoch)) != as_integer(epoch) || !is_up(host)) return;
         call_method(get_attr(host, names->disk), names->finish, mark);
@@ -528,6 +539,7 @@ PyObject* send(PyObject* context, PyObject* const* args, Py_ssize_t count, PyObj
     PyObject* const link = count == 2 && !keywords ? dict_get(get_attr(host, names->links), args[0]) : nullptr;
     if (!link) return call_base_method(context, "send", args, count, keywords);
     PyObject* const type = reinterpret_cast<PyObject*>(Py_TYPE(args[1]));
+    // The key is the [identity, serial] list of this link and message class.
     PyObject* const cached_key = dict_get(get_attr(link, names->keys), type);
     const Ref key = cached_key ? Ref::to(cached_key) : call_method(link, names->key_of, type);
     append(get_attr(host, names->outputs),

@@ -7,6 +7,7 @@
 #include <vector>
 
 // Events are tuples that begin with a time and a sequence number.
+// A `Ref` owns a Python reference: `Ref(x)` takes over an existing one, and `Ref::to(x)` adds one.
 class Heap {
 public:
     // Creates the Python class, which supports len(), indexing and clear().
@@ -36,6 +37,7 @@ public:
     }
 
     // Whether the first event is due at or before this time.
+    // `never` stands for the times that overflow 64 bits, which are never due.
     bool has_event_due(long long time) const {
         return !events_.empty() && events_[0].time <= time && events_[0].time != never;
     }
@@ -78,7 +80,7 @@ private:
         clear(object);
         self(object).events_.~vector();
         PyObject_GC_Del(object);
-        Py_DECREF(class_);
+        Py_DECREF(class_);  // Each instance owns a reference to its class.
     }
 
     static int traverse(PyObject* object, visitproc visit, void* arg) {

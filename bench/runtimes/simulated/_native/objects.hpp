@@ -1,4 +1,5 @@
 // Limited-API helpers for the simulator's loop: attribute access, conversions and calls on Python objects.
+// A `Ref` owns a Python reference: `Ref(x)` takes over a new one, or throws if it is null, and `Ref::to(x)` adds one.
 #pragma once
 
 #include "../../../../splitbrain/support/python.hpp"
@@ -54,10 +55,12 @@ private:
         }
         const Ref slot(attribute);
         if (Py_TYPE(attribute) != &PyMemberDescr_Type) return 0;
+        // The limited API hides a descriptor's offset, so look it up in the member table of the defining class.
         static PyObject* const objclass_name = PyUnicode_InternFromString("__objclass__");
         const Ref owner(PyObject_GetAttr(slot, objclass_name));
         PyTypeObject* const base = reinterpret_cast<PyTypeObject*>(static_cast<PyObject*>(owner));
         if (!PyType_IsSubtype(reinterpret_cast<PyTypeObject*>(type), base)) return 0;
+        // An entry of __slots__ has the type T_OBJECT_EX, and no flag such as READONLY.
         for (auto* member = static_cast<PyMemberDef*>(PyType_GetSlot(base, Py_tp_members)); member && member->name;
              ++member)
             if (member->type == T_OBJECT_EX && !member->flags && !PyUnicode_CompareWithASCIIString(text_, member->name))
