@@ -92,6 +92,16 @@ def append_after_mknod(record):
     os.mknod("marker")
 
 
+def append_and_punch_hole(record):
+    import ctypes
+
+    append(record)
+    sync_folder()
+    keep_size, punch_hole = 1, 2
+    with opened(path) as file:
+        ctypes.CDLL(None).fallocate(file.fileno(), keep_size | punch_hole, ctypes.c_long(SIZE), ctypes.c_long(SIZE))
+
+
 def replace(record, temporary=f"{path}.new"):
     with opened(temporary, os.O_TRUNC) as file:
         file.write(read() + record)
@@ -161,6 +171,7 @@ FORMATS = {
     "mapping": (lambda: shared_mapping()[:], append_to_mapping),
     "large-mapping": (lambda: large_mapping()[:SIZE], append_to_large_mapping),
     "mknod": (read, append_after_mknod),
+    "hole": (read, append_and_punch_hole),
     "snapshot": (read, replace),
     "unnamed": (read, replace_unnamed),
     "two-copies": (lambda: read("copy") + read(), lambda record: (append(record), append(record, "copy"))),

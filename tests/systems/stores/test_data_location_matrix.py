@@ -139,6 +139,11 @@ def test_an_unnamed_file_needs_a_sync_although_its_name_has_one(run_store: Run) 
     assert outcome(run_store(".", "unnamed", syncs=False)) == ("inert", "untracked-writes")
 
 
+def test_a_punched_hole_cannot_hide_a_missing_sync(run_store: Run) -> None:
+    assert outcome(run_store(".", "hole", syncs=False)) == ("inert", "untracked-writes")
+    assert outcome(run_store(".", "hole")) == ("valid",)
+
+
 def test_a_large_mapping_needs_a_sync(run_store: Run) -> None:
     assert outcome(run_store(".", "large-mapping", syncs=False)) == ("inert", "untracked-writes")
     assert outcome(run_store(".", "large-mapping")) == ("valid",)

@@ -180,7 +180,10 @@ inline void on_fallocate(Thread& thread) {
     if (Disk* disk = disk_containing(file.fd)) {
         if (stops_at_file_point(thread, *disk, "extend", relative_path(*disk, file.fd))) return;
         if (allocates) require_space(*disk, file, range);
-        if (mode & ~FALLOC_FL_KEEP_SIZE) persist_file(file.status);  // this mode moves or zeroes bytes
+        if (mode & ~FALLOC_FL_KEEP_SIZE) {  // These modes move or zero bytes, which the disk cannot undo.
+            persist_file(file.status);
+            data_flow.note_untracked(file.fd);
+        }
         disk->note_allocation(file.status.st_ino);
         // Mode 0 may extend the file, so record its current size.
         if (!mode) note_truncation(thread, *disk, file.fd, file.status.st_size);
