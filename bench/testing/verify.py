@@ -160,7 +160,8 @@ def _skip_on_other_architecture(test: Test, recorded_on: str) -> None:
     """Raise SkipTest if a regression test may have passed only because its servers run other machine code here."""
     mismatch = architecture_mismatch(recorded_on)
     if mismatch and runtime_kind_for(test).uses_tracer:
-        raise inconclusive(f"this test may miss its bug, because {mismatch}: search again with --until-failure")
+        advice = "run it there, or find the bug here with the unfixed server and emit another test"
+        raise inconclusive(f"this test may miss its bug, because {mismatch}: {advice}")
 
 
 def _report_passed_variants(results: list[RunResult], lost: list[str]) -> None:
