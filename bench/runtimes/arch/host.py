@@ -22,10 +22,12 @@ class Architecture:
     """The width of `vdso_address` (../tracer/_native/arch/)."""
     audit_id: int
     """The `AUDIT_ARCH` value, which seccomp filters compare."""
+    elf_machine: int
+    """The `e_machine` value in the header of an executable."""
 
 
-X86_64: Final = Architecture("x86_64", "x86-64", "amd64", address_bits=47, audit_id=0xC000003E)
-AARCH64: Final = Architecture("aarch64", "ARM64", "arm64", address_bits=48, audit_id=0xC00000B7)
+X86_64: Final = Architecture("x86_64", "x86-64", "amd64", address_bits=47, audit_id=0xC000003E, elf_machine=62)
+AARCH64: Final = Architecture("aarch64", "ARM64", "arm64", address_bits=48, audit_id=0xC00000B7, elf_machine=183)
 ARCHITECTURES: Final = (X86_64, AARCH64)
 SUPPORTED_LABELS: Final = " or ".join(each.label for each in ARCHITECTURES)
 PAGE_BYTES: Final = 4096
