@@ -148,8 +148,8 @@ PyObject* search_register(PyObject*, PyObject* arguments) {
 }
 
 // Runs the bounded-width search of frontier.hpp.
-// At `width` configurations it drops further ones, or merges them if `is_relaxed`. `counters` has a bit mask for each
-// operation: the usage counters that it increments.
+// It keeps `width` configurations. If `is_relaxed`, it keeps that many with equal value and masks, and merges the rest.
+// `counters` has a bit mask for each operation: the usage counters that it increments.
 PyObject* sweep(PyObject*, PyObject* arguments) {
     RegisterArguments raw{};
     PyObject* counter_column;

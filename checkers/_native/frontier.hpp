@@ -181,7 +181,7 @@ private:
         }
     }
 
-    // Enqueues a candidate for each update that can follow this configuration.
+    // Enqueues a candidate for each distinct update that can follow this configuration.
     void expand(int32_t index) {
         const Configuration& from = parents_[index];
         // Of the updates of one kind that lead to the same value, try only the first available one.

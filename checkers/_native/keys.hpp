@@ -23,7 +23,7 @@ public:
         SearchResult result;
         const bool is_searched = !decide_by_zones(columns, meter, result);
         if (is_searched) search(columns, options, meter, result);
-        // An order that fails the independent check proves nothing.
+        // If the order fails the independent check, the result is inconclusive.
         if (result.outcome == Outcome::valid &&
             !is_linearization(columns, result.order.data(), result.order.size(), meter))
             result.outcome = Outcome::unknown;

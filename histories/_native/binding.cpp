@@ -392,7 +392,7 @@ PyObject* cells_as_json(PyObject*, PyObject* arguments) {
     });
 }
 
-// Pairs each invocation with the next completion of the same owner: a client, or an operation id.
+// Pairs each completion with the latest invocation of the same owner: a client, or an operation id.
 PyObject* pair_events(PyObject*, PyObject* arguments) {
     PyObject* objects[3];
     if (!PyArg_ParseTuple(arguments, "OOO", &objects[0], &objects[1], &objects[2])) return nullptr;

@@ -230,7 +230,7 @@ public:
     // Whether any other file has unsynced writes.
     bool has_other_writes(ino_t file) const { return by_file_.size() > by_file_.count(file); }
 
-    // Call at the start of a full sync, which, unlike fdatasync, also commits a rename of its file.
+    // Call at the start of a full sync, which, unlike fdatasync, may also commit a rename of its file.
     void journal_rename(ino_t inode) {
         if (auto found = renamed_.extract(inode)) in_journal_[inode] = std::max(in_journal_[inode], found.mapped());
     }

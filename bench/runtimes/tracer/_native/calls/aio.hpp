@@ -136,7 +136,7 @@ inline void submit(Thread& thread, AioContext& context, Word address) {
             data_flow.note_sync(thread, file->fd);
             bool is_full_sync =
                 request.aio_lio_opcode == IOCB_CMD_FSYNC || (writes_through && (flags & O_SYNC) == O_SYNC);
-            // Unlike a data sync, a full sync also makes a rename of the file durable.
+            // A full sync also commits a rename of the file, except with `SyncScope::directory`.
             if (is_full_sync) disk->journal_rename(file->status.st_ino);
             duration = draw_sync_duration(*disk);
             // Return control to the bench at the sync's start and end, so that it can kill the node there.

@@ -78,7 +78,7 @@ inline void on_fsync(Thread& thread) {
     // A container file outside any disk may happen to share its inode number with a tracked file.
     ino_t inode = file_disk || !thread.process.container ? file->status.st_ino : 0;
     bool is_directory = S_ISDIR(file->status.st_mode);
-    // Unlike fdatasync of a file, these syncs also make a rename of the inode durable.
+    // These syncs also commit a rename of the inode, except with `SyncScope::directory`.
     if (node_disk && (thread.call() == SYS_fsync || is_directory)) node_disk->journal_rename(inode);
     if (!node_disk || node_disk->is_clean(inode, is_directory)) return set_result(thread, 0);
     if (file_disk && stops_before_sync(thread, *file_disk, file->fd, file->status)) return;

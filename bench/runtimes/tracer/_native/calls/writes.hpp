@@ -147,7 +147,7 @@ inline void write_regular_file(Thread& thread, OpenFile& file) {
     if (!syncs && !disk->snapshot_of(inode)) return;
     int64_t count = execute(thread, thread.call());
     note_write_done(*disk, inode, range);
-    if ((flags & O_SYNC) == O_SYNC) disk->journal_rename(inode);  // A full sync also commits a rename of the file.
+    if ((flags & O_SYNC) == O_SYNC) disk->journal_rename(inode);  // A full sync may also commit a rename.
     auto finish = [=](Word start_sequence) { disk->finish_sync(inode, false, start_sequence, synced_by_write(range)); };
     if (syncs && count > 0) start_sync(thread, *disk, finish, count);
 }
