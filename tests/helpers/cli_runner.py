@@ -41,6 +41,8 @@ class CliRunner:
         words = [*shlex.split(line), *map(str, arguments)]
         self.capsys.readouterr()  # Earlier output is not the command's.
         result = CommandResult(main.run(words), *self.capsys.readouterr())
-        self.test.add_report_section("call", "command", f"$ splitbrain {shlex.join(words)}\n{result.output}")
+        transcript = f"$ splitbrain {shlex.join(words)}\n{result.output}"
+        # An argument may not be UTF-8, which pytest-xdist cannot send in a report.
+        self.test.add_report_section("call", "command", transcript.encode(errors="backslashreplace").decode())
         assert expect in (None, result.exit_code), f"exit code {result.exit_code}, expected {expect}"
         return result
