@@ -185,8 +185,8 @@ def _collect(nodes: list[Service]) -> None:
 
     Finalizers run in a separate dead machine, so that they cannot reach the real disk, network or terminal.
     """
-    first = nodes[0].machine
-    machine = Machine(first.kernel, first.addresses, first.compat_flags)
+    # A local variable for the node's machine would keep it alive during the collection.
+    machine = Machine(nodes[0].machine.kernel, nodes[0].machine.addresses, nodes[0].machine.compat_flags)
     machine.network = Network(machine)
     machine.scheduler = Scheduler(machine, lambda: None)
     machine.die()
