@@ -37,7 +37,7 @@ T = TypeVar("T")
 
 GRACE_SECONDS: Final = 10.0
 """The seconds by which a call may exceed the operation timeout before its worker is killed."""
-PRELOADED: Final = ("splitbrain.bench.runtimes.processes.shims.seccomp", "encodings.idna")
+PRELOADED: Final = ("splitbrain.bench.runtimes.processes.shims.interceptor", "encodings.idna")
 """The modules that a worker would otherwise import before its first connection.
 
 A timeout replaces the worker, and the new worker starts within the timeout of the next operation. On a busy machine
