@@ -60,8 +60,8 @@ def random_pause(pace: int, timeout: int, random: Random) -> int:
 
     It is at most a tenth of the timeout, because other transactions may wait for the slow one's locks.
     """
-    wanted = max(MIN_PAUSE_NS, random.randint(3 * pace, 8 * pace))
-    pause = min(wanted, MAX_PAUSE_NS, timeout // 10)
+    uncapped_pause = max(MIN_PAUSE_NS, random.randint(3 * pace, 8 * pace))
+    pause = min(uncapped_pause, MAX_PAUSE_NS, timeout // 10)
     return pause - pause % MILLISECOND  # Regression tests show it.
 
 
