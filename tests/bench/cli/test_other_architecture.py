@@ -137,12 +137,13 @@ def test_an_emitted_test_can_fail_but_not_pass(tmp_path, monkeypatch):
     assert run_emitted_test(host_architecture_name()) == "passed"
 
 
-def test_a_regression_test_of_python_nodes_passes():
+def test_a_regression_test_of_python_nodes_passes(capsys):
     test = Test("primary_backup", seed=1, faults="none", operations=20)
     try:
         assert verify(test, kept_for="linearizable: stale read", recorded_on=OTHER).grade == "valid"
     except SkipTest as skip:
         pytest.fail(str(skip))
+    assert "to confirm the fix" in capsys.readouterr().out
 
 
 def test_verify_rejects_an_unknown_architecture():

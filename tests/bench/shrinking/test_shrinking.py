@@ -153,7 +153,7 @@ def test_a_shrunk_run_is_small_and_fails_only_with_the_bug(name: str, smallest: 
 
 
 @pytest.mark.parametrize("name", BUGS)
-def test_the_emitted_test_fails_until_the_bug_is_fixed(name: str, smallest: dict[str, RunResult]) -> None:
+def test_the_emitted_test_fails_until_the_bug_is_fixed(name: str, smallest: dict[str, RunResult], capsys) -> None:
     text = regression_test_source(smallest[name])
     assert "import system" in text or "as system" in text
 
@@ -168,6 +168,7 @@ def test_the_emitted_test_fails_until_the_bug_is_fixed(name: str, smallest: dict
     mended, count = re.subn(r" *bug=.*\n", "", text)
     assert count == 1
     test_of(mended)()
+    assert "to confirm the fix" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("name", BUGS)
