@@ -62,6 +62,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--no-skips", action="store_true", help="Count a test that is skipped as a failure.")
 
 
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Deselect the tests marked `servers`, unless `-m` names that marker."""
+    if "servers" not in config.option.markexpr:
+        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("servers")])
+        items[:] = [item for item in items if not item.get_closest_marker("servers")]
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
@@ -125,8 +132,8 @@ def share(request: pytest.FixtureRequest) -> float:
 
 
 @pytest.fixture
-def installed(request: pytest.FixtureRequest) -> Callable[[str], dict[str, str]]:
-    """A function that returns a database's programs or skips the test. Tests marked `servers` need `-m servers`."""
+def installed() -> Callable[[str], dict[str, str]]:
+    """A function that returns a database's programs or skips the test."""
     from splitbrain import UsageError
     from splitbrain.bench.definition import catalogue
     from splitbrain.bench.runtimes.adapters.programs import find
@@ -134,12 +141,9 @@ def installed(request: pytest.FixtureRequest) -> Callable[[str], dict[str, str]]
 
     def programs(name: str) -> dict[str, str]:
         try:
-            found = find(programs_of(catalogue.system(name).database), {})
+            return find(programs_of(catalogue.system(name).database), {})
         except UsageError as error:
             pytest.skip(f"{name}: {error}")
-        if request.node.get_closest_marker("servers") and "servers" not in request.config.option.markexpr:
-            pytest.skip(f"{name}: `pytest -m servers` starts its servers")
-        return found
 
     return programs
 

@@ -21,13 +21,13 @@ from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.operation import Operation
 
 UNLIMITED = Budget(seconds=None, configurations=None)
+MODELS_WITH_READ_ONLY_GET = [name for name in MODELS if name not in ("guarded", "queue")]
 
 
-@pytest.mark.parametrize("hint", [False, True])
-@pytest.mark.parametrize("name", MODELS)
+@pytest.mark.parametrize(
+    ("name", "hint"), [(name, False) for name in MODELS] + [(name, True) for name in MODELS_WITH_READ_ONLY_GET]
+)
 def test_tables_give_the_verdicts_of_the_oracle(name: str, hint: bool, share: float) -> None:
-    if hint and name in ("guarded", "queue"):
-        pytest.skip("its get changes the state")
     model = model_of(name, hint)
     seen = {True: 0, False: 0}
     for operations in histories(name, round(500 * share), 7):

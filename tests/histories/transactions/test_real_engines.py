@@ -110,19 +110,13 @@ def test_logs_that_lack_counts_or_the_response_to_a_commit(share: float, tmp_pat
 
 
 @pytest.fixture(scope="module")
-def _require_servers_marker(pytestconfig: pytest.Config) -> None:
-    if "servers" not in pytestconfig.option.markexpr:
-        pytest.skip("`pytest -m servers` starts PostgreSQL and MariaDB")
-
-
-@pytest.fixture(scope="module")
-def postgres(_require_servers_marker: None) -> Iterator[Engine]:
+def postgres() -> Iterator[Engine]:
     with sql_engines.postgres() as engine:
         yield engine
 
 
 @pytest.fixture(scope="module")
-def mariadb(_require_servers_marker: None) -> Iterator[Engine]:
+def mariadb() -> Iterator[Engine]:
     with sql_engines.mariadb() as engine:
         yield engine
 

@@ -78,10 +78,7 @@ def test_duckdb_client_logs_get_correct_verdicts(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.servers
-def test_psycopg_client_logs_get_correct_verdicts(pytestconfig: pytest.Config, tmp_path: Path) -> None:
-    if "servers" not in pytestconfig.option.markexpr:
-        pytest.skip("`pytest -m servers` starts PostgreSQL")
-
+def test_psycopg_client_logs_get_correct_verdicts(tmp_path: Path) -> None:
     def connect() -> Any:
         connection = engine.connect()  # one thread has all sessions, so none may wait for a lock
         connection.execute("set default_transaction_isolation = serializable; set lock_timeout = 20")

@@ -65,9 +65,7 @@ def _in_own_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
-def go_server(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    if "servers" not in request.config.option.markexpr:
-        pytest.skip("`pytest -m servers` builds programs in other languages")
+def go_server(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     require("go")
     subprocess.run(["go", "build", "-o", tmp_path / "journal", SERVERS / "journal.go"], check=True)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)

@@ -6,7 +6,6 @@ import runpy
 import shlex
 import subprocess
 import sys
-from collections.abc import Callable
 from contextlib import closing
 from itertools import pairwise
 from pathlib import Path
@@ -45,14 +44,6 @@ for line in sys.stdin:
 """
 
 
-@pytest.fixture
-def toolchain(request: pytest.FixtureRequest) -> Callable[[str], None]:
-    """Skips the test unless its compiler is installed, and `-m` asks for the tests marked `servers`."""
-    if "servers" not in request.config.option.markexpr:
-        pytest.skip("`pytest -m servers` builds programs in other languages")
-    return require
-
-
 def simulated(program: str, directory: str | None = None, **options: Any) -> RunResult:
     options = {"seed": 1, "servers": 2, "time": "1s", "faults": "none", "world": "simulated", **options}
     return splitbrain.run("maelstrom", directory, binaries={"node": program}, **options)
@@ -79,8 +70,8 @@ def run_with_fault(family: str, **amounts: Any) -> RunResult:
 @pytest.mark.servers
 @pytest.mark.slow
 @pytest.mark.parametrize("language", languages.TOOLS)
-def test_twenty_runs_of_a_seed_are_equal_to_the_byte(language: str, toolchain: Callable[[str], None]) -> None:
-    toolchain(languages.TOOLS[language])
+def test_twenty_runs_of_a_seed_are_equal_to_the_byte(language: str) -> None:
+    require(languages.TOOLS[language])
     program = languages.build(language, Path.cwd())
     results = [simulated(program, faults="partition") for _ in range(20)]
     assert {(result.grade, result.record.warnings) for result in results} == {("valid", ())}
@@ -276,8 +267,8 @@ def test_a_failure_in_real_time_suggests_the_simulator(capsys: pytest.CaptureFix
 @pytest.mark.servers
 @pytest.mark.slow
 @pytest.mark.long
-def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: Callable[[str], None]) -> None:
-    toolchain("go")
+def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted() -> None:
+    require("go")
     program = languages.build_go(PROGRAMS / "raft.go", Path("raft").absolute(), "-ldflags=-X main.bug=reads-locally")
     given = ("--workload", "lin_kv", "--world", "simulated", "--servers", "3", "--time", "10s", "--seed", "1")
     assert command(["run", "maelstrom", "--bin", program, *given, "--until-failure", "--no-shrink"]) == 1
@@ -300,10 +291,8 @@ def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: 
 
 @pytest.mark.servers
 @pytest.mark.slow
-def test_the_resting_monitor_of_go_wakes_to_interrupt_a_busy_goroutine(
-    toolchain: Callable[[str], None], tmp_path: Path
-) -> None:
-    toolchain("go")
+def test_the_resting_monitor_of_go_wakes_to_interrupt_a_busy_goroutine(tmp_path: Path) -> None:
+    require("go")
     program = languages.build_go(PROGRAMS / "busy.go", tmp_path / "busy")
     with closing(Host(tmp_path)) as host:
         assert 10 <= int(host.run(program)) < 50
@@ -311,8 +300,8 @@ def test_the_resting_monitor_of_go_wakes_to_interrupt_a_busy_goroutine(
 
 @pytest.mark.servers
 @pytest.mark.slow
-def test_the_guide_leads_from_a_go_program_to_a_shrunk_failure(toolchain: Callable[[str], None]) -> None:
-    toolchain("go")
+def test_the_guide_leads_from_a_go_program_to_a_shrunk_failure() -> None:
+    require("go")
     guide = (Path(__file__).parents[4] / "docs" / "how-to" / "maelstrom.md").read_text()
     source, commands = re.findall(r"```(?:go|sh)\n(.*?)```", guide, re.DOTALL)
     Path("main.go").write_text(source)
