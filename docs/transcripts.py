@@ -90,6 +90,8 @@ class Reader:
         environment["SPLITBRAIN_DATE"] = "seeded"  # Else the output would change each day.
         environment["SPLITBRAIN_JOBS"] = "1"
         environment["COLUMNS"] = "120"  # Tables adapt to the terminal's width.
+        for name in ("CI", "BUILD_NUMBER"):  # With either one, pytest prints a longer summary.
+            environment.pop(name, None)
         environment["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         done = subprocess.run(command, shell=True, cwd=self._folder, env=environment, capture_output=True, text=True)
         if done.returncode and (done.returncode != 1 or not done.stdout):  # A failure that was found exits with 1.
