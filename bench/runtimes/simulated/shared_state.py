@@ -103,6 +103,9 @@ class SharedState:
 
     def _scan_function(self, function: types.FunctionType) -> None:
         """Track the globals that a function uses, and its defaults, attributes and closure."""
+        # Python 3.14 generates this function. It captures the namespace of its class, in which Python keeps caches.
+        if function.__name__ == "__annotate__":
+            return
         name = function.__qualname__
         namespace = function.__globals__
         if namespace.get("__name__") in sys.stdlib_module_names and hasattr(function, "__wrapped__"):

@@ -1,5 +1,6 @@
 """State outside of nodes: refused once a node changes it, wherever it lies; constants may lie there."""
 
+import copy
 import functools
 import itertools
 import logging
@@ -8,7 +9,7 @@ import types
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from enum import Flag
-from typing import Any, ClassVar
+from typing import Any, ClassVar, get_type_hints
 
 import pytest
 from scripted import MODEL, MS
@@ -166,6 +167,17 @@ def test_read_only_shared_state_is_allowed() -> None:
         LOG.debug("tick")
 
     simulate(node_running(read), node_running(read))
+
+
+@pytest.mark.parametrize("use", [copy.deepcopy, lambda entry: get_type_hints(type(entry))], ids=["copy", "hints"])
+def test_caches_that_python_adds_to_a_class_are_allowed(use):
+    class Entry:
+        term: int
+
+        def __init__(self, term: int) -> None:
+            self.term = term
+
+    simulate(node_running(lambda node: use(Entry(1))))
 
 
 @pytest.mark.parametrize("name", ["primary_backup", "raft_membership", "mapreduce", "transactions", "broadcast"])
