@@ -10,6 +10,7 @@ import inspect
 import re
 import sys
 from contextlib import suppress
+from enum import EnumType
 from unittest.mock import patch
 
 import click
@@ -97,6 +98,8 @@ def _signature(path, value):
 
 
 def _parameters(value):
+    if isinstance(value, EnumType):  # Since Python 3.12, its signature is abbreviated to `*values`.
+        value = type(value).__call__.__get__(value)
     try:
         return inspect.signature(value).parameters.values()
     except NameError as error:  # msgspec evaluates annotations, including names that only type checkers import.

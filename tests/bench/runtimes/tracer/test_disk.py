@@ -199,6 +199,15 @@ def fails(call, *arguments):
     try: call(*arguments)
     except OSError as error: return error.errno
 def fail_sync(f, sync=os.fsync): ask("fail syncs"); assert fails(sync, f) == 5; ask("work")
+# Pythons that were built for an old C library, such as conda's, lack these two calls.
+RWF_DSYNC, RWF_SYNC = 2, 4
+def pwritev2(f, data, flags):
+    vector = struct.pack("PN", ctypes.cast(data, ctypes.c_void_p).value, len(data))
+    assert libc.pwritev2(f, vector, 1, ctypes.c_long(0), flags) == len(data)
+def copy_file_range(source, target, count, source_offset, target_offset=None):
+    def pointer(offset): return None if offset is None else ctypes.byref(ctypes.c_long(offset))
+    size = ctypes.c_size_t(count)
+    assert libc.copy_file_range(source, pointer(source_offset), target, pointer(target_offset), size, 0) == count
 def aio(f, data=None, waits=True):  # writes the data, or else syncs
     libc.syscall({SYSCALLS.get("io_setup")}, 1, ctypes.byref(context := ctypes.c_long()))
     buffer = ctypes.cast(data, ctypes.c_void_p).value or 0
@@ -209,9 +218,9 @@ def aio(f, data=None, waits=True):  # writes the data, or else syncs
 """
 COPIES = {
     "sendfile": "os.write(g := opened(path='a'), b'newer'); os.sendfile(opened(os.O_TRUNC), g, 0, 5)",
-    "copy_file_range": "os.write(g := opened(path='a'), b'newer'); os.copy_file_range(g, opened(os.O_TRUNC), 5, 0)",
+    "copy_file_range": "os.write(g := opened(path='a'), b'newer'); copy_file_range(g, opened(os.O_TRUNC), 5, 0)",
     "splice": "r, w = os.pipe(); os.write(w, b'newer'); os.splice(r, opened(os.O_TRUNC), 5)",
-    "copy at offsets": "os.write(g := opened(path='a'), b'..new'); os.copy_file_range(g, opened(), 3, 2, 0)",
+    "copy at offsets": "os.write(g := opened(path='a'), b'..new'); copy_file_range(g, opened(), 3, 2, 0)",
     "sendfile in parts": """
 os.write(g := opened(os.O_TRUNC, 'a'), b'newer'); os.sendfile(f := opened(), g, 0, 2); os.sendfile(f, g, 2, 1 << 30)""",
 }
@@ -222,7 +231,7 @@ KEPT = {
     "syncfs": "os.write(f := opened(), b'newer'); libc.syncfs(f)",
     "O_DSYNC": "os.write(opened(os.O_DSYNC), b'newer')",
     "O_SYNC after a plain write": "os.write(opened(), b'wrong'); os.write(opened(os.O_SYNC), b'newer')",
-    "RWF_DSYNC": "os.pwritev(opened(), [b'newer'], 0, os.RWF_DSYNC)",
+    "RWF_DSYNC": "pwritev2(opened(), b'newer', RWF_DSYNC)",
     "AIO with O_DSYNC": "aio(opened(os.O_DSYNC), b'newer')",
     "AIO with its fsync": "aio(opened(), b'newer'); aio(opened())",
     "msync": "m = mmap.mmap(opened(), 5); m[:] = b'newer'; m.flush()",
@@ -290,9 +299,9 @@ def test_a_change_is_lost_only_if_it_cannot_be_durable(case: str, start: Start) 
     ("write", "left"),
     [
         ("os.write(opened(os.O_SYNC), b'newer')", b"newer"),
-        ("os.pwritev(f, [b'newer'], 0, os.RWF_SYNC)", b"newer"),
+        ("pwritev2(f, b'newer', RWF_SYNC)", b"newer"),
         ("aio(opened(os.O_SYNC), b'newer')", b"newer"),
-        ("os.pwritev(f, [b'newer'], 0, os.RWF_DSYNC)", b"older"),
+        ("pwritev2(f, b'newer', RWF_DSYNC)", b"older"),
     ],
 )
 def test_an_overwrite_that_syncs_all_metadata_keeps_the_rename_of_its_file(write, left, start):
