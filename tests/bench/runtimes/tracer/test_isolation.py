@@ -181,7 +181,9 @@ def test_a_program_may_close_all_descriptors(host: Host) -> None:
     """Without pidfd_getfd, the tracer depends on a hidden descriptor."""
     program = """
 CLOSE_RANGE = 436  # In conda's Python, os.closerange would close each number in turn.
-print(os.listdir("/proc/self/fd")); libc.syscall(CLOSE_RANGE, 3, 2**31 - 1, 0); libc.close(16384)
+print(os.listdir("/proc/self/fd"))
+if libc.syscall(CLOSE_RANGE, 3, 2**31 - 1, 0) != 0: os.closerange(3, 20000)  # Linux before 5.9
+libc.close(16384)
 for number in range(3, 20000): libc.fcntl(number, fcntl.F_SETFD, fcntl.FD_CLOEXEC)
 os.execvp("sh", ["sh", "-c", "echo piped | cat"])"""
     assert host.run(*PYTHON, PRELUDE + program) == "['0', '1', '2', '3']\npiped\n"
