@@ -55,7 +55,7 @@ DEMANDS = ("old-messages", "patient-clients", "between-writes", "away")
 SIMULATED = ("old-messages", "between-writes")
 """The families and patterns that need the simulator."""
 
-PLANNER = 8
+PLANNER = 9
 """The planner version. Increase it when a seed's faults change, and preserve the output of earlier versions."""
 
 

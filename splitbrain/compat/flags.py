@@ -97,7 +97,9 @@ class CompatFlags(Struct, frozen=True):
     """Whether goroutines are suspended only if the runtime's lock count can be checked."""
 
 
-_PLANNER_7: Final = CompatFlags(
+_PLANNER_8: Final = CompatFlags()
+_PLANNER_7: Final = replace(
+    _PLANNER_8,
     probes_every_key=False,
     keeps_losses_visible=False,
     verifies_probe_writes=False,
@@ -159,6 +161,7 @@ FLAGS_BY_PLANNER: Final = {
     5: _PLANNER_5,
     6: _PLANNER_6,
     7: _PLANNER_7,
-    8: CompatFlags(),
+    8: _PLANNER_8,
+    9: CompatFlags(),
 }
 """The flags for each planner version."""
