@@ -95,9 +95,11 @@ class CompatFlags(Struct, frozen=True):
     """Whether a service's other threads can run, and respond, while one thread syncs."""
     requires_go_lock_count: bool = True
     """Whether goroutines are suspended only if the runtime's lock count can be checked."""
+    skips_client_time: bool = True
+    """Whether skipped time also advances the clients' clocks."""
 
 
-_PLANNER_8: Final = CompatFlags()
+_PLANNER_8: Final = CompatFlags(skips_client_time=False)
 _PLANNER_7: Final = replace(
     _PLANNER_8,
     probes_every_key=False,
