@@ -23,6 +23,7 @@ from splitbrain.reports.trace.steps import Step
 from splitbrain.reports.trace.summarize import summarize_trace
 from splitbrain.support.debugger import breakpoints_disabled
 from splitbrain.support.interrupts import INTERRUPTS
+from splitbrain.systems.stores.exchange import rejected_operations
 
 from .checking.finished_run import FinishedRun
 from .checking.grades import CHECK_INTERRUPTED
@@ -267,6 +268,7 @@ class RunAnalysis:
             moments=finished.runtime.moments,
             file_operations=finished.runtime.file_operations,
             files_read=finished.files_read,
+            rejected=rejected_operations(finished.summary.exchanges),
         )
         self.has_failed = bool(self.result.found_by)
 

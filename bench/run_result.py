@@ -49,6 +49,7 @@ class RunResult:
         file_operations: The file system calls, such as `remove snap/#.db`.
         cpu_seconds: The CPU time of all processes up to the verdict.
         files_read: The files of this machine that simulated programs have read.
+        rejected: The indices of the operations to which a `store()` responded with an error.
     """
 
     test: Test
@@ -66,6 +67,7 @@ class RunResult:
     file_operations: tuple[str, ...] = ()
     cpu_seconds: float = field(default=0.0, compare=False)
     files_read: tuple[str, ...] = field(default=(), compare=False)
+    rejected: frozenset[int] = frozenset()
 
     def __bool__(self) -> bool:
         """Whether the run is valid, so that `assert run(test)` works."""

@@ -115,7 +115,7 @@ system = System(
     summary="your own program, speaking the Maelstrom protocol (--bin)",
     deploy=deploy,
     fault_model=FaultModel(
-        groups={"server": Tolerance(cut=True)},
+        groups={"server": Tolerance(cut=True, expiry=False)},
         liveness=None,
         note="links between nodes may fail, but links to clients and services are reliable; to kill and pause nodes, "
         "use maelstrom_restarts",
@@ -137,7 +137,7 @@ restarting = replace(
     summary="like maelstrom, for a program that keeps its state in files and survives kills and pauses",
     fault_model=replace(
         system.fault_model,
-        groups={"server": Tolerance(kill=everyone, pause=everyone, cut=True)},
+        groups={"server": Tolerance(kill=everyone, pause=everyone, cut=True, expiry=False)},
         swarm=("partition", "kill", "pause"),
         note="any number of nodes may be killed or paused; files in their working directories survive",
     ),

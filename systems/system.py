@@ -81,6 +81,8 @@ class Tolerance:
         deploy: Whether the servers of a simulated application may be shut down in turn. `kill` implies this.
         watchdog: Whether an external server may exit by design while the fault `power` blocks its sync. If this is
             None, such an exit is inconclusive in a crash-point search, and a crash in any other run.
+        expiry: Whether a lease, deadline or TTL of an external server expires by design. A failure that skipped time
+            causes is ignored if this is True, counts if it is False, and is inconclusive if it is None.
     """
 
     kill: Share = 0
@@ -98,6 +100,7 @@ class Tolerance:
     zeros: bool = True
     deploy: bool = False
     watchdog: bool | None = None
+    expiry: bool | None = None
 
     def among(self, servers: int) -> "Tolerance":
         """Resolve functions such as `minority` to numbers for a group of this size."""

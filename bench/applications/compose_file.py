@@ -45,6 +45,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     within: str = "120s"
     images: str | list[str] = []
     options: dict[str, list[str]] = {}
+    expiry: bool | None = None
 
 
 @dataclass(frozen=True)

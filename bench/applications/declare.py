@@ -258,7 +258,7 @@ def _plan_startup(
         waits = bool(pending_jobs) or any(other in service.dependencies for other in batch)
         batch = [name] if waits else [*batch, name]
         group = deployed[name].group
-        groups[group] = _group(service, loaded.images[name], waits)
+        groups[group] = _group(service, loaded.images[name], waits, loaded.project.settings.expiry)
         jobs[group] = pending_jobs
         pending_jobs = []
     return groups, {"": pending_jobs, **jobs}
@@ -274,7 +274,7 @@ def _group_name(service: str, services: Collection[str]) -> str:
     return name
 
 
-def _group(service: Service, image: Image, waits: bool) -> Group:
+def _group(service: Service, image: Image, waits: bool, default_expiry: bool | None) -> Group:
     # How many replicas each fault type may hit at once: all of them, or none.
     kill, pause, power = (service.replicas if fault in service.faults else 0 for fault in ("kill", "pause", "power"))
     tolerance = Tolerance(
@@ -284,6 +284,7 @@ def _group(service: Service, image: Image, waits: bool) -> Group:
         power=power,
         zeros=service.zeros,
         watchdog=service.watchdog,
+        expiry=default_expiry if service.expiry is None else service.expiry,
         deploy="deploy" in service.faults,
     )
     return Group(

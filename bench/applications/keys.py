@@ -125,6 +125,7 @@ class Extension(Struct, frozen=True, forbid_unknown_fields=True):
     once: bool = False  # whether it is a one-off job
     zeros: bool = True  # whether a power failure may leave trailing zeros in its files
     watchdog: bool | None = None  # whether it may exit while its sync hangs
+    expiry: bool | None = None  # whether skipped time may make it fail
 
 
 class ServiceKeys(Struct, frozen=True):

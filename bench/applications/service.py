@@ -86,6 +86,7 @@ class Service:
     networks: tuple[str, ...] = ()
     zeros: bool = True  # whether a power failure may leave trailing zeros in its files
     watchdog: bool | None = None  # whether it may exit while its sync hangs
+    expiry: bool | None = None  # whether skipped time may make it fail
     faults: tuple[str, ...] = ()  # the fault types that may hit it
     runs_once: bool = False
     not_applied: tuple[str, ...] = ()
@@ -153,6 +154,7 @@ def service_of(
         networks=tuple(sorted(keys.networks)) or ("default",),
         zeros=keys.extension.zeros,
         watchdog=keys.extension.watchdog,
+        expiry=keys.extension.expiry,
         faults=tuple(keys.extension.faults),
         runs_once=keys.extension.once,
         not_applied=tuple(sorted(not_applied)),

@@ -26,6 +26,8 @@ from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.model.origin import Origin
+from splitbrain.reports.model.pass_rule import blocks_pass
+from splitbrain.reports.model.setup_codes import PARTIAL_WORKLOAD
 from splitbrain.reports.terminal.line import Line
 from splitbrain.support.interrupts import INTERRUPTS
 
@@ -208,7 +210,8 @@ class CampaignSession:
     def _show_early(self, row: ResultRow) -> None:
         """Report a search run's failure immediately, because its reruns can take minutes."""
         announcement = row.system, row.origin, is_certain(row)
-        if row.plan and row.number >= 0 and not self._is_counted(row) and announcement not in self._announced:
+        is_first_run = row.number >= 0 and row.number not in self._done  # Saving an example repeats its number.
+        if row.plan and is_first_run and not self._is_counted(row) and announcement not in self._announced:
             self._announced.add(announcement)
             self._screen.announce(f"{self._tally.name_of(row.system)}: {early_sentence(row)}")
 
@@ -249,23 +252,24 @@ class CampaignSession:
     def _handle_secondary_failures(self, example_number: int, reruns: Iterable[RerunRow]) -> None:
         """Handle different failures in an example's reruns. They are usually the same bug, and are only printed.
 
-        If the user has listed the example as known, count them, because the campaign would otherwise pass. Never count
-        a shrink attempt that had only some of the requests ("partial-workload").
+        If the example is known or only inconclusive, count them, because the campaign would otherwise pass. A shrink
+        attempt that had only some of the requests ("partial-workload") counts as an unconfirmed failure.
         """
         buckets = self._tally.buckets.values()
-        is_known = any(bucket.known for bucket in buckets if example_number in (run.number for run in bucket.examples))
+        own_buckets = [bucket for bucket in buckets if example_number in (run.number for run in bucket.examples)]
+        is_tolerated = any(bucket.known or bucket.is_inconclusive for bucket in own_buckets)
         for row in reruns:
             announcement = row.system, row.origin, True  # True: the failure is certain.
-            if not row.found_by or self._is_counted(row):
+            if not blocks_pass(row) or self._is_counted(row):
                 continue
-            doubt = f" ({PARTIAL_WORKLOAD_WARNING})" if "partial-workload" in row.doubts else ""
-            if is_known and not doubt:
-                self._count_secondary_failures([row])
-            elif announcement not in self._announced:
+            is_partial = "partial-workload" in row.doubts
+            if is_tolerated:
+                self._count_secondary_failures([_as_unconfirmed(row) if is_partial else row])
+            elif row.found_by and announcement not in self._announced:
                 self._announced.add(announcement)
                 name = self._tally.name_of(row.system)
-                description = f"{anomaly_name(row.name)}{doubt}"
-                self._screen.show([Line(f"Not counted: a rerun of {name} also found: {description}")])
+                doubt = f" ({PARTIAL_WORKLOAD_WARNING})" if is_partial else ""
+                self._screen.show([Line(f"Not counted: a rerun of {name} also found: {anomaly_name(row.name)}{doubt}")])
 
     def _count_secondary_failures(self, rows: Iterable[RerunRow]) -> None:
         for row in rows:
@@ -299,7 +303,7 @@ class CampaignSession:
                 move_example(row, Path(str(job.directory)))
                 return
             self._screen.warn(f"seed {row.seed} of {row.system} passed, but its rerun did not: {row.sentence}")
-            if row.found_by:
+            if blocks_pass(row):
                 self._count_secondary_failures([RerunRow(**asdict(row), of="", purpose="second", test=job.test)])
             elif row.directory:
                 rmtree(row.directory, ignore_errors=True)
@@ -404,3 +408,17 @@ class CampaignSession:
     def seconds(self) -> float:
         """The campaign's elapsed time, including earlier sessions."""
         return self._earlier_seconds + time.monotonic() - self._started_at
+
+
+def _as_unconfirmed(attempt: RerunRow) -> RerunRow:
+    """Turn the failure of a shrink attempt with a partial workload into an inconclusive run."""
+    advice = "if so, list this failure under `known`, or pass --no-shrink"
+    sentence = f"{attempt.sentence}; {PARTIAL_WORKLOAD_WARNING}: {advice}"
+    return replace(
+        attempt,
+        grade="unknown",
+        sentence=sentence,
+        reason_code=PARTIAL_WORKLOAD,
+        unconfirmed_failure=attempt.name,
+        found_by=(),
+    )

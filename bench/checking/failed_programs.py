@@ -11,7 +11,6 @@ from typing import Final
 
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import REQUESTS
-from splitbrain.reports.model.failure import IGNORED_PREFIX
 from splitbrain.reports.model.record import Finding
 
 from .finished_run import FinishedRun
@@ -23,17 +22,22 @@ verdict.
 
 
 def with_failed_programs(run: FinishedRun) -> FinishedRun:
-    """Add each unexplained program failure to the run, as a violation or as an ignored failure."""
+    """Add each unexplained program failure to the run, as a violation."""
     summary = run.summary
     findings = (*summary.findings, *_findings(run))
-    return replace(run, summary=replace(summary, findings=findings, ignored=_ignore_reasons(run)))
+    return replace(run, summary=replace(summary, findings=findings))
+
+
+def early_failure(run: FinishedRun) -> Operation | None:
+    """Return a failure before any fault that is no violation, because the application may have been starting."""
+    first_fault = _first_fault_at(run)
+    before_faults = (op for op in _failures(run.history.operations) if (op.completed or op.invoked) < first_fault)
+    return next((op for op in before_faults if _is_too_early(op, run)), None)
 
 
 def _findings(run: FinishedRun) -> tuple[Finding, ...]:
     """The first failure of each program before the first fault, or after the recovery."""
-    # A request delay or loss that hit no request explains nothing.
-    effective_faults = [effect for effect in run.effects if effect.count or effect.family not in REQUESTS]
-    first_fault = min((effect.started for effect in effective_faults if effect.started is not None), default=inf)
+    first_fault = _first_fault_at(run)
     recovered = _recovered_at(run)
     findings: dict[str, Finding] = {}
     asserted = {finding.monitor for finding in run.summary.findings}  # They have printed VIOLATION.
@@ -54,14 +58,10 @@ def _findings(run: FinishedRun) -> tuple[Finding, ...]:
     return tuple(finding for finding in findings.values() if finding.monitor not in asserted)
 
 
-def _ignore_reasons(run: FinishedRun) -> tuple[str, ...]:
-    """Return the reasons for ignoring programs that failed while the application was starting."""
-    early = {op.f: op.error for op in _failures(run.history.operations) if _is_too_early(op, run)}
-    return tuple(
-        f"{IGNORED_PREFIX}{name} failed before any test had succeeded, and passed later ({error}); "
-        "a `healthcheck` lets the tests wait until the application is ready"
-        for name, error in early.items()
-    )
+def _first_fault_at(run: FinishedRun) -> float:
+    # A request delay or loss that hit no request explains nothing.
+    effective_faults = [effect for effect in run.effects if effect.count or effect.family not in REQUESTS]
+    return min((effect.started for effect in effective_faults if effect.started is not None), default=inf)
 
 
 def _failures(operations: Sequence[Operation]) -> Iterator[Operation]:

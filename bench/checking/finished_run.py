@@ -52,8 +52,6 @@ class RunnerSummary:
     """For each operation that exceeded a per-request timeout, that timeout."""
     changes: tuple[QuorumChange, ...] = ()
     """The changes that ended the quorum churn steps."""
-    ignored: tuple[str, ...] = ()
-    """The reasons why failures of test programs do not count."""
     exchanges: Sequence[Exchange] = ()
     """The raw requests and responses of a declared store."""
 

@@ -41,6 +41,8 @@ NO_SPLIT_BRAIN: Final = (
     + TRY_OTHER_SEEDS
 )
 NO_STALL: Final = "no thread was suspended: the servers are single-threaded, or no thread reached a planned location"
+UNTESTED_FAULT_CODES: Final = ("no-fault-effect", "no-operation-under-faults", "no-fault-tested", "no-partition-tested")
+"""The codes of runs in which the system worked, but the faults happened to test nothing."""
 MIN_APPLICATION_SUCCESSES: Final = 5
 """The number of successes that an application needs before the heal, if most of its operations fail."""
 

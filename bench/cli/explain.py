@@ -318,7 +318,7 @@ def _without_violation(path: Path, record: RunRecord, *, lists_events: bool) -> 
         hint = " Pass --all to list the run's events." if record.event_log and not lists_events else ""
         yield Line(f"No violation was found.{hint}")
         return
-    outcome = "confirmed" if record.reason_code == REFUSED_MOVE else "found"
+    outcome = "confirmed" if record.unconfirmed_failure or record.reason_code == REFUSED_MOVE else "found"
     yield Line(f"No violation was {outcome}, but the run does not pass. The verdict line above states the reason.")
     if record.tested is not None:
         yield Line(f"Tested: {pluralize(record.tested.succeeded, 'successful operation')}, {record.tested.phrase}")

@@ -17,7 +17,6 @@ from splitbrain.support.interrupts import INTERRUPTS
 from ..campaign.execution.job import Job
 from ..campaign.execution.row import ResultRow
 from ..campaign.grouping.failure_groups import failure_groups_of
-from ..campaign.grouping.tally import Tally
 from ..campaign.output.junit import junit as junit_of
 from ..campaign.output.terminal import last_line
 from ..campaign.seed_series import SeriesRunner
@@ -149,7 +148,7 @@ def _run_series(job: Job, series: Series, seed_note: str, shrink_seconds: float,
     with INTERRUPTS.deferred():
         interrupted = series.failure is None and not series.is_complete
         show([last_line(series.tally, series.seconds, interrupted=interrupted)])
-        stored = junit is None or try_write(junit, partial(_junit, job.test.system, series.tally, interrupted))
+        stored = junit is None or try_write(junit, partial(_junit, job.test.system, series, interrupted))
     code = series.exit_code if stored else worst([series.exit_code, BAD_INPUT])
     return code, lambda: {"kind": "series", **tally_document(series.tally, _directory_of), "failure": failure}
 
@@ -161,11 +160,12 @@ def _announce_services(test: Test) -> None:
         announce(f"note: {limit}")
 
 
-def _junit(name: str, tally: Tally, interrupted: bool) -> str:
-    """Render JUnit XML. Unlike in a campaign, even one inconclusive run prevents a pass."""
-    groups = failure_groups_of(tally, _directory_of)
-    reason = "a run was inconclusive" if any(group.is_inconclusive for group in groups) else ""
-    return junit_of(name, Triage(tally, groups, inconclusive_reason=reason), interrupted=interrupted)
+def _junit(name: str, series: Series, interrupted: bool) -> str:
+    """Render JUnit XML that agrees with the exit code."""
+    groups = failure_groups_of(series.tally, _directory_of)
+    is_inconclusive = any(group.is_inconclusive for group in groups) and not series.tolerates_inconclusive_runs
+    reason = "a run was inconclusive" if is_inconclusive else ""
+    return junit_of(name, Triage(series.tally, groups, inconclusive_reason=reason), interrupted=interrupted)
 
 
 def _directory_of(row: ResultRow) -> Path | None:

@@ -13,8 +13,8 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.text import sanitize_text
 from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.pass_rule import blocks_pass
 from splitbrain.reports.model.record import RunRecord
-from splitbrain.reports.model.setup_codes import SETUP_CODES
 from splitbrain.reports.terminal import brief as digest
 from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.terminal.verbose import details, headline
@@ -191,9 +191,7 @@ def failure_notice(seed: int, found_by: Sequence[str]) -> str:
 
 def advice_lines(record: RunRecord, directory: Path | None) -> list[Line]:
     """Return the next step after an inconclusive run, unless its verdict has more specific advice."""
-    has_own_advice = (
-        record.unserved_majority or "unclear-response" in record.doubts or record.reason_code in SETUP_CODES
-    )
+    has_own_advice = record.unserved_majority or blocks_pass(record)
     if record.grade not in ADVICE or has_own_advice:
         return []
     if record.grade != "vacuous" or record.faults_begun:

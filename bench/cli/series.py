@@ -4,8 +4,7 @@
 2, 0 and 1 finish in that order, 2 is buffered until 0 and 1 have been counted. `close` prints the totals.
 
 A search may use time jumps or large values, which can make even a correct system fail. Such a failure is not *certain*
-until a rerun with default settings confirms it. A run `is_doubted` if its failure may not be a bug; it is always
-listed.
+until a rerun with default settings confirms it. A run that needs a declaration is always listed.
 """
 
 from collections import Counter
@@ -32,6 +31,7 @@ from ..campaign.grouping.inconclusive import RUNS_PER_INCONCLUSIVE, inconclusive
 from ..campaign.grouping.tally import Tally
 from ..campaign.output.terminal import format_verdict_counts, ignored_lines, totals
 from ..campaign.output.totals_table import totals_table
+from ..checking.inconclusive import UNTESTED_FAULT_CODES
 from ..definition.catalogue import declared_name
 from ..exit_codes import INVALID, NOT_A_PASS, worst
 from ..secondary_failures import secondary_failure_lines
@@ -93,7 +93,16 @@ class Series:
 
     @property
     def exit_code(self) -> int:
-        return worst([*self.tally.exit_codes, *([] if self.is_complete else [NOT_A_PASS])])
+        codes = () if self.tolerates_inconclusive_runs else self.tally.exit_codes
+        return worst([*codes, *([] if self.is_complete else [NOT_A_PASS])])
+
+    @property
+    def tolerates_inconclusive_runs(self) -> bool:
+        """Whether at least half of the runs passed, and the others only drew faults that tested nothing."""
+        are_unlucky = all(
+            bucket.examples[0].reason_code in UNTESTED_FAULT_CODES for bucket in self.tally.buckets.values()
+        )
+        return are_unlucky and 2 * self.tally.grades["valid"] >= self.count
 
     def on_result(self, row: ResultRow) -> None:
         """Buffer a result until all earlier seeds are shown. Raises ContractError if the first run did not start."""
@@ -147,7 +156,7 @@ class Series:
         other_verdicts = self.tally.grades.keys() - {"valid"}
         if (
             not self.is_complete
-            or not other_verdicts
+            or self.tolerates_inconclusive_runs
             or not other_verdicts.issubset(INCONCLUSIVE)
             or inconclusive_reason_of(self.tally)
         ):
@@ -155,7 +164,7 @@ class Series:
         if not all(group.is_inconclusive for group in self.tally.buckets.values()):  # Some may hide a failure.
             return []
         advice = f"`splitbrain campaign` allows up to {1 / RUNS_PER_INCONCLUSIVE:.0%} of them"
-        return [Line(f"note: any inconclusive run gives exit code {NOT_A_PASS}; {advice}", "dim")]
+        return [Line(f"note: these inconclusive runs give exit code {NOT_A_PASS}; {advice}", "dim")]
 
     def _show(self, row: ResultRow) -> None:
         """Count a run and print it if it is listed. Seeds after the one that ends --until-failure are ignored."""
@@ -176,11 +185,11 @@ class Series:
             # List the first few runs that did not pass, except the failure whose full trace the caller prints.
             explained = row is self.failure and row.directory and not row.warnings
             listed = not row.passed and not explained and self._unpassed[failed] <= MAX_LISTED_SEEDS[failed]
-            if not (row.passed or explained or listed or row.is_doubted):
+            if not (row.passed or explained or listed or row.needs_declaration):
                 self._unlisted += 1
 
         is_announced = self._announced is not None and self._announced.number == row.number
-        if listed or row.is_doubted:
+        if listed or row.needs_declaration:
             self._print(list(row_lines(row)))
         elif row is self.failure and not is_announced:  # Its trace follows after shrinking, which takes seconds.
             announce(failure_notice(row.seed, row.found_by))

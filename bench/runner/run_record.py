@@ -26,7 +26,6 @@ from splitbrain.systems.system import Deployment, System
 
 from ..checking.bypassed_faults import bypass_reason
 from ..checking.caveats import caveats_of, extent_of
-from ..checking.disk_stall_exits import is_undecided_exit, with_disk_stall_exits
 from ..checking.finished_run import FinishedRun
 from ..checking.grades import RuntimeFindings, format_guarantees, grade_of
 from ..checking.inconclusive import InconclusiveReason, inconclusive_reason_of
@@ -36,6 +35,7 @@ from ..checking.refused_moves import with_refused_moves
 from ..checking.responses.record import with_responses
 from ..checking.run_metrics import RunMetrics
 from ..checking.stages import Verdicts
+from ..checking.undeclared_limits import is_undecided_exit, with_scheduled_expiry, with_undeclared_limits
 from ..checking.unserved_majority import unserved_majority
 from ..definition.test import Test
 from ..runtimes.registry import runtime_kind_for
@@ -124,7 +124,8 @@ def record_of(
     )
     record = with_responses(record, run, checked.verdicts)
     record = with_refused_moves(record, metrics, checked.verdicts)
-    return with_disk_stall_exits(record, metrics)
+    record = with_scheduled_expiry(record, metrics, checked.verdicts)
+    return with_undeclared_limits(record, metrics)
 
 
 def with_location(record: RunRecord, fault_count: int) -> RunRecord:
@@ -216,7 +217,6 @@ def _ignored_failures(metrics: RunMetrics, checked: Verdicts) -> Iterator[str]:
             yield f"{IGNORED_PREFIX}{finding.title}, which --fail-on {test.goal} does not count"
     if not _runs_on_other_hosts(test, metrics.system):
         yield from (f"{IGNORED_PREFIX}after a fault outside the fault model, {lost}" for lost in summary.lost)
-    yield from summary.ignored
     yield from _ignored_crashes([crash for crash in summary.crashes if not is_undecided_exit(crash, metrics)])
 
 
@@ -277,8 +277,8 @@ def _ignored_crashes(crashes: Sequence[Crash]) -> Iterator[str]:
         count_note = f" (the first of {count} times)" if count > 1 else ""
         if first.excuse == DISK_STALL:
             when = "during a disk stall, which may trigger the declared watchdog"
-        elif first.excuse == "idle":  # It only skips time.
-            when = "after idle, and no other fault"
+        elif first.excuse == "idle":
+            when = "after skipped time, which may trigger the declared expiry"
         else:
             when = f"after {first.excuse}, which is outside the fault model"
         yield f"{IGNORED_PREFIX}{when}, {first.sentence}{count_note}; see its log"

@@ -17,7 +17,7 @@ A database's run begins with a warm-up phase. A *thread* is a client slot with o
 fault that lasts until a failover. An *overdue* operation has outlived its timeout under a `patient-clients` fault.
 """
 
-from splitbrain.errors import ContractError, UsageError
+from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import Journal
 from splitbrain.nemesis.plan import Plan
@@ -61,6 +61,7 @@ from .phase import Phase
 from .recovery import Recovery
 from .requests.read_only import reads_of
 from .warm_up import warm_up
+from .warm_up_error import warm_up_error
 
 
 class Runner:
@@ -365,7 +366,7 @@ class Runner:
             was_disturbed = self._incidents.crashes or self._incidents.lost_hosts or self._faults.units
             # A failed warm-up is a setup error only if no crash or fault can explain it.
             if self._warm_up.problem and not was_disturbed:
-                raise UsageError(self._warm_up.problem)
+                raise warm_up_error(self._warm_up, self.summary.exchanges)
             self._warmed_at = self._now if self._warm_up.is_extra else 0
             self._faults.begin(self._now)  # The schedule's time 0 is the end of the warm-up.
         if ended.name == "faults":

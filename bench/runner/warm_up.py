@@ -70,6 +70,8 @@ class WarmUp:
     """The generator of a warm-up. When it is done, `problem` says what did not work; "" if everything did."""
 
     problem = ""
+    failed_update: Completion | None = None
+    """The last attempt of the write or other update that caused the `problem`, if one did."""
     is_extra = True
     """Whether its operations come on top of the workload's, and so do not count as tested."""
 
@@ -142,6 +144,7 @@ class FirstSuccessWarmUp(WarmUp):
         if context.now >= self._deadline:
             if self._failure is not None:
                 self.problem = _not_served("no operation succeeded", self._time_limit, self._failure, self._advice)
+                self.failed_update = self._failure.completion
             return DONE
         if context.now < self._retry_at:
             return Wait(self._retry_at)
@@ -259,6 +262,7 @@ class ProbeWarmUp(WarmUp):
     def _after_first_writes(self) -> Script:
         if self._successful_write is None or (self._unserved and self._serves_all):
             self.problem = self._describe_failed_writes()
+            self.failed_update = self._failures[min(self._unserved)].completion
         else:
             yield from self._probe_other_kinds(self._successful_write)
 
@@ -307,6 +311,7 @@ class ProbeWarmUp(WarmUp):
                 written = write
                 failing_since = failing_since or probe_result.time
                 if probe_result.time - failing_since >= self._per_kind_limit:
+                    self.failed_update = None if request.f in READS else probe_result
                     seconds = self._per_kind_limit / SECOND
                     self.problem = (
                         f"before any fault, no {request.f} succeeded within {seconds:g} s, although "

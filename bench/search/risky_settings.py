@@ -4,10 +4,13 @@ There are two such moves. Skipping time triggers daily timers, but can expire a 
 but may not fit into a column. Either can thus hit a legitimate *limit* of a correct server. Reruns decide, in order:
 
     1. the run also fails without the move       a failure
-    2. the move alone causes the failure         ignored, with a warning (but see `Risk.ignores_violations`)
-    3. no server limit can explain it            a failure
-    4. another seed fails without the move       a failure
-    otherwise                                    unknown
+    2. the declaration or signal allows no limit a failure
+    3. the move alone causes the failure         a possible limit
+    4. no server limit can explain it            a failure
+    5. another seed fails without the move       a failure
+    otherwise                                    a possible limit
+
+A possible limit is ignored only if `Risk.permits` it. Otherwise the outcome is unknown, and the command cannot pass.
 """
 
 from collections.abc import Callable
@@ -17,32 +20,43 @@ from typing import Final, Literal
 from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Effect
-from splitbrain.nemesis.injection.expected_exits import BUG_SIGNALS, follows_time_skip
+from splitbrain.nemesis.injection.expected_exits import follows_time_skip
 from splitbrain.nemesis.plan import Aim, Move
 from splitbrain.nemesis.search_tuning import MIN_CONTROL_OPERATIONS, OTHER_SEEDS
-from splitbrain.reports.model.failure import Failure, failure_of, failures_of, has_same_failure, inner_failures
+from splitbrain.reports.model import setup_codes
+from splitbrain.reports.model.failure import (
+    Failure,
+    failure_of,
+    failures_of,
+    has_bug_signal,
+    has_same_failure,
+    inner_failures,
+)
+from splitbrain.reports.model.pass_rule import blocks_pass
 from splitbrain.reports.model.record import Crash
 from splitbrain.systems.large_values import OPTION
 
+from ..checking.expiry import ExpiryDeclarations
 from ..definition.test import Test
 from ..run import RunResult
+from .refusals import only_refuses_requests
 
 Run = Callable[[Test], RunResult]
 
 
 @dataclass(frozen=True)
 class Risk:
-    """A risky move. `label` is its name in messages, and `limit` explains why a correct server may fail under it.
-
-    If the move alone causes an incorrect response, that is ignored with `ignores_violations`, and is otherwise unknown.
-    """
+    """A risky move. `label` is its name in messages, and `code` is the reason code of an unknown outcome."""
 
     name: str
     label: str
+    code: str
     limit: str
-    advice: str
+    """Why a permitted failure is ignored."""
+    advice: Callable[[Test], str]
     """How the user can resolve an unknown outcome."""
-    ignores_violations: bool
+    permits: Callable[[RunResult], bool | None]
+    """Whether a run's failures are legitimate if this move caused them. None if that would be a guess."""
     came_before_failure: Callable[[RunResult], bool]
     without: Callable[[Test], Test]
     alone: Callable[[RunResult], Test]
@@ -70,24 +84,30 @@ def assess_risk(result: RunResult, risk: Risk, run: Run) -> RiskAssessment:
     if has_same_failure(result, without_move):
         return RiskAssessment("failure", without_move, without_move)
 
-    # 2. With only the move.
+    # 2. No limit can apply.
+    if risk.permits(result) is False:
+        return RiskAssessment("failure", result, without_move)
+
+    # 3. With only the move.
     move_alone = run(risk.alone(result))
     failures_alone = _all_failures(move_alone)
+    is_permitted_alone = risk.permits(move_alone)
+    if is_permitted_alone is False:
+        return RiskAssessment("failure", move_alone, without_move)
     if any(map(failure.is_related, failures_alone)):
-        is_ignored = risk.ignores_violations or failure.kind != "answer"  # "answer": an incorrect response
-        return RiskAssessment("excused" if is_ignored else "unknown", move_alone, without_move)
+        return RiskAssessment("excused" if is_permitted_alone else "unknown", move_alone, without_move)
 
-    # 3. The move alone is harmless, and no limit fits this failure.
+    # 4. The move alone is harmless, and no limit fits this failure.
     if not failures_alone and not risk.may_be_limit(result, move_alone, run):
         return RiskAssessment("failure", result, without_move)
 
-    # 4. The run without the move may have passed by chance.
+    # 5. The run without the move may have passed by chance.
     for _ in range(OTHER_SEEDS):
-        if not without_move.found_by:
+        if not blocks_pass(without_move.record):
             without_move = run(replace(without_move.test, seed=without_move.test.seed + 1))
     if has_same_failure(result, without_move):
         return RiskAssessment("failure", without_move, without_move)
-    return RiskAssessment("unknown", result, without_move)
+    return RiskAssessment("excused" if is_permitted_alone and risk.permits(result) else "unknown", result, without_move)
 
 
 def faults_before_failure(result: RunResult) -> list[Effect]:
@@ -145,7 +165,8 @@ def _may_be_deadline(result: RunResult, alone: RunResult, run: Run) -> bool:
         return True
     restart: tuple[Move, ...] = ("oversleep",)  # skips the time while a server is down
     moves = (*restart * _skip_count(result), *aim_of(result.test).moves)
-    return bool(run(_only_moves(result.test, moves)).found_by)
+    control = run(_only_moves(result.test, moves))
+    return bool(control.found_by) and not has_bug_signal(control)
 
 
 def _may_be_timeout_exit(result: RunResult) -> bool:
@@ -156,8 +177,6 @@ def _may_be_timeout_exit(result: RunResult) -> bool:
     """
     failure = failure_of(result)
     if failure is None or not isinstance(failure.source, Crash):
-        return False
-    if failure.origin.error in (signal.name for signal in BUG_SIGNALS):
         return False
     server = failure.source.node or failure.source.server
     return follows_time_skip(server, faults_before_failure(result), failure.time)
@@ -171,9 +190,10 @@ def _only_moves(test: Test, moves: tuple[Move, ...]) -> Test:
 SKIPPED_TIME: Final = Risk(
     name="idle",
     label="skipped time",
-    limit="a lease, deadline or TTL may have expired",
-    advice="if so, disable time skips by listing the fault types, as in `--faults partition,kill,pause,power`",
-    ignores_violations=True,
+    code=setup_codes.SKIPPED_TIME,
+    limit="the declared expiry allows that",
+    advice=lambda test: ExpiryDeclarations.of(test).advice(),
+    permits=lambda result: ExpiryDeclarations.of(result.test).permits(_all_failures(result)),
     came_before_failure=lambda result: _skip_count(result) > 0,
     without=_without_skips,
     alone=_only_skips,
@@ -193,6 +213,12 @@ def _without_faults(result: RunResult) -> Test:
     return replace(result.test, plan=None, faults="none", operations=max(MIN_CONTROL_OPERATIONS, len(result.history)))
 
 
+def _permits_large_values(result: RunResult) -> bool | None:
+    if has_bug_signal(result):
+        return False
+    return True if only_refuses_requests(result) else None
+
+
 def _may_be_too_large(result: RunResult, alone: RunResult, run: Run) -> bool:
     """A server that refuses some large values may leave a client unserved. That explains no other failure."""
     has_refusals = any(op.error for op in alone.history.operations)
@@ -202,9 +228,12 @@ def _may_be_too_large(result: RunResult, alone: RunResult, run: Run) -> bool:
 LARGE_VALUES: Final = Risk(
     name="large values",
     label="large values",
-    limit="the server or its adapter may accept only numbers or short strings",
-    advice=f"if so, pass `-o {OPTION}=small`; otherwise pass `-o {OPTION}=large` to count this as a failure",
-    ignores_violations=False,
+    code=setup_codes.LARGE_VALUES,
+    limit="the server or its adapter refuses them",
+    advice=lambda _: (
+        f"pass `-o {OPTION}=small` if the system need not store them, or `-o {OPTION}=large` to examine the failure"
+    ),
+    permits=_permits_large_values,
     came_before_failure=lambda result: result.plan.aim is not None and result.plan.aim.enlarges_values,
     without=_with_small_values,
     alone=_without_faults,

@@ -10,17 +10,20 @@ from contextlib import contextmanager
 from dataclasses import replace as changed
 from pathlib import Path
 from shutil import rmtree
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
-from splitbrain.reports.model.failure import CONTROL_PENDING_WARNING, IGNORED_PREFIX
+from splitbrain.reports.model.failure import CONTROL_PENDING_WARNING, IGNORED_PREFIX, underlying_failure
+from splitbrain.reports.model.pass_rule import as_unconfirmed, blocks_pass
 
 from ..definition.test import Test, run_id
 from ..investigation import Investigation, NotSaved
 from ..run import RunResult, store
+from ..runner.replay_command import command
 from ..storage.run_directory import run_path
 from ..time_budget import OutOfTime
 from .cost_accounting import work_of
@@ -33,6 +36,18 @@ LOCALIZATION_SECONDS: Final = 60.0
 """The CPU time limit for all reruns that localize one failure."""
 MAX_QUOTED_CHARS: Final = 200
 """The maximum number of characters of a failure message to quote in a warning."""
+
+
+class Observed(NamedTuple):
+    """A failure that a setting of the search caused, and its command. One that ended the startup has no name."""
+
+    sentence: str
+    command: str
+    name: str = ""
+
+    @classmethod
+    def at_startup(cls, error: Exception, test: Test) -> "Observed":
+        return cls(truncate_text(str(error), MAX_QUOTED_CHARS), command(replace(test, plan=None, faults="none")))
 
 
 class SearchRun(ABC):
@@ -49,6 +64,8 @@ class SearchRun(ABC):
         self, run: Run, investigation: Investigation, on_result: Callable[[RunResult], None], folder: Path | None = None
     ) -> None:
         self.coverage = RunCoverage()
+        self.unconfirmed: list[RunResult] = []
+        """The runs, other than `result`, with a failure that a setting of the search may explain."""
         self._run = run
         self._investigation = investigation
         self._on_result = on_result
@@ -75,6 +92,8 @@ class SearchRun(ABC):
             return
         if self.result.was_stopped:
             raise KeyboardInterrupt
+        if "risky-move" in self.result.record.doubts:  # A rerun would report a definite failure.
+            return
         directory = self._folder / run_id(self.result.test)
         saved = self._investigation.save(self.result, lambda: run_in(self.result, directory))
         if not isinstance(saved, NotSaved):
@@ -101,11 +120,12 @@ class SearchRun(ABC):
             self._set_result(self.result, f"{limit}: use `splitbrain shrink` to continue")
 
     def _set_result(self, result: RunResult, *warnings: str) -> None:
-        """Make this the result. It is stored unless it has passed, or `_save_control` has stored it."""
+        """Make this the result. It is stored unless it has passed, or only stands in for a run that did not start."""
         all_warnings = tuple(dict.fromkeys((*self._notes, *warnings, *result.record.warnings)))
         ignored = tuple(dict.fromkeys((*self._ignored, *result.record.ignored)))
         result = changed(result, record=replace(result.record, warnings=all_warnings, ignored=ignored), directory=None)
-        if self._folder is not None and result.grade != "valid" and "risky-move" not in result.record.doubts:
+        is_stand_in = "risky-move" in result.record.doubts and not result.record.unconfirmed_failure
+        if self._folder is not None and result.grade != "valid" and not is_stand_in:
             self._on_result(result)
             # "-first" keeps the plain name free for the rerun in `save`.
             result = store(result, self._folder / f"{run_id(result.test)}-first")
@@ -115,6 +135,27 @@ class SearchRun(ABC):
         """Save a failure provisionally, because a control run may show that the search's own settings caused it."""
         self._set_result(
             changed(result, record=replace(result.record, doubts=("control-pending",))), CONTROL_PENDING_WARNING
+        )
+
+    def _conclude(self, result: RunResult, *warnings: str) -> None:
+        """Set the result of `execute`. An unconfirmed failure replaces any run that would let the command pass."""
+        if self.unconfirmed and not blocks_pass(result.record):
+            result = changed(self.unconfirmed.pop(0), interrupted=result.was_stopped)
+        self._set_result(result, *warnings)
+
+    def _add_unconfirmed(self, result: RunResult, observed: Observed, code: str, setting: str, advice: str) -> None:
+        """Record that the `observed` failure needs this setting, and give the result that as its verdict."""
+        sentence = f"the run fails only with {setting}: {observed.sentence}; {advice}"
+        record = as_unconfirmed(result.record, code, sentence, observed.name)
+        record = replace(record, command=observed.command, doubts=("risky-move",))
+        self.unconfirmed.append(changed(result, record=record))
+
+    def _observed_in(self, result: RunResult, witness: RunResult) -> Observed:
+        """Describe the result's failure, and save the run that shows it best."""
+        failure = underlying_failure(result)
+        assert failure is not None
+        return Observed(
+            truncate_text(result.record.sentence, MAX_QUOTED_CHARS), self._save_control(witness), failure.name
         )
 
     def _ignore(self, explanation: str) -> None:

@@ -12,9 +12,10 @@ from typing import Final, Unpack
 
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.reports.formatting.text import pluralize, printable
-from splitbrain.reports.model.failure import IGNORED_PREFIX, anomaly_of, failure_of
+from splitbrain.reports.model.failure import anomaly_of, failure_of
+from splitbrain.reports.model.pass_rule import as_unconfirmed, blocks_pass
 from splitbrain.reports.model.record import short_command_label
-from splitbrain.reports.model.setup_codes import SETUP_CODES
+from splitbrain.reports.model.setup_codes import PARTIAL_WORKLOAD
 from splitbrain.reports.model.violation import violation_of
 from splitbrain.reports.terminal.brief import counterexample, failure_facts
 from splitbrain.reports.terminal.event_table import WIDTH
@@ -88,7 +89,7 @@ def verify(
         result = with_date_fallback(lambda each: _run(each, runs), test, _note) if kept_for else _run(test, runs)
         # A pass may only mean that the bug has moved. `lost_sites` are targeted crash or suspension points that the run
         # did not hit.
-        if not result.found_by and result.record.is_complete and (kept_for or lost_sites(result)):
+        if not blocks_pass(result.record) and result.record.is_complete and (kept_for or lost_sites(result)):
             result = _with_variants(result, kept_for, recorded_on)
     except SplitbrainError as error:
         raise type(error)(*error.args) from None  # Drops Splitbrain's frames from the traceback.
@@ -106,7 +107,7 @@ def verify(
         if record.grade == "unknown":
             _note(f"the explicit requests were inconclusive: {record.sentence}")
         return _discarded(result)
-    is_unlucky = record.grade in UNTESTED_GRADES and record.reason_code not in SETUP_CODES
+    is_unlucky = record.grade in UNTESTED_GRADES and not blocks_pass(record)
     if is_unlucky and record.tested and record.tested.succeeded:
         _discarded(result)
         raise inconclusive("; ".join((record.sentence, *record.ignored)))
@@ -123,7 +124,7 @@ def verify(
 
 def _passes(result: RunResult) -> bool:
     """Return whether the run counts as a pass. Explicit requests may be too few to be conclusive, which is accepted."""
-    if "unclear-response" in result.record.doubts or result.record.reason_code in SETUP_CODES:
+    if blocks_pass(result.record):
         return False
     if result.grade == "inert" and result.plan.stalls and lost_sites(result):
         return True  # Its variants decide.
@@ -134,20 +135,18 @@ def _with_variants(passed: RunResult, kept_for: str, recorded_on: str) -> RunRes
     """Return the first failing variant of a regression test, or else `passed`. May raise SkipTest."""
     lost = lost_sites(passed)
     results = [passed]
-    moved = retargeted_runs(passed, _run_variant) if lost else ()
-    varied = map(_run_variant, variants(passed.test)) if kept_for else ()
+    moved = retargeted_runs(passed, _run_with_controls) if lost else ()
+    varied = map(_run_with_controls, variants(passed.test)) if kept_for else ()
     for result in chain(moved, varied):
         failure = failure_of(result)
-        # A different failure counts too, unless the requests that shrinking removed may explain it.
-        is_wrong = failure is not None and (failure.has_key(kept_for) or not may_lack_requests(result))
-        may_be_wrong = "risky-move" in result.record.doubts or "unclear-response" in result.record.doubts
-        if is_wrong or may_be_wrong or result.grade == "interrupted":
-            return result
-        if failure is not None:
-            _note(
-                f"{IGNORED_PREFIX}a variant omits some of the workload's requests, which may explain this: "
-                f"{failure.cause}"
+        if failure is not None and not failure.has_key(kept_for) and may_lack_requests(result):
+            sentence = (
+                f"a variant of this test failed: {result.record.sentence}; if the requests that shrinking removed "
+                "explain this, remove `kept_for` to run no variants"
             )
+            return replace(result, record=as_unconfirmed(result.record, PARTIAL_WORKLOAD, sentence, failure.name))
+        if blocks_pass(result.record) or result.grade == "interrupted":
+            return result
         _note_ignored(result)
         results.append(result)
     if kept_for and _passes(passed):
@@ -183,8 +182,8 @@ def _report_passed_variants(results: list[RunResult], lost: list[str]) -> None:
         _note(f"the test passed, and so did {tried} of its scenario; to confirm the fix, {advice}")
 
 
-def _run_variant(test: Test) -> RunResult:
-    """Run a variant. If its search strategy makes risky moves, let the strategy assess the result."""
+def _run_with_controls(test: Test) -> RunResult:
+    """Run a test. If its search strategy makes risky moves, let the strategy assess the result."""
     strategy = STRATEGIES[strategy_name(test.plan)]
     if not strategy.has_risky_moves or strategy.search_run is None:
         return run(test)
@@ -214,7 +213,7 @@ def _test_of(system: str | System | Test, options: Arguments) -> Test:
 def _run(test: Test, runs: Path) -> RunResult:
     """Run the test. A nondeterministic run cannot be rerun, so it is recorded as it happens if `runs` is writable."""
     if runtime_kind_for(test).is_deterministic:
-        return run(test)
+        return _run_with_controls(test)
     where = run_path(runs, CAMPAIGN, test)
     try:
         tempfile.TemporaryFile(dir=next(folder for folder in where.absolute().parents if folder.exists())).close()

@@ -1,11 +1,11 @@
 """Decides whether a fault explains a server's exit. Only a disk stall or a fault beyond the fault model can.
 
 For example, a server may exit when its disk is full, but not because of a partition that it claims to tolerate. An
-explained exit does not fail the run. A *time skip* (the fault type `idle`) advances all servers' clocks.
+explained exit does not end the run, and bench/checking/undeclared_limits.py decides whether it may pass.
+A *time skip* (the fault type `idle`) advances all clocks.
 """
 
 from collections.abc import Container, Sequence
-from signal import SIGFPE, SIGILL, SIGSEGV
 from typing import Final
 
 from splitbrain.support.units import SECOND
@@ -22,13 +22,6 @@ DEADLINE_DETECTION_NS: Final = SECOND
 """The time within which a server notices that a time skip has expired a deadline."""
 DISK_STALL: Final = "disk stall"
 """The explanation of an exit while a sync hangs. The run can then pass only with `Tolerance.watchdog`."""
-BUG_SIGNALS: Final = (SIGSEGV, SIGILL, SIGFPE)
-"""The signals with which no server exits deliberately."""
-
-
-def may_be_deliberate(exit_code: int) -> bool:
-    """Return whether a server may have chosen this exit. A negative code is a signal, such as that of `abort`."""
-    return -exit_code not in BUG_SIGNALS
 
 
 def follows_time_skip(server: str, effects: Sequence[Effect], now: int) -> bool:

@@ -368,8 +368,7 @@ class FaultInjector:
         """Apply a unit to its nodes and links."""
         fault, links = unit.fault, self._primitives.links
         if fault.family == "idle":  # A time skip of length `delay`.
-            for name in unit.nodes:
-                require(self._primitives.simulator, fault.family).skip(name, fault.delay)
+            require(self._primitives.simulator, fault.family).skip(unit.nodes, fault.delay)
         elif fault.family in CLOCKS:
             self._skew_clocks(unit)
         elif fault.family in RESOURCE_FAULTS:

@@ -119,8 +119,8 @@ class Writes(Protocol):
 class Simulator(Protocol):
     """The additional primitives of the tracer."""
 
-    def skip(self, name: str, time: int) -> None:
-        """Advance all of a server's clocks, as if it had been paused for `time`."""
+    def skip(self, servers: Sequence[str], time: int) -> None:
+        """Advance the servers' clocks, as if they had been paused for `time`, and the clients' wall clock."""
 
     def lose_all(self, name: str) -> None:
         """Make the server's next power failure lose all unsynced data."""

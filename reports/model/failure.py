@@ -156,10 +156,20 @@ def failures_of(run: Graded) -> Iterator[Failure]:
 
 def inner_failures(crashes: Sequence[Crash], findings: Sequence[Finding]) -> Iterator[Failure]:
     """Yield the crashes, broken invariants and failed checks that are not ignored. No history shows these."""
-    yield from (_of_crash(crash) for crash in crashes if not crash.excuse)
+    yield from (failure_of_crash(crash) for crash in crashes if not crash.excuse)
     yield from (
         _of_finding(finding) for finding in sorted(findings, key=lambda finding: finding.time) if not finding.is_ignored
     )
+
+
+def failure_of_crash(crash: Crash) -> Failure:
+    sentence = released_wording(crash.sentence)
+    message = f"crash: {normalize_message(sentence, (crash.node,))}"
+    origin = crash.origin or legacy.origin_of(message, sentence)
+    name = ": ".join(filter(None, (CRASH, origin.error, _without_gaps(origin.reason))))
+    if origin.file and origin.function:
+        name += f" in {origin.function}"
+    return Failure("crash", origin, name, crash.time, message, crash)
 
 
 def underlying_failure(run: Graded) -> Failure | None:
@@ -169,6 +179,11 @@ def underlying_failure(run: Graded) -> Failure | None:
     """
     failure = failure_of(run)
     return failure and next(inner_failures(run.record.crashes, run.record.findings), failure)
+
+
+def has_bug_signal(run: Graded) -> bool:
+    """Return whether a server died of a signal such as SIGSEGV, which no limit explains."""
+    return any(failure.origin.is_bug_signal for failure in failures_of(run))
 
 
 def has_same_failure(run: Graded, rerun: Graded) -> bool:
@@ -202,6 +217,8 @@ def cause_formerly(run: Graded) -> str:
 
     They had less exact names for some anomalies, and also named runs after ignored invariants.
     """
+    if "risky-move" in run.record.doubts:  # These runs had no reason code.
+        return f"unknown: {normalize_message(run.record.sentence)}"
     underlying = underlying_failure(run)
     earliest = min(run.record.findings, key=lambda finding: finding.time, default=None)
     if underlying is not None and underlying.kind != "crash" and earliest is not None and earliest.is_ignored:
@@ -239,16 +256,6 @@ def _of_verdict(verdict: Verdict, run: Graded) -> Failure:
     # Whether later reads prove a read stale is a matter of chance, so it must not change the identity.
     origin = Origin(verdict.checker, STALE if reason == UNDECIDED else reason)
     return Failure("answer", origin, name, time, message, verdict, evidence, anomaly, operation)
-
-
-def _of_crash(crash: Crash) -> Failure:
-    sentence = released_wording(crash.sentence)
-    message = f"crash: {normalize_message(sentence, (crash.node,))}"
-    origin = crash.origin or legacy.origin_of(message, sentence)
-    name = ": ".join(filter(None, (CRASH, origin.error, _without_gaps(origin.reason))))
-    if origin.file and origin.function:
-        name += f" in {origin.function}"
-    return Failure("crash", origin, name, crash.time, message, crash)
 
 
 def _of_finding(finding: Finding) -> Failure:

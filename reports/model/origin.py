@@ -10,6 +10,10 @@ from splitbrain.checkers.models.stale_or_lost import STALE, UNDECIDED
 
 CRASH: Final = "crash"
 LIVENESS: Final = "liveness"
+BUG_SIGNALS: Final = (signal.SIGSEGV, signal.SIGILL, signal.SIGFPE)
+"""The signals with which no server exits deliberately."""
+SHELL_SIGNAL_OFFSET: Final = 128
+"""If a signal ends a program, the script that started it exits with this code plus the signal's number."""
 
 
 class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
@@ -36,6 +40,16 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
     """The source text of the line."""
 
     @property
+    def is_bug_signal(self) -> bool:
+        """Whether a process died of one of the `BUG_SIGNALS`."""
+        return any(self.error in (each.name, exit_name(SHELL_SIGNAL_OFFSET + each)) for each in BUG_SIGNALS)
+
+    @property
+    def is_ordinary_exit(self) -> bool:
+        """Whether a process exited without a signal, and without a stack trace or a failed assertion in its log."""
+        return not self.file and self.error in map(exit_name, (*range(SHELL_SIGNAL_OFFSET), 255))  # 255: `exit(-1)`
+
+    @property
     def across_versions(self) -> "Origin":
         """The part to compare between campaigns.
 
@@ -44,6 +58,12 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
         if self.reason == UNDECIDED:  # Release 0.8 stored this as a separate failure.
             return replace(self, reason=STALE)
         return Origin(LIVENESS) if self.finder == LIVENESS else replace(self, line=0)
+
+
+def may_excuse(excuse: str, origin: Origin | None) -> bool:
+    """Return whether this fault type can explain an exit. Only corrupted files explain a signal such as SIGSEGV."""
+    is_bug_signal = origin is not None and origin.is_bug_signal
+    return excuse == "corruption" if is_bug_signal else bool(excuse)
 
 
 def exit_name(code: int) -> str:

@@ -180,6 +180,8 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     notes: tuple[str, ...] = ()
     invariants: tuple[str, ...] = ()
     """The names of the invariants that were checked and never broken."""
+    unconfirmed_failure: str = ""
+    """The name of the failure that an inconclusive run observed, and that needs a declaration (pass_rule.py)."""
 
     @property
     def is_complete(self) -> bool:

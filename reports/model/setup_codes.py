@@ -1,4 +1,4 @@
-"""The reason and caveat codes of runs that need another setup, such as data files that the simulator can test."""
+"""The reason and caveat codes of runs that need another setup, such as testable data files or a declared limit."""
 
 from typing import Final
 
@@ -7,6 +7,22 @@ DATA_OUTSIDE_DISK: Final = "data-outside-disk"
 UNTRACKED_WRITES: Final = "untracked-writes"
 REFUSED_MOVE: Final = "cross-device-rename"
 DISK_STALL_EXIT: Final = "disk-stall-exit"
+EARLY_TEST_FAILURE: Final = "early-test-failure"
+PARTIAL_WORKLOAD: Final = "partial-workload"
+SKIPPED_TIME: Final = "skipped-time"
+LARGE_VALUES: Final = "large-values"
+CHOSEN_SIZE: Final = "chosen-size"
 
-SETUP_CODES: Final = (SHARED_FILES, DATA_OUTSIDE_DISK, UNTRACKED_WRITES, REFUSED_MOVE, DISK_STALL_EXIT)
+SETUP_CODES: Final = (
+    SHARED_FILES,
+    DATA_OUTSIDE_DISK,
+    UNTRACKED_WRITES,
+    REFUSED_MOVE,
+    DISK_STALL_EXIT,
+    EARLY_TEST_FAILURE,
+    PARTIAL_WORKLOAD,
+    SKIPPED_TIME,
+    LARGE_VALUES,
+    CHOSEN_SIZE,
+)
 """Neither more seeds nor longer runs help with these, so campaigns and test suites tolerate no such run."""

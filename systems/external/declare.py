@@ -22,6 +22,8 @@ MIN_PROBE_TIMEOUT_SECONDS = 0.5
 """The minimum timeout, in seconds, for each step of checking whether one of several servers accepts writes."""
 MINORITY = Tolerance(kill=one_or_minority, pause=one_or_minority, cut=True, power=everyone)
 """The fault model of a database with majority quorums, or with a single server."""
+MINORITY_WITHOUT_EXPIRY = replace(MINORITY, expiry=False)
+"""The same for a database that stores the test's data without a lease or a TTL."""
 
 
 def external(
@@ -73,7 +75,7 @@ def external(
     _require_valid_adapter(database)
     if supports_membership_changes(database) and not tolerance.members:
         tolerance = replace(tolerance, members=one_of_many)
-    groups = {name: group.tolerance or tolerance for name, group in database.groups.items()} or {SERVER: tolerance}
+    groups = {name: _tolerance_of(group, tolerance) for name, group in database.groups.items()} or {SERVER: tolerance}
     workload_list = (
         list(workloads) if isinstance(workloads, Iterable) and not isinstance(workloads, str) else [workloads]
     )
@@ -124,6 +126,12 @@ def server_name(group: str, number: int) -> str:
     prefix = "n" if group == SERVER else group
     separator = "-" if group[-1].isdigit() else ""
     return f"{prefix}{separator}{number}"
+
+
+def _tolerance_of(group: Group, default: Tolerance) -> Tolerance:
+    """A group with its own tolerance still inherits `expiry`, so that one declaration covers the whole system."""
+    tolerance = group.tolerance or default
+    return replace(tolerance, expiry=default.expiry) if tolerance.expiry is None else tolerance
 
 
 def _require_valid_adapter(database: Adapter) -> None:

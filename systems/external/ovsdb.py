@@ -17,7 +17,7 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
 from ..database import Adapter, Connection, Program, Refused, Site, Unknown
-from .declare import describe_divergence, external
+from .declare import MINORITY_WITHOUT_EXPIRY, describe_divergence, external
 
 CLIENT_PORT = 6640
 PEER_PORT = 6644
@@ -255,6 +255,7 @@ system = external(
     "Raft-based database of Open vSwitch",
     Ovsdb(),
     note="a majority of servers must be up and connected; read-only transactions are served by a single server",
+    tolerance=MINORITY_WITHOUT_EXPIRY,
     workloads=("register", "set"),
     options={"reads": ("with-write", "local")},
 )

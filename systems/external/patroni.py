@@ -10,7 +10,7 @@ from splitbrain.support.units import SECOND
 
 from ..database import SERVER, Adapter, Connection, Group, Program, Site
 from .commands import unprivileged_prefix
-from .declare import external
+from .declare import MINORITY, external
 from .drivers import DRIVER_OPTION
 from .etcd.connection import CLIENT_PORT
 from .etcd.server import Etcd
@@ -114,6 +114,7 @@ system = external(
         "transactions; with synchronous replication it may lose unacknowledged transactions that others have already "
         "read, if their connection broke while waiting for a replica, as Patroni documents"
     ),
+    tolerance=replace(MINORITY, expiry=True),  # The leader holds a lease in etcd.
     workloads=("register", "bank", "set"),
     options={"replication": ("sync", "async"), "isolation": tuple(ISOLATION), **DRIVER_OPTION},
     tempo=40.0,  # A multiplier for fault durations.

@@ -1,6 +1,7 @@
 """The record of a request to a declared store: its raw response, and how the client interpreted it."""
 
 import re
+from collections.abc import Iterable
 from typing import Final, Literal, TypeAlias
 
 from msgspec import Struct
@@ -12,6 +13,7 @@ Certainty: TypeAlias = Literal["certain", "guess", "ambiguous"]
 """Other responses of the run can confirm a `guess`. An `ambiguous` response needs a more precise declaration."""
 
 MAX_TEXT_CHARACTERS: Final = 1000
+INTERNAL_SERVER_ERROR: Final = 500
 _PADDING: Final = re.compile(r"_[0-9a-f]{100,}")
 
 
@@ -44,9 +46,19 @@ class Exchange(Struct, frozen=True, kw_only=True, omit_defaults=True):
     has_response: bool = True
 
     @property
+    def is_rejection(self) -> bool:
+        """Whether the store responded with an error, other than HTTP's status for an unhandled exception."""
+        return self.has_response and self.meaning == "unknown" and self.status != INTERNAL_SERVER_ERROR
+
+    @property
     def is_discarded_acknowledgement(self) -> bool:
         """Whether a successful response to a write was taken for an error only because of a word in it."""
         return self.meaning == "unknown" and self.certainty == "guess"
+
+
+def rejected_operations(exchanges: Iterable[Exchange]) -> frozenset[int]:
+    """Return the indices of the operations that got an error response."""
+    return frozenset(exchange.operation for exchange in exchanges if exchange.is_rejection)
 
 
 def with_trusted_status(exchange: Exchange) -> Exchange:

@@ -75,7 +75,7 @@ def test_an_ignored_invariant_gives_no_name():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("needs", "code"), [({"idle"}, 0), ({"idle", "kill"}, 2), ({"power"}, 1)])
+@pytest.mark.parametrize(("needs", "code"), [({"idle"}, 2), ({"idle", "kill"}, 2), ({"power"}, 1)])
 def test_exit_codes_of_ignored_doubtful_and_certain_failures(needs, code, monkeypatch):
     MadeUpRuns(monkeypatch, lambda had: "lost write" if needs <= had else "valid")
     assert command(["campaign", STORE, "--world=simulated", "--seed=1", "--seeds=6", "--keep=1"]) == code

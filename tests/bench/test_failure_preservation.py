@@ -1,4 +1,4 @@
-"""Once any run has shown a violation, the command ends as a failure, or it prints the proof that excuses it.
+"""Once any run has shown a violation, the command reports it, and does not pass without a declaration.
 
 The judge knows only the made-up runs, the exit code, the output and the stored files.
 """
@@ -56,13 +56,6 @@ def assert_failures_reported(runs, code, printed):
     if plain:
         assert code == 1
         assert all(anomaly_name(each.outcome) in printed for each in plain)
-    elif code == 0:
-        proved = {
-            each.outcome for each in failed if each.had <= RISKY and (each.outcome == "crash" or "idle" in each.had)
-        }
-        excuses = [line for line in printed.splitlines() if "ignored: " in line and "Run again: " in line]
-        assert all(each.outcome in proved for each in failed)
-        assert all(any(anomaly_name(each.outcome) in line for line in excuses) for each in failed)
     else:
         assert code in (1, 2)
 
@@ -156,14 +149,16 @@ def test_the_failure_is_printed_and_stored_before_its_first_rerun(monkeypatch, c
 @pytest.mark.parametrize(
     ("needs", "code", "words"),
     [
-        ({"idle"}, 0, "This also happens with skipped time alone"),
+        ({"idle"}, 2, "fails only with skipped time"),
         ({"idle", "kill"}, 2, "fails only with skipped time"),
         ({"idle", SITES[2]}, 1, f"before {SITES[2]}"),
         ({"power"}, 1, "lost write"),
     ],
     ids=["a deadline", "a deadline at the start", "a slow timer", "no sync"],
 )
-def test_a_failure_is_ignored_only_if_skipped_time_alone_causes_it(arguments, needs, code, words, monkeypatch, capsys):
+def test_a_failure_is_inconclusive_only_if_skipped_time_may_explain_it(
+    arguments, needs, code, words, monkeypatch, capsys
+):
     MadeUpRuns(monkeypatch, lambda had: "lost write" if needs <= had else "valid")
     assert command(arguments) == code
     assert words in capsys.readouterr().out
@@ -171,7 +166,7 @@ def test_a_failure_is_ignored_only_if_skipped_time_alone_causes_it(arguments, ne
 
 def test_an_ignored_failure_prints_a_reproducing_command_even_when_quiet(monkeypatch, capsys):
     made = MadeUpRuns(monkeypatch, lambda had: "crash" if "idle" in had else "valid")
-    assert command([*SEARCH, "-q"]) == 0
+    assert command(["run", "compacting_store:expiring", *SEARCH[2:], "-q"]) == 0
     shown = capsys.readouterr().out.partition(". Run again: splitbrain ")[2].splitlines()[0]
     assert command(shown.split()) == 1
     assert made.runs[-1].had == {"idle"}

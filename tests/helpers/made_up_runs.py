@@ -47,9 +47,7 @@ class MadeUpRuns:
         monkeypatch.setattr("splitbrain.reports.html.run_page.render", lambda *_, **__: step("page") or "a page")
         monkeypatch.setattr("splitbrain.bench.runner.preparation.require_options", lambda *_, **__: None)
         monkeypatch.setattr("splitbrain.bench.campaign.orchestration.require_runnable", lambda *_: None)
-        monkeypatch.setattr(
-            "splitbrain.bench.campaign.orchestration.Pool", lambda *_, early, **__: _InProcess(None, early)
-        )
+        run_campaigns_in_process(monkeypatch)
 
     def _play(self, prepared, writer, *_):
         test, interrupted = prepared.test, ""
@@ -77,6 +75,10 @@ class MadeUpRuns:
         played = FinishedRun(History.from_events(events), summary, faults, world, interrupted)
         timing = Timing({fault.unit: fault.begins for fault in faults}, chosen=faults)
         return ExecutedRun(played, events, (), None, timing)
+
+
+def run_campaigns_in_process(monkeypatch):
+    monkeypatch.setattr("splitbrain.bench.campaign.orchestration.Pool", lambda *_, early, **__: _InProcess(None, early))
 
 
 class _InProcess(InProcessExecutor, AbstractContextManager):

@@ -25,7 +25,8 @@ from splitbrain.errors import ContractError
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
-from splitbrain.reports.model.failure import cause, cause_formerly, underlying_failure
+from splitbrain.reports.model.failure import cause, cause_formerly, failure_of_crash, underlying_failure
+from splitbrain.reports.model.record import Crash
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
 
@@ -38,6 +39,7 @@ from ...run import Progress, Recording, RunResult, run, store
 from ...run_settings import Annotations
 from ...runner.plan_kind import strategy_name
 from ...runner.replay_command import command, replay_command
+from ...runtimes.crash import origin_of
 from ...runtimes.registry import runtime_kind_for
 from ...search.cost_accounting import work_of
 from ...search.run_coverage import coverage_of
@@ -145,10 +147,12 @@ class _JobRunner:
                 if job.shrink_seconds:
                     shrink_note = _shrink(job, result, time.monotonic() - self._start_monotonic, self._investigation)
         except ContractError as error:
-            return self._timed(row_without_result(job, NOT_STARTED, str(error)))
+            return self._timed(_startup_error_row(job, error))
         assert self._result is not None
         with guard:
             other_failures = self._investigation.other_failures(self._result, self._result.directory)
+        if self._search_run is not None:
+            other_failures += self._search_run.unconfirmed
 
         result = changed(
             self._result,
@@ -248,6 +252,23 @@ class _JobRunner:
         )
 
 
+def _startup_error_row(job: Job, error: ContractError) -> ResultRow:
+    """A failed start is normally a setup error. A signal such as SIGSEGV under the search's sizes is a crash."""
+    origin = origin_of(error)
+    if not (origin.is_bug_signal and job.test.plan is not None and job.test.plan.walk):
+        return row_without_result(job, NOT_STARTED, str(error))
+    failure = failure_of_crash(Crash(node="", sentence=str(error), time=0, origin=origin))
+    return replace(
+        row_without_result(job, "crashed", f"with {job.test.servers} servers, {error}"),
+        key=failure.key,
+        origin=origin,
+        failure=failure.name,
+        cause=failure.cause,
+        found_by=(failure.finder,),
+        command=command(replace(job.test, plan=None, faults="none")),
+    )
+
+
 def _secondary_failure_row(job: Job, result: RunResult) -> RerunRow:
     """Build the row of a rerun that failed differently from the original run."""
     row = replace(_row(job, result, None), directory="", effort=msgspec.UNSET)
@@ -331,6 +352,7 @@ def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
         caveats=record.caveats,
         reason_code=record.reason_code,
         ignored=record.ignored,
+        unconfirmed_failure=record.unconfirmed_failure,
         sites=sites,
         plan=None if passed else result.test.plan,
     )

@@ -14,6 +14,7 @@ from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.assertions import Assertion
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.origin import Origin
+from splitbrain.reports.model.pass_rule import blocks_pass
 from splitbrain.reports.model.record import Doubt, Grade
 from splitbrain.reports.model.run_counts import RunCounts
 
@@ -128,6 +129,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     ignored: tuple[str, ...] = ()  # messages about failures that do not count
     caveats: tuple[Caveat, ...] = ()  # what a passed run did not test
     reason_code: str = ""  # why the run is inconclusive, such as "no-write"
+    unconfirmed_failure: str = ""  # the name of a failure that an inconclusive run observed
 
     def as_run(self, planned: Test) -> Test:
         """Return the planned test with the search's choices for this run applied."""
@@ -177,11 +179,9 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         return [text for text in self.run_warnings if text not in reported]
 
     @property
-    def is_doubted(self) -> bool:
-        """Whether the run had a failure that may not be a bug. Even one such run prevents a campaign from passing."""
-        # Either a search's own time jump or large values caused it, or it depends on a response whose meaning is
-        # unknown.
-        return "risky-move" in self.doubts or "unclear-response" in self.doubts
+    def needs_declaration(self) -> bool:
+        """Whether the run is inconclusive, and blocks a pass until the user changes the test's setup."""
+        return self.grade in INCONCLUSIVE and blocks_pass(self)
 
     @property
     def cost(self) -> tuple[bool, int, int, int]:

@@ -126,6 +126,8 @@ class ExampleSaver:
         """Yield a job if the run still needs saving or shrinking. Real-time runs are saved as they run."""
         directory = example_directory(self.directory, self.plan, row)
         job = self.plan.job_of(row)
+        if "risky-move" in row.doubts:  # Without its control runs, the rerun would be saved as a definite failure.
+            job = replace(job, localizes=True, effort=row.effort or None)
         shrink_seconds = self.shrink_seconds if shrink and not (directory / SHRUNK_DIR / REPORT).exists() else 0.0
         if not job.is_real_time and (shrink_seconds or not (directory / REPORT).exists()):
             yield replace(job, directory=str(directory), coverage=False, shrink_seconds=shrink_seconds)

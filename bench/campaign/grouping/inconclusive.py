@@ -28,6 +28,8 @@ def inconclusive_reason_of(tally: Tally, *, has_reruns: bool = False) -> str:
         if not any(grades[grade] for grade in ("valid", "invalid", "crashed")):
             if _has_unclear_responses(tally, index):
                 return f"no verdict in {runs}: some responses need a declaration"
+            if any(bucket.tests[index] and bucket.examples[0].unconfirmed_failure for bucket in tally.buckets.values()):
+                return f"no verdict in {runs}: a failure needs a declaration"
             return f"nothing was tested in {runs}"
         if inconclusive[index] > max(1, grades.total() / RUNS_PER_INCONCLUSIVE):  # One is allowed even among few runs.
             return f"too many runs are inconclusive ({inconclusive[index]:,} of {runs})"

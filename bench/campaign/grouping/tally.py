@@ -21,10 +21,10 @@ from splitbrain.reports.metrics.branches import Branches
 from splitbrain.reports.metrics.crash_points import RunCoverage, SiteCoverage
 from splitbrain.reports.metrics.search_cost import SearchTotals
 from splitbrain.reports.model.assertions import AssertionCoverage, Share
+from splitbrain.reports.model.pass_rule import blocks_pass
 from splitbrain.reports.model.run_counts import RunCounts
-from splitbrain.reports.model.setup_codes import SETUP_CODES
 
-from ...exit_codes import INVALID
+from ...exit_codes import INVALID, VALID
 from ..execution.row import INCONCLUSIVE, Arcs, ResultRow
 from .caveats import CaveatCounts
 from .signature import FailureSignature, is_known
@@ -91,9 +91,9 @@ class SignatureBucket:
 
     @property
     def is_inconclusive(self) -> bool:
-        """Whether these runs merely tested too little. A suspected but unproven failure (`is_doubted`) is worse."""
+        """Whether these runs merely tested too little. An unconfirmed failure is worse."""
         example = self.examples[0]
-        return example.grade in INCONCLUSIVE and not example.is_doubted and example.reason_code not in SETUP_CODES
+        return example.grade in INCONCLUSIVE and not blocks_pass(example)
 
     @property
     def outcome(self) -> str:
@@ -103,7 +103,7 @@ class SignatureBucket:
         if self.failed:
             return "failed"
         example = self.examples[0]
-        return "inconclusive" if self.is_inconclusive or example.reason_code in SETUP_CODES else example.grade
+        return "inconclusive" if example.grade in INCONCLUSIVE else example.grade
 
     @property
     def rank(self) -> tuple[bool, bool, bool, int, str, str]:
@@ -194,17 +194,18 @@ class Tally:
             self.warned[row.system] = runs + 1, min(example, row, key=lambda each: each.number)
         if not row.passed:
             return self._add_to_bucket(row, is_test=True)
-        self.passing_examples[row.system] = max(self.passing_examples.get(row.system, row), row, key=_value_as_example)
+        # A run that made the search abandon a setting passed only without it, so its job would not repeat the pass.
+        if row.sites is None or not row.sites.avoided:
+            self.passing_examples[row.system] = max(
+                self.passing_examples.get(row.system, row), row, key=_value_as_example
+            )
         return None
 
     def add_rerun(self, row: ResultRow) -> SignatureBucket | None:
-        """Like `add`, for a rerun. Only failures get a bucket, because reruns are allowed to be inconclusive."""
+        """Like `add`, for a rerun. One that merely tested too little gets no bucket."""
         self.elapsed_seconds = max(self.elapsed_seconds, row.at)
-        if row.exit_code != INVALID:
-            self.rerun_counts["passed" if row.passed else "inconclusive"] += 1
-            return None
-        self.rerun_counts["failed"] += 1
-        return self._add_to_bucket(row, is_test=False)
+        self.rerun_counts[{VALID: "passed", INVALID: "failed"}.get(row.exit_code, "inconclusive")] += 1
+        return self._add_to_bucket(row, is_test=False) if blocks_pass(row) else None
 
     def runs_of(self, tests: Iterable[int]) -> int:
         """The number of runs of the tests with these positions in the plan."""
@@ -316,7 +317,9 @@ class Tally:
         signature = FailureSignature.of(row)
         index, configuration = self._configuration_of(row)
         fault_types = frozenset(row.tested.episodes if row.tested else ())  # the fault types that had an effect
-        known = is_known(signature, row.name, (row.system, self._names.get(row.system, row.system)), self._known)
+        systems = row.system, self._names.get(row.system, row.system)
+        names = (row.name, row.unconfirmed_failure) if row.unconfirmed_failure else (row.name,)
+        known = any(is_known(signature, name, systems, self._known) for name in names)
         is_new_bucket = (signature, known) not in self.buckets
         if is_new_bucket:
             is_old = self._earlier_keys is not None and any(each in self._earlier_keys for each in signature.keys)

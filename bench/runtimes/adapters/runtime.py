@@ -19,12 +19,11 @@ from urllib.parse import quote
 
 from splitbrain.errors import BenchError, UsageError
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
-from splitbrain.nemesis.injection.expected_exits import may_be_deliberate
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.injection.primitives import FaultPrimitives
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
-from splitbrain.reports.model.origin import Origin
+from splitbrain.reports.model.origin import Origin, may_excuse
 from splitbrain.reports.model.record import Finding
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.interrupts import INTERRUPTS
@@ -48,7 +47,7 @@ from ..actions import (
 from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
-from ..crash import CrashError, describe_exit_code, error_and_tail_of
+from ..crash import CrashError, describe_exit_code, error_and_tail_of, origin_of_exit
 from ..kind import RuntimeConfig
 from ..processes.clients.client import Client
 from ..processes.facts import settings_and_limits
@@ -145,7 +144,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
         # Set up fault injection.
         self._supervisor = supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock)
-        self._restarts = Restarts(self._servers.values(), supervisor.start, clock)
+        self._restarts = Restarts(self._servers.values(), supervisor.start, clock, self._report_bug_signal)
         self._timers = timers = Timers(clock)
         links = PacketLinks(backend.network, self._round_trips, clock)
         primitives = FaultPrimitives(
@@ -366,7 +365,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
         self._final_checks.run(checks, site, should_continue, self._poll_servers)
         for crash in self._events.take():
-            if isinstance(crash, Crashed) and not crash.ignore_reason:
+            if isinstance(crash, Crashed) and not may_excuse(crash.ignore_reason, crash.origin):
                 raise CrashError(f"during the checks, {crash.sentence}{crash.details}", crash.origin, log=crash.log)
         return self._final_checks.conclude()
 
@@ -444,8 +443,18 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
                 tail = error_and_tail_of(server.log, server.log_start_offset)
                 diagnosis = "; ".join((tail, *self._backend.describe_unsupported_features({name: server})))
                 details = f", {describe_exit_code(code)}: {diagnosis}{self._diagnostics.job_advice(code)}"
-                may_be_watchdog = self._may_have_watchdog(server) and may_be_deliberate(code)
-                self._report_crash(name, f"{name} exited unexpectedly", server.crash_origin(), details, may_be_watchdog)
+                origin = server.crash_origin()
+                may_be_watchdog = self._may_have_watchdog(server) and not origin.is_bug_signal
+                self._report_crash(name, f"{name} exited unexpectedly", origin, details, may_be_watchdog)
+
+    def _report_bug_signal(self, server: Server, code: int) -> None:
+        """A restart policy declares that a server may exit, but not with a signal such as SIGSEGV."""
+        origin = origin_of_exit(code, server.log, server.log_start_offset)
+        if origin.is_bug_signal and not self._injector.is_damaged(server.name):
+            sentence = f"{server.name} exited unexpectedly"
+            details = f", {describe_exit_code(code)}: {error_and_tail_of(server.log, server.log_start_offset)}"
+            log = last_log_lines(server)
+            self._events.append(Crashed(server.name, sentence, details=details, origin=origin, log=log))
 
     def _may_have_watchdog(self, server: Server) -> bool:
         """Without a declaration, allow for a watchdog only if the search chose the disk stalls, and not the user."""
@@ -473,10 +482,11 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _handle_failed_start(self, server: Server, message: str) -> None:
         """Raise CrashError, unless the server fails during a heal because of a fault or an unreachable host."""
-        is_expected = self._healing and (server.unreachable or self._injector.exit_ignore_reason(server.name))
-        if not is_expected:
-            raise CrashError(message, server.crash_origin(), server.name, last_log_lines(server))
+        origin = server.crash_origin()
+        is_explained = may_excuse(self._injector.exit_ignore_reason(server.name), origin)
+        if not (self._healing and (server.unreachable or is_explained)):
+            raise CrashError(message, origin, server.name, last_log_lines(server))
         if self._injector.is_damaged(server.name):  # A fault has corrupted its files.
-            self._report_crash(server.name, message, server.crash_origin())
+            self._report_crash(server.name, message, origin)
         else:
             self._report_lost_server(server, message)

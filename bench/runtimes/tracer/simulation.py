@@ -7,7 +7,7 @@ of one thread. A *remark* is the tracer's warning about behavior that it could n
 import os
 import re
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
 from pathlib import Path
@@ -25,7 +25,7 @@ from splitbrain.systems.random_streams import derive
 
 from ...definition.dates import SEEDED
 from ..permission_hints import remedy
-from .call_log import TracerFiles
+from .call_log import ADAPTER, TracerFiles
 from .data_flow import DataFlow
 from .isolation import has_random_addresses
 from .quotas import quotas
@@ -164,9 +164,16 @@ class Simulation:
         """Count how often each machine has run."""
         return Counter({name: self.loop.count_slices(each.number) for name, each in self.machines.copy().items()})
 
-    def skip(self, name: str, time: int) -> None:
-        """Advance all the machine's clocks, as if it had been paused for `time`."""
-        self.machines[name].skip(time)
+    def skip(self, servers: Sequence[str], time: int) -> None:
+        """Advance all clocks of the servers, as if they had been paused for `time`.
+
+        The clients' wall clock follows, so that their signatures stay current. Their monotonic clock does not, because
+        each open request would time out.
+        """
+        for name in servers:
+            self.machines[name].skip(time)
+        if self._rules.skips_client_time and ADAPTER in self.machines:
+            self.machines[ADAPTER].jump(time)
 
     def lose_all(self, name: str) -> None:
         """Make the machine's next power failure lose all unsynced data."""

@@ -2,11 +2,12 @@
 
 The search may change a test's *sizes*, such as five servers instead of three. A correct system may not support that:
 
-- If it does not start, the run is retried with one size reset to its default.
-- If it fails without faults, and only with the chosen sizes, the failure is ignored and the run is retried likewise.
-- If the run is inconclusive but the system recovers, a run with random faults replaces it.
+- A signal such as SIGSEGV is always a failure. So is a consistency violation that needs only more keys or clients.
+- If the system cleanly refuses a size, the user gets a warning, and the run is retried with the default.
+- If it fails in any other way without faults, and only with that size, the run is inconclusive and blocks a pass.
+- If the run tested too little but the system recovers, a run with random faults replaces it.
 
-In each case the user gets a warning, and the search stops making that choice.
+In all but the first case, the search stops making that choice.
 """
 
 from collections.abc import Collection
@@ -18,44 +19,37 @@ from splitbrain.errors import ContractError, UsageError
 from splitbrain.nemesis import search_tuning
 from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.metrics.search_cost import SearchCost
-from splitbrain.reports.model.failure import failure_of, failures_of
-from splitbrain.reports.model.setup_codes import SETUP_CODES
+from splitbrain.reports.model.failure import failure_of, failures_of, has_bug_signal
+from splitbrain.reports.model.pass_rule import blocks_pass
+from splitbrain.reports.model.setup_codes import CHOSEN_SIZE
 
 from ...definition.test import Test
 from ...run import RunResult
-from ...runner.replay_command import command
+from ...runtimes.crash import origin_of
 from ...shrinking.churn_passes import completed_scene_count
-from ..search_run import MAX_QUOTED_CHARS, SearchRun
+from ..refusals import only_refuses_requests, refuses_to_start, refuses_warm_up
+from ..search_run import MAX_QUOTED_CHARS, Observed, SearchRun
 from ..sizes import with_default_sizes
 from .localization import localize_scenes
 
 RISKY_SIZES: Final = ("servers", "keys", "clients")
 """The sizes that a system may not support, the most likely first."""
+REFUSABLE_SIZES: Final = ("keys", "clients")
+"""The sizes that an error response can refuse. With more servers, errors show a cluster that does not form."""
 
 
 class ChurnRun(SearchRun):
     """`effort.sizes` has the (name, value) pairs that the search chose. Each retry removes some, so retries end."""
 
     def execute(self, test: Test) -> None:
-        suspects = [name for name in RISKY_SIZES if name in dict(self.effort.sizes)]
-        try:
-            result = self._record_coverage(self._run(test))
-        except (ContractError, UsageError) as error:  # Both come before any fault.
-            if not suspects:
-                raise
-            self.execute(self._abandon_size(suspects[0], test, str(error), command(_without_faults(test))))
-            return
-        if result.found_by and suspects:  # `found_by` names the failed checks.
+        result = self._record_coverage(self._first_run(test))
+        if _may_be_size_limit(result, self._suspects):
             self._set_provisional_result(result)
-            if (control := self._failing_control(test)) is not None:
-                self.execute(
-                    self._abandon_size(suspects[0], test, control.record.sentence, self._save_control(control))
-                )
-                return
-        if has_tested_little(result):
+            self._assess(result)
+        elif has_tested_little(result):
             self._fall_back_to_random_faults(result)
         else:
-            self._set_result(result, *self._advice(result))
+            self._conclude(result, *self._advice(result))
 
     def localize(self, skip_localization: Collection[str]) -> None:
         failure = failure_of(self.result)
@@ -71,32 +65,70 @@ class ChurnRun(SearchRun):
         self.effort = replace(self.effort, scenes=completed_scene_count(first) if first.plan.walk else 0)
         return super()._record_coverage(first)
 
-    def _failing_control(self, test: Test) -> RunResult | None:
-        """Return a fault-free run with a related failure, provided that the same test passes with the default sizes."""
-        failure = failure_of(self.result)
-        fault_free = _without_faults(test)
-        control = self._investigation.control(fault_free)
-        if failure is None or not any(map(failure.is_related, failures_of(control))):
-            return None
-        default_run = self._investigation.rerun(with_default_sizes(fault_free, dict(self.effort.sizes)))
-        return control if default_run.grade == "valid" else None
+    @property
+    def _suspects(self) -> list[str]:
+        return [name for name in RISKY_SIZES if name in dict(self.effort.sizes)]
 
-    def _abandon_size(self, name: str, test: Test, sentence: str, replay_command: str) -> Test:
-        """Report an unsupported size, avoid it from now on, and return the test with its default value."""
+    def _first_run(self, test: Test) -> RunResult:
+        """Run the test. If the system does not start, reset one size after another, and report the one that helps."""
+        try:
+            return self._run(test)
+        except (ContractError, UsageError) as error:  # Both come before any fault.
+            if not self._suspects or origin_of(error).is_bug_signal:
+                raise
+            size = self._suspects[0]
+            retry = self._reset(size, test)
+            result = self._first_run(retry)
+            if result.test == retry:
+                is_refusal = refuses_to_start(error) or (size in REFUSABLE_SIZES and refuses_warm_up(error))
+                self._abandon(size, test, result, Observed.at_startup(error, test), is_refusal=is_refusal)
+            return result
+
+    def _assess(self, result: RunResult) -> None:
+        """Decide on a failure. If it needs no fault, reset one size after another until the control run passes."""
+        failure = failure_of(result)
+        assert failure is not None
+        control = self._investigation.control(_without_faults(result.test))
+        suspects = self._suspects
+        while _may_be_size_limit(control, suspects) and any(map(failure.is_related, failures_of(control))):
+            size = suspects.pop(0)
+            smaller = self._investigation.control(with_default_sizes(control.test, [size]))
+            if smaller.grade == "valid":
+                is_refusal = size in REFUSABLE_SIZES and only_refuses_requests(control)
+                self._abandon(size, result.test, result, self._observed_in(control, control), is_refusal=is_refusal)
+                if is_refusal:
+                    self.execute(self._reset(size, result.test))
+                else:
+                    self._conclude(smaller)
+                return
+            control = smaller
+        if not _may_be_size_limit(control, suspects):
+            self._investigation.record(control)  # It may show another failure.
+        self._conclude(result, *self._advice(result))
+
+    def _reset(self, size: str, test: Test) -> Test:
+        """Return the test with the default for this size. More servers need more clients."""
         chosen = dict(self.effort.sizes)
-        # The number of clients was chosen to suit the number of servers.
-        names = chosen.keys() & ({"servers", "clients"} if name == "servers" else {name})
-        default_test = with_default_sizes(test, names)
-        self.effort = replace(
-            self.effort, sizes=tuple((size, value) for size, value in chosen.items() if size not in names)
-        )
-        self._avoid(name)
-        failure = truncate_text(sentence, MAX_QUOTED_CHARS)
-        self._ignore(
-            f"{failure}. This happens without faults when the search chooses {chosen[name]} "
-            f"{name}, so the search continues with {getattr(default_test, name)}. Run again: {replay_command}"
-        )
-        return default_test
+        names = chosen.keys() & ({"keys"} if size == "keys" else {"servers", size})
+        self.effort = replace(self.effort, sizes=tuple(pair for pair in chosen.items() if pair[0] not in names))
+        return with_default_sizes(test, names)
+
+    def _abandon(self, size: str, test: Test, result: RunResult, observed: Observed, *, is_refusal: bool) -> None:
+        """Report that the system does not work with this size of the test, and avoid it from now on."""
+        self._avoid(size)
+        chosen = getattr(test, size)
+        default = getattr(with_default_sizes(test, [size]), size)
+        if is_refusal:
+            self._ignore(
+                f"{observed.sentence}. This happens without faults when the search chooses {chosen} {size}, "
+                f"so the search continues with {default}. Run again: {observed.command}"
+            )
+        else:
+            advice = (
+                f"pass `--{size} {default}` if the system need not support {chosen}, "
+                f"or `--{size} {chosen}` to examine the failure"
+            )
+            self._add_unconfirmed(result, observed, CHOSEN_SIZE, f"{chosen} {size}", advice)
 
     def _fall_back_to_random_faults(self, result: RunResult) -> None:
         random_test = replace(with_default_sizes(result.test, dict(self.effort.sizes)), plan=None)
@@ -109,7 +141,7 @@ class ChurnRun(SearchRun):
             f"Run again: {self._save_control(result)}"
         )
         self.effort = SearchCost("drawn")
-        self._set_result(self._record_coverage(self._run(random_test)))
+        self._conclude(self._record_coverage(self._run(random_test)))
 
     def _advice(self, result: RunResult) -> tuple[str, ...]:
         test = result.test
@@ -121,6 +153,14 @@ class ChurnRun(SearchRun):
         )
 
 
+def _may_be_size_limit(result: RunResult, suspects: Collection[str]) -> bool:
+    """Return whether the run has failed in a way that a limit on one of these sizes could explain."""
+    if not (result.found_by and suspects) or has_bug_signal(result):
+        return False
+    # A quorum may be configured for a fixed number of servers. No number of keys or clients justifies a wrong result.
+    return "servers" in suspects or all(failure.kind != "answer" for failure in failures_of(result))
+
+
 def _without_faults(test: Test) -> Test:
     return replace(test, plan=None, faults="none", operations=search_tuning.SIZE_CONTROL_OPERATIONS)
 
@@ -130,7 +170,7 @@ def has_tested_little(result: RunResult) -> bool:
     healed_at = result.record.healed_at
     if result.grade not in ("vacuous", "inert") or healed_at is None:
         return False
-    if result.record.reason_code in SETUP_CODES:  # A run with other faults could pass, and hide the problem.
+    if blocks_pass(result.record):  # A run with other faults could pass, and hide the problem.
         return False
     after_faults = [op for op in result.history.operations if op.invoked >= healed_at]
     # Recovered: each operation type that was tried after the faults had an attempt without an error.

@@ -5,20 +5,18 @@ decide whether the failure counts, is ignored ("excused") or is unknown. The `wi
 """
 
 from collections.abc import Collection
-from dataclasses import replace as changed
 
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError, UsageError
-from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.model.failure import failure_of
-from splitbrain.reports.model.setup_codes import SETUP_CODES
+from splitbrain.reports.model.pass_rule import blocks_pass
 
 from ...definition.test import Test
 from ...run import RunResult
-from ...runner.replay_command import command
+from ..refusals import refuses_to_start, refuses_warm_up
 from ..risky_settings import LARGE_VALUES, RISKS, SKIPPED_TIME, Risk, aim_of, assess_risk
-from ..search_run import MAX_QUOTED_CHARS, SearchRun
+from ..search_run import Observed, SearchRun
 from .localization import family_of_last_move, localize_crash_point
 
 
@@ -27,27 +25,13 @@ class CrashPointRun(SearchRun):
 
     def execute(self, test: Test) -> None:
         result = self._record_coverage(self._first_run(test))
-        # The run itself may have ignored a crash that followed a time skip ("idle").
-        crash = next((crash for crash in result.record.crashes if crash.excuse == "idle"), None)
-        if crash is not None:
-            self._ignore_risk(SKIPPED_TIME, crash.sentence, self._save_control(result))  # No other fault had begun.
-        unknown: RunResult | None = None
+        # The run itself has decided on an exit at a time skip ("idle"). The server would exit at every later skip.
+        if not result.found_by and any(crash.excuse == "idle" for crash in result.record.crashes):
+            self._avoid(SKIPPED_TIME.name)
         for risk in RISKS:
-            if not (result.found_by and risk.came_before_failure(result)):
-                continue
-            self._set_provisional_result(result)
-            assessment = assess_risk(result, risk, self._investigation.control)
-            if assessment.outcome == "failure":
-                self._investigation.record(assessment.without_move)
-            elif assessment.outcome == "excused":
-                self._ignore_risk(risk, result.record.sentence, self._save_control(assessment.witness))
-            elif assessment.outcome == "unknown":
-                unknown = self._as_unknown(risk, result, assessment.witness)
-            # The run without this move may have another failure, which the next risk must assess.
-            result = assessment.witness if assessment.outcome == "failure" else assessment.without_move
-        if unknown is not None and result.found_by:  # A definite failure takes precedence.
-            self._notes.append(f"{unknown.record.sentence}: {unknown.record.command}")
-        self._set_result(result if unknown is None or result.found_by else unknown)
+            if result.found_by and risk.came_before_failure(result):
+                result = self._assess(result, risk)
+        self._conclude(result)
 
     def localize(self, skip_localization: Collection[str]) -> None:
         failure = failure_of(self.result)
@@ -73,30 +57,33 @@ class CrashPointRun(SearchRun):
         try:
             result = self._run(test)
         except (ContractError, UsageError) as error:  # Both come before any fault.
-            self._ignore_risk(LARGE_VALUES, str(error), command(replace(test, plan=None, faults="none")))
-        else:
-            if result.found_by or result.grade in ("valid", "interrupted") or result.record.reason_code in SETUP_CODES:
-                return result
-            self._avoid(LARGE_VALUES.name)
-            self._notes.append("a run with large values was inconclusive, so the search continues with small values")
+            result = self._run(LARGE_VALUES.without(test))
+            is_refusal = refuses_to_start(error) or refuses_warm_up(error)
+            self._abandon(LARGE_VALUES, result, Observed.at_startup(error, test), is_permitted=is_refusal)
+            return result
+        if result.grade in ("valid", "interrupted") or blocks_pass(result.record):
+            return result
+        self._avoid(LARGE_VALUES.name)
+        self._notes.append("a run with large values was inconclusive, so the search continues with small values")
         return self._run(LARGE_VALUES.without(test))
 
-    def _ignore_risk(self, risk: Risk, sentence: str, replay_command: str) -> None:
-        self._avoid(risk.name)
-        self._ignore(
-            f"{truncate_text(sentence, MAX_QUOTED_CHARS)}. This also happens with {risk.label} alone, so {risk.limit}. "
-            f"The search continues without {risk.label}. Run again: {replay_command}"
-        )
+    def _assess(self, result: RunResult, risk: Risk) -> RunResult:
+        """Return a run that shows the failure if it counts. Otherwise return a run without the move, which may fail."""
+        self._set_provisional_result(result)
+        assessment = assess_risk(result, risk, self._investigation.control)
+        if assessment.outcome == "failure":
+            self._investigation.record(assessment.without_move)
+            return assessment.witness
+        observed = self._observed_in(result, assessment.witness)
+        self._abandon(risk, result, observed, is_permitted=assessment.outcome == "excused")
+        return assessment.without_move
 
-    def _as_unknown(self, risk: Risk, result: RunResult, witness: RunResult) -> RunResult:
+    def _abandon(self, risk: Risk, result: RunResult, observed: Observed, *, is_permitted: bool) -> None:
         self._avoid(risk.name)
-        failure = truncate_text(result.record.sentence, MAX_QUOTED_CHARS)
-        sentence = f"the run fails only with {risk.label}, so {risk.limit} ({risk.advice}): {failure}"
-        record = replace(
-            result.record,
-            grade="unknown",
-            sentence=sentence,
-            command=self._save_control(witness),
-            doubts=("risky-move",),
-        )
-        return changed(result, record=record)
+        if is_permitted:
+            self._ignore(
+                f"{observed.sentence}. This happens only with {risk.label}, and {risk.limit}. "
+                f"The search continues without {risk.label}. Run again: {observed.command}"
+            )
+        else:
+            self._add_unconfirmed(result, observed, risk.code, risk.label, risk.advice(result.test))

@@ -1,6 +1,6 @@
 """etcd: a Raft-based key-value store, accessed through the JSON gateway of its v3 API."""
 
-from ..declare import external
+from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..watches.watcher import with_watches
 from .server import Etcd
 from .watch import WatchedEtcd
@@ -10,6 +10,7 @@ unwatched = external(
     "Raft-based key-value store (etcd 3.4, 3.5)",
     Etcd(),
     note="a majority of members must be up and connected; serializable reads may be stale, as etcd documents",
+    tolerance=MINORITY_WITHOUT_EXPIRY,
     workloads=("register", "set"),
     options={"reads": ("linearizable", "serializable"), "adds": ("plain", "guarded")},
 )

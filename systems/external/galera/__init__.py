@@ -23,7 +23,7 @@ system = external(
         "that do not lock what they read lose updates, and with innodb_flush_log_at_trx_commit=0 a crash of all "
         "nodes loses transactions"
     ),
-    tolerance=Tolerance(pause=one_or_minority, cut=True),
+    tolerance=Tolerance(pause=one_or_minority, cut=True, expiry=True),  # Silent members are evicted.
     workloads=("register", "bank", "set", *TRANSACTIONAL, "ranges"),
     isolation=LEVELS,
     options={

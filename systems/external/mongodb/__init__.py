@@ -1,6 +1,6 @@
 """MongoDB: a replica set, accessed through pymongo, which discovers the primary."""
 
-from ..declare import external
+from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..drivers import DRIVER_OPTION
 from ..watches.watcher import with_watches
 from .server import ROLLBACK_LIMIT_SECONDS, MongoDB
@@ -12,6 +12,7 @@ unwatched = external(
     MongoDB(),
     note="a majority of members must be up and connected; a failover may roll back writes with w=1, and only "
     "linearizable reads are never stale, as MongoDB documents",
+    tolerance=MINORITY_WITHOUT_EXPIRY,
     workloads=("register", "set", "append", "ranges"),
     options={
         "w": ("majority", "1"),

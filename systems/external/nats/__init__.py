@@ -2,7 +2,7 @@
 
 from splitbrain.support.units import SECOND
 
-from ..declare import external
+from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..drivers import DRIVER_OPTION
 from ..watches.watcher import with_watches
 from .server import Nats
@@ -16,6 +16,7 @@ unwatched = external(
         "a majority of servers must be up and connected; direct reads are served by any replica and may be stale; "
         "without sync=always a power failure loses acknowledged writes"
     ),
+    tolerance=MINORITY_WITHOUT_EXPIRY,
     workloads=("register", "set"),
     options={
         "reads": ("leader", "direct"),

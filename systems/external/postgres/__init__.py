@@ -1,7 +1,7 @@
 """PostgreSQL: a single server, which is killed and restarted."""
 
 from ...system import TRANSACTIONAL
-from ..declare import external
+from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..drivers import DRIVER_OPTION
 from ..watches.watcher import with_watches
 from .connection import ISOLATION
@@ -18,6 +18,7 @@ unwatched = external(
     Postgres(),
     note="one server, down while it restarts; without synchronous commit the last transactions may be lost, and weaker "
     "isolation than serializable allows anomalies, as PostgreSQL documents",
+    tolerance=MINORITY_WITHOUT_EXPIRY,
     workloads=("register", "bank", "set", *TRANSACTIONAL, "ranges"),
     isolation=LEVELS,
     options={"synchronous_commit": ("on", "off"), "isolation": tuple(ISOLATION), **DRIVER_OPTION},

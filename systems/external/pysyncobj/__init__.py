@@ -13,6 +13,6 @@ system = external(
     # Large values are not offered. After each response, a leader resends its backlog until 50 ms have passed.
     # Computation takes no simulated time, so such a run would take hours.
     options={"journal": ("yes", "no"), "reads": ("replicated", "local"), "values": ("small",)},
-    tolerance=Tolerance(kill=everyone, pause=one_or_minority),
+    tolerance=Tolerance(kill=everyone, pause=one_or_minority, expiry=False),
     defaults={"rate": 60},
 )

@@ -2,7 +2,7 @@
 
 from splitbrain.support.units import SECOND
 
-from ..declare import external
+from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..drivers import DRIVER_OPTION
 from .server import RabbitMQ
 
@@ -14,6 +14,7 @@ system = external(
         "a majority of nodes must be up and connected; without publisher confirms messages may be lost; a message "
         "may be delivered more than once, as RabbitMQ documents"
     ),
+    tolerance=MINORITY_WITHOUT_EXPIRY,
     workloads=("queue",),
     options={"confirms": ("on", "off"), **DRIVER_OPTION},
     tempo=6.0,  # A multiplier for fault durations.

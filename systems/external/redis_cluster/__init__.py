@@ -12,7 +12,7 @@ system = external(
     note="a failover loses unreplicated writes, as Redis documents",
     workloads=("register", "set"),
     options=DRIVER_OPTION,
-    tolerance=Tolerance(kill=1, pause=1, cut=True),
+    tolerance=Tolerance(kill=1, pause=1, cut=True, expiry=False),
     servers=6,
     defaults={"rate": 100},
 )

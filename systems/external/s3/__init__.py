@@ -19,7 +19,7 @@ _declared = external(
     ),
     workloads=("objects", "register", "set"),
     options={"filers": ("shared", "own"), **DRIVER_OPTION},
-    tolerance=Tolerance(kill=1, pause=1, cut=True),
+    tolerance=Tolerance(kill=1, pause=1, cut=True, expiry=False),
     liveness=60 * SECOND,  # Clients must be served again this soon after the faults.
     tempo=2.0,  # A multiplier for fault durations.
     servers=2,

@@ -1,6 +1,6 @@
 """ZooKeeper: a tree of znodes, replicated by atomic broadcast. Each server serves reads from its local state."""
 
-from ..declare import external
+from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..drivers import DRIVER_OPTION
 from .server import ZooKeeper
 
@@ -9,6 +9,7 @@ system = external(
     "coordination service based on atomic broadcast (ZooKeeper 3.8)",
     ZooKeeper(),
     note="a majority of servers must be up and connected; plain reads may be stale, as ZooKeeper documents",
+    tolerance=MINORITY_WITHOUT_EXPIRY,
     workloads=("register", "readers", "set"),
     options={"reads": ("plain", "sync"), **DRIVER_OPTION},
 )

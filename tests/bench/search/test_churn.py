@@ -116,12 +116,17 @@ def test_a_churn_failure_is_localized_saved_and_emitted_as_a_test(tmp_path, monk
 
 @needs_tracer
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("flaw", "name", "size"),
-    [("three-servers", "servers", 5), pytest.param("five-keys", "keys", 16, marks=pytest.mark.long)],
-)
-def test_an_unsupported_size_is_abandoned(flaw, name, size):
-    test = walk(flaw, WHOLE, WHOLE, WHOLE, **{name: size})
-    row = run_job(Job(test=test, localizes=True, effort=SearchCost("walk", ((name, size),))))
-    assert (row.grade, row.effort.sizes, row.sites.avoided) == ("valid", (), (name,))
+def test_a_refused_size_is_abandoned():
+    test = walk("three-servers", WHOLE, WHOLE, WHOLE, servers=5)
+    row = run_job(Job(test=test, localizes=True, effort=SearchCost("walk", (("servers", 5),))))
+    assert (row.grade, row.effort.sizes, row.sites.avoided) == ("valid", (), ("servers",))
     assert row.run_warnings[0] in row.ignored
+
+
+@needs_tracer
+@pytest.mark.slow
+@pytest.mark.long
+def test_a_server_that_confuses_further_keys_is_invalid():
+    test = walk("five-keys", WHOLE, WHOLE, WHOLE, keys=16)
+    row = run_job(Job(test=test, localizes=True, effort=SearchCost("walk", (("keys", 16),))))
+    assert (row.grade, row.sites.avoided) == ("invalid", ())

@@ -92,15 +92,16 @@ def test_the_correct_server_passes_at_all_its_sites(tmp_path):
 
 def test_data_that_expires_in_skipped_time_is_not_a_failure(tmp_path):
     first, second = search("expires", tmp_path, 2)
-    assert (first.grade, second.grade) == ("valid", "valid")
+    assert (first.grade, second.grade) == ("unknown", "valid")
     assert first.sites.avoided == ("idle",)
-    assert "with skipped time alone" in first.run_warnings[0]
+    assert first.reason_code == "skipped-time"
     assert "idle" not in second.tested.episodes
 
 
-@pytest.mark.parametrize(("flaw", "grade"), [("licence", "valid"), ("expires-at-start", "unknown")])
-def test_a_deadline_after_a_crash_point_kill_is_not_a_failure(flaw, grade):
-    test = store(flaw, time="12s")
+@pytest.mark.parametrize("flaw", ["licence", "expires-at-start"])
+@pytest.mark.parametrize(("system", "grade"), [(STORE, "unknown"), ("compacting_store:expiring", "valid")])
+def test_a_deadline_after_a_crash_point_kill_is_not_a_failure(flaw, system, grade):
+    test = replace(store(flaw, time="12s"), system=system)
     test = with_aim(with_crash_point_plan(test, first_aim(test), CoverageTable()), moves=("restart", "idle", "restart"))
     row = run_job(Job(test=test, localizes=True))
     assert (row.grade, row.sites.avoided) == (grade, ("idle",))
@@ -237,10 +238,11 @@ def job_with_large_values(test):
     return Job(test=next(each for each in tests if each.plan.aim.enlarges_values), localizes=True)
 
 
-def test_a_server_that_takes_no_large_values_gets_small_ones():
+def test_a_server_that_truncates_large_values_is_inconclusive_and_gets_small_ones():
     row = run_job(job_with_large_values(store("none", time="2s")))
-    assert (row.grade, row.sites.avoided) == ("valid", ("large values",))
-    assert re.match("ignored: before any fault, .*JSONDecodeError.* values=large", row.run_warnings[0])
+    assert (row.grade, row.sites.avoided) == ("unknown", ("large values",))
+    assert re.search("before any fault, .*JSONDecodeError.* values=small", row.sentence)
+    assert "values=large" in row.command
     table = CoverageTable(runs=2)
     table.add(row.sites)
     test = store("none")

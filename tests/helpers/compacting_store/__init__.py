@@ -2,9 +2,11 @@
 
 import json
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 from splitbrain import Database, Refused, Unknown, external
+from splitbrain.systems.external.declare import MINORITY
 
 SERVER = str(Path(__file__).with_name("server.py"))
 FLAWS = (
@@ -51,3 +53,4 @@ class Store(Database):
 system = external(
     "compacting_store", "registers in a log", Store(), workloads=("read_write",), servers=1, options={"flaw": FLAWS}
 )
+expiring = replace(system, fault_model=replace(system.fault_model, groups={"server": replace(MINORITY, expiry=True)}))

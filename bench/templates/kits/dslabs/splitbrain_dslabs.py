@@ -3,7 +3,16 @@
 import os
 from pathlib import Path
 
-from splitbrain import SECOND, Group, Process, Site, System, UsageError, store
+from splitbrain import (
+    SECOND,
+    Group,
+    Process,
+    Site,
+    System,
+    Tolerance,
+    UsageError,
+    store,
+)
 
 PROJECT = Path(__file__).resolve().parent
 # The first of these folders that has the compiled host is used.
@@ -45,6 +54,7 @@ def lab(name: str, groups: dict[str, Group]) -> System:
         groups=groups,
         port=7000,
         fields={"classpath": classpath, "node": node_address, "nodes": endpoints},
+        tolerance=Tolerance(expiry=False),  # Each group declares its own faults.
         durable=False,  # dslabs nodes never restart.
         failover="1s",  # Faults wait at least this long for a new leader.
         liveness="15s",  # After the faults, each client must be served in this time.

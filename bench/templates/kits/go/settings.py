@@ -2,10 +2,28 @@
 
 from pathlib import Path
 
-from splitbrain import SECOND, Group, Process, Site, System, UsageError, store
+from splitbrain import (
+    SECOND,
+    Group,
+    Process,
+    Site,
+    System,
+    Tolerance,
+    UsageError,
+    store,
+)
 
 PROJECT = Path(__file__).resolve().parent
 BUILD = "@@build@@"  # Run this after each change.
+
+
+def few(servers: int) -> int:
+    """Return the size of a minority, but at least one."""
+    return max(1, (servers - 1) // 2)
+
+
+# All servers may lose power together. Nothing in the labs expires.
+TOLERANCE = Tolerance(kill=few, pause=few, power=lambda servers: servers, expiry=False)
 
 
 def lab(
@@ -34,6 +52,7 @@ def lab(
         client=clerk,
         groups=groups,
         port=7000,
+        tolerance=TOLERANCE,
         failover="2s",
         fields={"host": lambda site: host(name), "role": role, "endpoints": endpoints},
         options={"maxraftstate": maxraftstate} if maxraftstate else {},

@@ -1,0 +1,69 @@
+"""Interprets `Tolerance.expiry`, which says whether skipped time may make a correct system fail."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import asdict, dataclass
+
+from splitbrain.reports.model.failure import Failure
+from splitbrain.reports.model.record import Crash
+from splitbrain.systems.system import System, Tolerance
+
+from ..definition import catalogue
+from ..definition.test import Test
+
+
+@dataclass(frozen=True)
+class ExpiryDeclarations:
+    """The declarations of a test's servers. `groups` has each server's group. A result of None means undeclared."""
+
+    test: Test
+    system: System
+    groups: Mapping[str, str]
+
+    @classmethod
+    def of(cls, test: Test) -> "ExpiryDeclarations":
+        system = catalogue.system(test.system, test.world, test.workload, test.options)
+        return cls(test, system, system.deploy(test.servers, test.bug).groups)
+
+    def of_server(self, name: str) -> bool | None:
+        return self.system.fault_model.tolerance(self.groups[name]).expiry
+
+    def permits(self, failures: Iterable[Failure]) -> bool | None:
+        """Return True if expiry is declared for all of these failures, and False if it is ruled out for any."""
+        declared = set(map(self._of_failure, failures))
+        if False in declared:
+            return False
+        return None if None in declared else True
+
+    def advice(self) -> str:
+        """Name both declarations."""
+        template = "declare `{}` if a lease, deadline or TTL expires by design, or `{}` to count this as a failure"
+        if catalogue.is_simulated_compose_file(self.test.system, self.test.world):
+            return template.format("x-splitbrain: {expiry: true}", "{expiry: false}")
+        advice = template.format("Tolerance(expiry=True)", "Tolerance(expiry=False)")
+        tolerances = self.system.fault_model.among(self.groups).groups
+        undeclared = {group: tolerance for group, tolerance in tolerances.items() if tolerance.expiry is None}
+        # A `Tolerance` with only `expiry` would replace the default one, and so turn off all kills and pauses.
+        arguments = [
+            _arguments(tolerance) if len(tolerances) == 1 else f"{group}: {_arguments(tolerance)}"
+            for group, tolerance in undeclared.items()
+        ]
+        return f"{advice}, and keep its other arguments ({'; '.join(arguments)})"
+
+    def _of_failure(self, failure: Failure) -> bool | None:
+        """A crash belongs to one server. Any other failure may come from any server."""
+        if failure.origin.is_bug_signal:
+            return False
+        crashed = failure.source.node or failure.source.server if isinstance(failure.source, Crash) else ""
+        if crashed in self.groups:
+            return self.of_server(crashed)
+        declared = set(map(self.of_server, self.groups))
+        if True in declared:
+            return True
+        return None if None in declared else False
+
+
+def _arguments(tolerance: Tolerance) -> str:
+    """Return the arguments that differ from their defaults, such as `kill=1, pause=1`."""
+    defaults = asdict(Tolerance())
+    arguments = (f"{name}={value}" for name, value in asdict(tolerance).items() if value != defaults[name])
+    return ", ".join(arguments) or "none"

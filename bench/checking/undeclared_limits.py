@@ -1,0 +1,104 @@
+"""Keeps a run from passing if only a guess excuses one of its failures.
+
+For example, a server exits while its sync hangs. That may be a disk watchdog or a failed assertion, and neither its
+exit code nor its log tells which. The runtime records the possible explanation (`Crash.excuse`) and continues the run.
+The user's declaration then decides: the exit is ignored, a crash, or without a declaration inconclusive.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace as changed
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.nemesis.injection.expected_exits import DISK_STALL
+from splitbrain.reports.model import setup_codes
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.failure import failure_of_crash, failures_of
+from splitbrain.reports.model.origin import may_excuse
+from splitbrain.reports.model.pass_rule import as_unconfirmed
+from splitbrain.reports.model.record import Crash, RunRecord
+
+from ..definition.catalogue import TESTS
+from .expiry import ExpiryDeclarations
+from .failed_programs import early_failure
+from .finished_run import FinishedRun
+from .run_metrics import RunMetrics
+
+
+class _Unconfirmed(NamedTuple):
+    code: str
+    sentence: str
+    failure_name: str
+
+
+def with_definite_crashes(run: FinishedRun, expiry: ExpiryDeclarations) -> FinishedRun:
+    """Remove the excuse of each exit whose signal, or whose server's declaration, rules it out."""
+
+    def reviewed(crash: Crash) -> Crash:
+        is_denied = crash.excuse == "idle" and expiry.of_server(crash.node) is False
+        return crash if may_excuse(crash.excuse, crash.origin) and not is_denied else replace(crash, excuse="")
+
+    return changed(run, summary=changed(run.summary, crashes=tuple(map(reviewed, run.summary.crashes))))
+
+
+def with_undeclared_limits(record: RunRecord, run: RunMetrics) -> RunRecord:
+    """Return the record as inconclusive if it needs a declaration. A failure or an interruption takes precedence."""
+    unconfirmed = next(_unconfirmed_failures(run), None)
+    if unconfirmed is None:
+        return record
+    if record.grade in ("invalid", "crashed", "interrupted"):
+        return replace(record, warnings=(*record.warnings, unconfirmed.sentence))
+    other_reasons = () if record.grade == "valid" else (record.sentence,)
+    return replace(as_unconfirmed(record, *unconfirmed), warnings=(*other_reasons, *record.warnings))
+
+
+def with_scheduled_expiry(record: RunRecord, run: RunMetrics, verdicts: Sequence[Verdict]) -> RunRecord:
+    """Return the record as inconclusive if a schedule of only time skips broke a system that declares expiry.
+
+    Unlike a search, such a run has no rerun without the skips that could pass instead.
+    """
+    if {fault.family for fault in run.test.schedule} != {"idle"}:
+        return record
+    failures = list(failures_of(CheckedRun(record, run.finished.history, verdicts)))
+    skip_times = [effect.started for effect in record.effects if effect.started is not None]
+    follows_skip = failures and skip_times and min(skip_times) <= min(failure.time for failure in failures)
+    if not (follows_skip and ExpiryDeclarations.of(run.test).permits(failures)):
+        return record
+    sentence = (
+        f"after skipped time, {record.sentence}; the declared `expiry` may explain this, so shorten or remove the "
+        "`idle` faults"
+    )
+    return as_unconfirmed(record, setup_codes.SKIPPED_TIME, sentence, failures[0].name)
+
+
+def is_undecided_exit(crash: Crash, run: RunMetrics) -> bool:
+    """Return whether the exit's excuse needs a declaration that its server lacks."""
+    if crash.excuse == DISK_STALL:
+        return not run.tolerance_of(crash.node).watchdog
+    return crash.excuse == "idle" and not run.tolerance_of(crash.node).expiry
+
+
+def _unconfirmed_failures(run: RunMetrics) -> Iterator[_Unconfirmed]:
+    for crash in run.finished.summary.crashes:
+        if is_undecided_exit(crash, run):
+            yield _undecided_exit(crash, run)
+    if run.test.workload == TESTS and (program := early_failure(run.finished)):
+        sentence = (
+            f"{program.f} failed before any test had succeeded, and passed later ({program.error}); if the "
+            "application was still starting, add a `healthcheck` that passes only once it is ready"
+        )
+        yield _Unconfirmed(setup_codes.EARLY_TEST_FAILURE, sentence, program.f)
+
+
+def _undecided_exit(crash: Crash, run: RunMetrics) -> _Unconfirmed:
+    name = failure_of_crash(crash).name
+    if crash.excuse == "idle":
+        advice = ExpiryDeclarations.of(run.test).advice()
+        return _Unconfirmed(setup_codes.SKIPPED_TIME, f"after skipped time, {crash.sentence}; {advice}", name)
+    sentence = (
+        f"while its sync hung, {crash.sentence}; set `watchdog` in its Tolerance (or `x-splitbrain`) to True if it "
+        "exits on a slow disk by design, or to False to count this as a crash"
+    )
+    return _Unconfirmed(setup_codes.DISK_STALL_EXIT, sentence, name)

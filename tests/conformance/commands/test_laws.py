@@ -1,0 +1,114 @@
+"""The laws for commands (../README.md)."""
+
+import json
+import re
+from pathlib import Path
+from unittest import SkipTest
+
+import pytest
+
+from splitbrain import Fault, Test, run, verify
+from splitbrain.bench.exit_codes import INVALID, NOT_A_PASS, VALID
+from splitbrain.bench.search.coverage_table import CoverageTable
+from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
+
+from .cases import CASES
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("observed_failures", "brief")]
+
+SEARCH = "run --until-failure --seeds 2 --seed 1"
+CAMPAIGN = "campaign --seeds 2 --seed 1 --keep 1"
+COMMANDS = {"search": SEARCH, "campaign": CAMPAIGN}
+SKIP = Fault(family="idle", at="1s", lasts="100ms", delay="1h")
+
+
+def with_each_command(cases):
+    """The sample runs the commands in turn, and the long tests run the other pairs."""
+    return [
+        pytest.param(case, command, id=f"{case}, {name}", marks=[pytest.mark.long] * ((row + column) % 2))
+        for row, case in enumerate(cases)
+        for column, (name, command) in enumerate(COMMANDS.items())
+    ]
+
+
+def system_of(case, declare):
+    return declare(case.kind, case.trigger, case.reaction, "" if case.expiry is None else f"expiry={case.expiry}")
+
+
+def groups_in(result):
+    return json.loads(result.stdout)["causes"]
+
+
+@pytest.mark.parametrize(("case", "command"), with_each_command(CASES))
+def test_a_command_that_saw_a_failure_passes_only_with_a_declaration(case, command, declare, observed_failures, cli):
+    result = cli(f"{command} --json", system_of(case, declare))
+    assert bool(observed_failures) == (case.reaction != "none"), "the search must reach the trigger"
+    assert result.exit_code != VALID or case.may_pass_after_failure or not observed_failures
+    assert result.exit_code == case.exit_code
+    if case.name:
+        assert case.name.replace("-", " ") in groups_in(result)[0]["name"]
+
+
+@pytest.mark.parametrize("case", [case for case in CASES if case.trigger in ("timer", "value")], ids=str)
+def test_verify_agrees_with_the_search(case, declare):
+    test = Test(system_of(case, declare), seed=1)
+    test = with_crash_point_plan(test, first_aim(test), CoverageTable())
+    try:
+        exit_code = verify(test).exit_code
+    except AssertionError as failure:
+        exit_code = NOT_A_PASS if str(failure).startswith("INCONCLUSIVE") else INVALID
+    except SkipTest as skip:  # pytest would exit with 0.
+        pytest.fail(str(skip))
+    assert exit_code == case.exit_code
+
+
+@pytest.mark.parametrize(("case", "command"), with_each_command(case for case in CASES if case.exit_code == NOT_A_PASS))
+def test_a_system_passes_after_the_printed_declaration(case, command, declare, cli):
+    printed = cli(command, system_of(case, declare), expect=NOT_A_PASS).output
+    assert not re.search("INVALID|CRASHED", printed)
+    if case.trigger == "timer":
+        declarations = re.findall(r"`Tolerance\((expiry=\w+)\)`", printed)
+        assert declarations[:2] == ["expiry=True", "expiry=False"]
+        assert "(kill=1)" in printed, "the declaration must not turn off the kills"
+        assert "ignored: " in cli(command, declare(*case[:3], declarations[0]), expect=VALID).output
+    else:
+        option = re.search(r"pass `(-.+?)`", printed)[1]
+        assert case.trigger in option
+        cli(f"{command} {option}", system_of(case, declare), expect=VALID)
+
+
+@pytest.mark.parametrize("servers", [1, 3])
+@pytest.mark.parametrize("command", ["run --seeds 3 --seed 1", SEARCH, CAMPAIGN])
+def test_a_store_that_loses_nothing_has_no_lost_write(command, servers, declare, cli):
+    result = cli(f"{command} --json --servers {servers}", declare("nodes", "none", "cache"), expect=INVALID)
+    assert {group["name"] for group in groups_in(result)} <= {"stale read", "stale read or lost write"}
+
+
+@pytest.mark.parametrize(("known", "exit_code"), [("crash: Overflow*", VALID), ("stale read", NOT_A_PASS)])
+def test_known_declares_an_unconfirmed_failure(known, exit_code, declare, cli):
+    Path("night.toml").write_text(f'known = ["{known}"]\n[[tests]]\nsystem = "{declare("nodes", "keys", "raise")}"\n')
+    cli(f"{CAMPAIGN} night.toml", expect=exit_code)
+
+
+@pytest.mark.parametrize(
+    ("reaction", "arguments", "grade"),
+    [
+        ("exit", "", "unknown"),
+        ("exit", "expiry=True", "valid"),
+        ("exit", "expiry=False", "crashed"),
+        ("segfault", "expiry=True", "crashed"),
+        ("lose", "", "invalid"),
+        ("lose", "expiry=True", "unknown"),
+        ("exit", "groups={'db': splitbrain.Group(1, restart='always')}", "valid"),
+        ("segfault", "groups={'db': splitbrain.Group(1, restart='always')}", "crashed"),
+        ("exit", "expiry=True, groups={'db': splitbrain.Group(1, tolerance=Tolerance())}", "valid"),
+    ],
+)
+def test_a_scheduled_skip_follows_the_declaration(reaction, arguments, grade, declare):
+    assert run(declare("external", "timer", reaction, arguments), faults=[SKIP], seed=1).grade == grade
+
+
+@pytest.mark.parametrize(("reaction", "grade"), [("abort", "valid"), ("segfault", "crashed")])
+def test_a_fault_beyond_the_model_excuses_no_bug_signal(reaction, grade, declare):
+    faults = [Fault(family="pause", at="500ms", lasts="100ms", on="one"), SKIP]  # It tolerates no pause.
+    assert run(declare("external", "timer", reaction), faults=faults, beyond_tolerance=True, seed=1).grade == grade
