@@ -174,20 +174,34 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
         replaced = any(each.f == "put" and not each.precedes(mutator) for each in counterexample if each is not mutator)
         took_effect = mutator in earlier or any(observes(each, mutator) for each in earlier)
         if took_effect and not replaced and not _contains(output, text(mutator), texts):
-            return _missing_write_anomaly(culprit, text(mutator), texts, operations), ()
+            return _missing_write_anomaly(culprit, mutator, texts, operations), ()
     return unnamed(culprit, counterexample, operations)
 
 
-def _missing_write_anomaly(culprit: Operation, part: str, texts: Set[str], operations: Sequence[Operation]) -> str:
-    """Classify a result that lacks `part` as a stale read, a lost write, or either."""
+def _missing_write_anomaly(
+    culprit: Operation, write: Operation, texts: Set[str], operations: Sequence[Operation]
+) -> str:
+    """Classify a result that lacks the text of `write` as a stale read, a lost write, or either."""
+    part = text(write)
     output = str(culprit.output)
     old = output.removesuffix(text(culprit)) if culprit.f == "append" else output
+    readers = [operation for operation in operations if isinstance(operation.output, str)]
+    puts = (each for each in operations if each.f == "put" and each.outcome != "fail" and each is not write)
+    replacements = tuple(text(put) for put in puts if not put.precedes(write))
+
+    def finds_new(reader: Operation) -> bool:
+        return _contains(str(reader.output), part, texts)
+
+    def appends_to_old(update: Operation) -> bool:
+        return update.f == "append" and not finds_new(update) and not str(update.output).startswith(replacements)
+
     return stale_or_lost.name(
         culprit,
-        [operation for operation in operations if isinstance(operation.output, str)],
-        finds_new=lambda each: _contains(str(each.output), part, texts),
+        readers,
+        missed=[write, *(each for each in readers if each.precedes(culprit) and finds_new(each))],
+        finds_new=finds_new,
         finds_old=lambda each: str(each.output).startswith(old),
-        changes=lambda operation: operation.f == "append" and not _contains(str(operation.output), part, texts),
+        changes=appends_to_old,
     )
 
 

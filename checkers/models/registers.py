@@ -170,10 +170,11 @@ def anomaly(
         rivals = [each for each in counterexample if each.f == "cas" and each.index != culprit.index]
         if any(access(rival).reads == observed for rival in rivals):
             return CONFLICTING_CAS, ()
-    return _overwritten_value_anomaly(culprit, counterexample, operations, others)
+    return _overwritten_value_anomaly(initial, culprit, counterexample, operations, others)
 
 
 def _overwritten_value_anomaly(
+    initial: Hashable,
     culprit: Operation,
     counterexample: Sequence[Operation],
     operations: Sequence[Operation],
@@ -188,7 +189,7 @@ def _overwritten_value_anomaly(
     completed = [operation for operation in operations if operation.outcome == "ok"]
     sources = [writer for writer in writers if not culprit.precedes(writer)]
     returns = [inf if writer.return_ is None else writer.return_ for writer in sources]
-    if len(returns) == 1:
+    if len(returns) == 1 and observed != initial:
         returns += [each.return_ for each in completed if each.return_ is not None and access(each).reads == observed]
     # The position by which the observed value had been written. Its readers bound it only if its writer is unique.
     written_by = min(returns) if len(sources) == 1 else max(returns, default=-1)
@@ -210,18 +211,21 @@ def _overwritten_value_anomaly(
             reader.precedes(culprit) or value not in rewrites or reader.precedes(rewrites[value])
         )
 
-    # Reads alone do not prove that the register had moved on, because they may themselves be stale.
-    later_writes = (each for each in operations if each.outcome != "fail" and each.call > written_by)
-    was_replaced = any(access(each).writes in newer and each.call < culprit.call for each in later_writes)
+    # A read proves that the register had moved on only if its value cannot be an older one. It may itself be stale.
+    attempts = [each for each in operations if each.outcome != "fail" and each.call < culprit.call]
+    older = {initial, *(access(each).writes for each in attempts if each.call <= written_by)}
+    only_newer = {access(each).writes for each in attempts} - older - {ANY}
+    missed = [each for each in intervening if access(each).writes in newer or access(each).reads in only_newer]
     is_unique = len(writers) <= 1 and not any(
         operation.outcome == "fail" and _rejected_value(operation) == observed for operation in operations
     )
     name = stale_or_lost.name(
         culprit,
         [operation for operation in operations if access(operation).reads is not ANY],
+        missed=missed,
         finds_new=finds_new,
         finds_old=lambda each: access(each).reads == observed and observed not in rewrites,
-        changes=lambda operation: operation.f == "cas" and was_replaced and is_unique,
+        changes=lambda operation: operation.f == "cas" and is_unique,
     )
     return name, tuple(sources[-1:])
 

@@ -22,6 +22,7 @@ def name(
     culprit: Operation,
     operations: Sequence[Operation],
     *,
+    missed: Sequence[Operation],
     finds_new: Predicate,
     finds_old: Predicate,
     changes: Predicate,
@@ -29,11 +30,13 @@ def name(
     """`stale read` if the newer value is seen again, `lost write` if a later update builds on the old one.
 
     Without either witness, a lagging replica and a lost write give the same history, however often the old value is
-    read. `changes` tests whether an operation updated the value that it found.
+    read. `changes` tests whether an operation updated the value that it found. `missed` are the operations that wrote
+    or observed the newer value. An update that began before all of them returned may rightly have found the old one.
     """
     completed = [each for each in operations if each.outcome == "ok" and each.index != culprit.index]
     since = [operation for operation in completed if not operation.precedes(culprit)]
     last_seen = max((operation.call for operation in since if finds_new(operation)), default=-1)
-    if any(changes(operation) and operation.call > last_seen for operation in (culprit, *filter(finds_old, since))):
+    updates = (each for each in (culprit, *filter(finds_old, since)) if changes(each) and each.call > last_seen)
+    if any(earlier.precedes(update) for update in updates for earlier in missed):
         return LOST
     return STALE if last_seen >= 0 else UNDECIDED

@@ -132,7 +132,7 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
                 put for put in puts if put.precedes(culprit) and _observed_version(put) >= _observed_version(culprit)
             ]
             if newer:
-                return _replaced_version_anomaly(culprit, operations), tuple(newer[:1])
+                return _replaced_version_anomaly(culprit, newer, operations), tuple(newer[:1])
     elif culprit.output is True:
         _, version = arguments(culprit)
         others = [put for put in puts if put is not culprit and put.output is True and arguments(put)[1] == version]
@@ -141,12 +141,13 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
     return unnamed(culprit, counterexample, operations)
 
 
-def _replaced_version_anomaly(culprit: Operation, operations: Sequence[Operation]) -> str:
+def _replaced_version_anomaly(culprit: Operation, newer: Sequence[Operation], operations: Sequence[Operation]) -> str:
     """Classify a read of a replaced version as a stale read, a lost write, or either."""
     old = _observed_version(culprit)
     return stale_or_lost.name(
         culprit,
         [operation for operation in operations if _observed_version(operation) >= 0],
+        missed=newer,
         finds_new=lambda each: _observed_version(each) > old,
         finds_old=lambda each: _observed_version(each) == old,
         changes=lambda operation: operation.f == "put",

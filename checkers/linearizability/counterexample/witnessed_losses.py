@@ -21,6 +21,7 @@ from splitbrain.histories.operation import Operation, Value
 from ...models.model import ANY, UNNAMED, Model
 from ...models.stale_or_lost import LOST, MAYBE_STALE
 from ...models.step_kinds import kind_of
+from ...models.values import canonical
 from ...verdict import Evidence, weakened
 from ..engines.engine import Conflict, InapplicableError
 from ..engines.specialized.strings import splitters
@@ -101,7 +102,7 @@ def _losses_in_register(
         possible_sources = [each for each in sources[old_value] if each is not update and not update.precedes(each)]
         # Find the position by which the old value was written. A single source took effect before any reader returned.
         # Of several sources, the slowest counts. Without any, it is the initial value.
-        if len(possible_sources) == 1:
+        if len(possible_sources) == 1 and old_value != canonical(model.initial):
             old_value_position = min(map(_return_position, (*possible_sources, *readers[old_value])))
         else:
             old_value_position = max(map(_return_position, possible_sources), default=-1)

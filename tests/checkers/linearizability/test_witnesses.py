@@ -3,6 +3,7 @@
 from collections import Counter
 from itertools import product
 from random import Random
+from typing import Any
 
 import pytest
 from samples.handmade import Step, build
@@ -55,3 +56,36 @@ def test_a_name_never_points_to_a_defect_that_the_store_lacks(model: str, share:
             assert has_stale_reads or evidence.anomaly != "stale read", history.operations
             assert "stale" not in evidence.anomaly or not has_witnessed_loss(history), history.operations
     assert {"lost write", "stale read", "stale read or lost write"} <= names.keys()
+
+
+def random_update(model: str, state: Any, number: int, random: Random) -> tuple[tuple[str, Value, Value], Value]:
+    """Return an update's name, input and output, and the next state."""
+    if model == "versioned":
+        return ("put", (number, state[1]), True), (number, state[1] + 1)
+    if model == "kv":
+        text = f"<{number}>"
+        append = ("append", text, random.choice((None, state + text))), state + text
+        return random.choice((append, append, (("put", text, None), text)))
+    cas = ("cas", (state, number), True), number
+    return random.choice((cas, cas, (("write", number, None), number), (("write", None, None), None)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("model", "initial"), [("kv", ""), ("cas-register", None), ("versioned", (None, 0))])
+def test_delays_and_timeouts_never_turn_a_stale_read_into_a_loss(model: str, initial: Value, share: float) -> None:
+    random, names = Random(1), Counter[str]()
+    for _ in range(round(6000 * share)):
+        states = [initial]
+        steps: list[Step] = []
+        for number in range(10, 18):
+            times = 10 * number - random.choice((1, 1, 1, 23)), 10 * number + random.choice((2, 2, 14, 56))
+            if random.random() < 0.4:
+                read = "read" if model == "cas-register" else "get"
+                steps.append((number, read, None, random.choice(states[-4:]), "ok", *times))
+                continue
+            (f, argument, output), state = random_update(model, states[-1], number, random)
+            states.append(state)
+            steps.append((number, f, argument, *((output, "ok") if random.random() < 0.9 else (None, "info")), *times))
+        names.update(evidence.anomaly for evidence in check(build(steps), model).evidence)
+        assert "lost write" not in names, steps
+    assert {"stale read", "stale read or lost write"} <= names.keys()
