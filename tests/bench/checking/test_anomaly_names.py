@@ -204,13 +204,27 @@ def test_only_a_fault_that_can_take_a_write_makes_it_lost(family: str, is_stoppe
 def test_final_reads_witness_a_loss_only_at_every_server(asked: dict[int, str], name: str) -> None:
     calls = ("write", 1, None), ("read", None, None), ("read", None, 1), ("write", 2, None), *[("read", None, 1)] * 2
     steps: list[Step] = [(0, *call, "ok", 10 * index, 10 * index + 5) for index, call in enumerate(calls)]
-    history = build(steps, nemesis=[NemesisEvent(what="heal", time=38 * MS)])
+    history = build(steps, nemesis=[*history_with_restart(()).nemesis, NemesisEvent(what="heal", time=38 * MS)])
     checkers = [linearizable("cas-register")]
     (verdict,) = reclassify_by_final_reads(
         Verdicts((verdict_of(history),)), history, checkers, ("n1", "n2"), asked
     ).verdicts
     assert verdict.evidence[0].anomaly == name
     assert verdict.reason.endswith(f'{name} on key "x"')
+
+
+@pytest.mark.parametrize(
+    ("results", "is_lost"),
+    [((1,), True), ((None,), False), ((None, 1), False)],
+    ids=["the value disappears", "a cache may hide it", "the server has a cache"],
+)
+def test_a_single_server_can_lose_a_write_without_a_restart(results: Sequence[Value], is_lost: bool) -> None:
+    calls = ("write", 1, None), *(("read", None, result) for result in (*results, None))
+    steps: list[Step] = [(0, *call, "ok", 10 * index, 10 * index + 5) for index, call in enumerate(calls)]
+    history = build(steps, nemesis=[NemesisEvent(what="heal", time=(10 * len(results) + 8) * MS)])
+    checked = Verdicts((verdict_of(history),))
+    (verdict,) = reclassify_by_final_reads(checked, history, [linearizable("cas-register")], ("n1",), {}).verdicts
+    assert (verdict.evidence[0].anomaly == "lost write") == is_lost
 
 
 def row_of(history: History) -> ResultRow:
