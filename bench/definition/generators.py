@@ -88,6 +88,8 @@ class Context:
     now: int
     free: tuple[int, ...]
     threads: tuple[int, ...]
+    stable_since: int | None = 0
+    """When a fault last began or ended. It is None while a fault, such as message loss, hits requests at random."""
 
     def only(self, threads: Iterable[int]) -> "Context":
         """Return this context restricted to `threads`."""
@@ -96,6 +98,7 @@ class Context:
             self.now,
             tuple(thread for thread in self.free if thread in allowed),
             tuple(thread for thread in self.threads if thread in allowed),
+            self.stable_since,
         )
 
 

@@ -280,7 +280,7 @@ class Runner:
                 self._healed_at = now
                 self._extended_timeouts.units.clear()
                 self._pool.reset_deadlines(now + self._recovery.bound)
-                self._faults.healed()
+                self._faults.healed(now)
                 self._recovery.healed(now)
                 self._incidents.healed(now)
             case HostLost(server, reason):
@@ -312,9 +312,8 @@ class Runner:
                 self._end_phase()
         while self._phases and self._pool.free_threads:
             phase = self._phases[0]
-            step = self._pool.call_workload(
-                phase.generator.next, Context(now, tuple(self._pool.free_threads), self._threads)
-            )
+            context = Context(now, tuple(self._pool.free_threads), self._threads, self._faults.stable_since)
+            step = self._pool.call_workload(phase.generator.next, context)
             if isinstance(step, Request):
                 self._pool.invoke(step, phase, now)
             elif isinstance(step, Wait):

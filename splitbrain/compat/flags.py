@@ -97,9 +97,11 @@ class CompatFlags(Struct, frozen=True):
     """Whether goroutines are suspended only if the runtime's lock count can be checked."""
     skips_client_time: bool = True
     """Whether skipped time also advances the clients' clocks."""
+    avoids_dequeue_timeouts: bool = True
+    """Whether the workload `queue` keeps a backlog, and dequeues only when a response is likely."""
 
 
-_PLANNER_8: Final = CompatFlags(skips_client_time=False)
+_PLANNER_8: Final = CompatFlags(avoids_dequeue_timeouts=False, skips_client_time=False)
 _PLANNER_7: Final = replace(
     _PLANNER_8,
     probes_every_key=False,

@@ -25,7 +25,11 @@ class Backoff:
     def next(self, context: Context) -> Step:
         ready = tuple(thread for thread in context.free if self._paused_until.get(thread, 0) <= context.now)
         pauses = [Wait(self._paused_until[thread]) for thread in context.free if thread not in ready]
-        step = self._generator.next(Context(context.now, ready, context.threads)) if ready else Wait()
+        step = (
+            self._generator.next(Context(context.now, ready, context.threads, context.stable_since))
+            if ready
+            else Wait()
+        )
         if isinstance(step, Request) and step.thread is None:
             return replace(step, thread=ready[0])
         return soonest([step, *pauses]) if isinstance(step, Wait) else step

@@ -118,7 +118,9 @@ class ChurnRequests:
             )
             if targeted is None:
                 continue
-            step = targeted.request or self._workload.next(Context(context.now, (thread,), context.threads))
+            step = targeted.request or self._workload.next(
+                Context(context.now, (thread,), context.threads, context.stable_since)
+            )
             if isinstance(step, Request):
                 self._waiting.remove(targeted)
                 self._open[thread] = targeted
