@@ -39,6 +39,7 @@ from splitbrain.systems.database import READS
 
 from .stages import Verdicts
 
+OVERWRITES: Final = ("write", "put", "cas")
 MAX_LOOKAHEAD: Final = 100
 """How many of a key's operations after a write are searched for its late appearance."""
 
@@ -180,6 +181,8 @@ def _is_gone_since_restart(evidence: Evidence, history: History, is_stopped: boo
     since_kill = (observed_value(op) for op in operations if op.invoked >= restart.start)
     if not any(seen and seen.value == stale.value for seen in since_kill):
         return False
+    if not _was_replaced(stale.value, [op for op in operations if op.invoked < restarted_at]):
+        return False
 
     # 3. Collect the newer values from before the restart that the read lacks. None of them may reappear after it.
     before_restart = [op for op in operations if op.invoked < restarted_at and not op.precedes(missed)]
@@ -189,6 +192,24 @@ def _is_gone_since_restart(evidence: Evidence, history: History, is_stopped: boo
     missing_values = [value for value in newer_values if value is not None and not mentions(stale.value, value)]
     after_restart = (op for op in operations if (op.completed or 0) > restarted_at)
     return bool(missing_values) and not _is_any_observed(missing_values, after_restart)
+
+
+def _was_replaced(result: Value, operations: Sequence[Operation]) -> bool:
+    """Return whether a write that the result lacks certainly came after the result's own write.
+
+    Of two concurrent writes, either may be the last one. The stale read is then perhaps the one before the restart.
+    """
+    writes = [op for op in operations if not refused(op) and written(op) is not None]
+    source = next((op for op in reversed(writes) if op.f in OVERWRITES and mentions(result, written(op))), None)
+    if source is None:
+        return True
+    observers = [op for op in operations if _is_any_observed([written(source)], [op])]
+    return any(
+        (write in observers or any(op.precedes(write) for op in (source, *observers)))
+        and (write.outcome == "ok" or _is_any_observed([written(write)], operations))
+        for write in reversed(writes)
+        if not mentions(result, written(write))
+    )
 
 
 def _last_restart(history: History, families: Collection[str], start: int, end: int) -> Span | None:

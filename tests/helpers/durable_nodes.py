@@ -38,7 +38,7 @@ class Server(Node):
         state = ctx.storage.get("state", State())
         self.registers, self.elements, self.replies = dict(state.registers), [*state.elements], dict(state.replies)
         if self.bug == "forgets":
-            self.registers, self.elements = {}, self.elements[:-1]
+            self.registers, self.elements = {}, self.elements[1:]
 
     def on_timer_expire(self, ctx):
         self.cache.clear()
