@@ -28,6 +28,7 @@ from .checking.finished_run import FinishedRun
 from .checking.grades import CHECK_INTERRUPTED
 from .checking.guarded_checker import GuardedChecker
 from .checking.live_check import violations_so_far
+from .checking.replica_reads import workload_with_servers
 from .checking.run_metrics import RunMetrics
 from .checking.stages import Verdicts, check_in_stages
 from .definition.workload import Workload
@@ -80,7 +81,7 @@ class RunAnalysis:
             server_count = len(prepared.deployment.servers) or prepared.test.servers  # A system may choose its own.
             metrics = RunMetrics(prepared.test, prepared.system, prepared.workload, prepared.deployment, self._finished)
         started_at = monotonic()
-        for checked, interruption in _check_stages(self._finished, prepared.workload, budget):
+        for checked, interruption in _check_stages(self._finished, workload_with_servers(metrics), budget):
             with INTERRUPTS.deferred():
                 checked = self._refine_anomalies(checked)
                 record = record_of(

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from splitbrain.checkers.verdict import Verdict, caveats_in
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.model.caveat import Caveat
+from splitbrain.reports.model.setup_codes import UNREAD_SERVERS
 from splitbrain.systems.groups import reports_roles
 from splitbrain.systems.stores.adapter import StoreAdapter
 
@@ -19,6 +20,7 @@ from ..definition.catalogue import bundled
 from .bypassed_faults import bypass_caveats
 from .missed_faults import missed_faults
 from .refused_moves import refused_move_caveats
+from .replica_reads import unread_servers
 from .responses.ambiguities import discarded_acknowledgement_caveat
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import unread_keys
@@ -34,6 +36,7 @@ def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ..
             "more-operations": _operations_exceeded(run),
             "no-failover": _no_failover(run),
             "incomplete-final-reads": unread_keys(run) or _failed_final_requests(run),
+            UNREAD_SERVERS: unread_servers(run),
         }
     texts["discarded-acknowledgement"] = discarded_acknowledgement_caveat(run.finished.summary.exchanges)
     return (

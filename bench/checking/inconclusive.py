@@ -23,8 +23,10 @@ from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.metrics.fault_phase import SLICE_COUNT, count_by_slice
 from splitbrain.reports.model.record import Grade
+from splitbrain.reports.model.setup_codes import UNREAD_SERVERS
 
 from .fault_coverage import is_any_tested
+from .replica_reads import too_few_readers
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import requires_final_reads, unread_keys
 from .unserved_majority import unserved_majority
@@ -260,6 +262,7 @@ RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", "few-successes", few_successes),
     ("vacuous", "stopped-serving", stopped_serving),
     ("vacuous", "unread-keys", no_final_read),
+    ("vacuous", UNREAD_SERVERS, too_few_readers),
     ("vacuous", "partly-stopped-serving", stopped_serving_one_kind),
     ("inert", "no-operation-under-faults", no_operation_under_faults),
     ("vacuous", "no-fault-tested", no_fault_tested),

@@ -87,6 +87,8 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     """The lines that nodes logged, where they do not write them to files themselves."""
     servers: ServerRecord | None = None
     """The server of each operation, and the servers' roles and logs."""
+    read_contacts: Mapping[int, Sequence[str]] = {}
+    """The servers that each successful read after the faults has contacted, most recent last, if these are visible."""
     roles: tuple[RoleSpan, ...] = ()
     """The servers' roles, from a runtime that does not fill in `servers`."""
     spans: Mapping[int, tuple[int, int]] = {}

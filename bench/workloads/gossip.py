@@ -15,6 +15,7 @@ from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.maelstrom import is_maelstrom, node_names, settle_time_ns
 
 from ..definition import catalogue
+from ..definition.client_servers import client_servers
 from ..definition.generators import Mix, PerKey, RandomThread, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
@@ -86,10 +87,7 @@ def _for_database(test: Test, calls: Calls) -> Calls | None:
     system = catalogue.system(test.system, test.world, test.workload, test.options)
     if system.database is None:
         return None
-    groups = system.deploy(test.servers, None).groups  # the group of each server
-    declared = system.database.groups
-    # The servers that clients connect to.
-    targets = [name for name, group in groups.items() if not declared or declared[group].clients] or list(groups)[:1]
+    targets = client_servers(system, test.servers)
     if not system.fault_model.application:
         own = tuple(Request("read", input=name, thread=index) for index, name in enumerate(targets[: test.clients]))
         return replace(calls, final=own) if test.rules.reads_each_server else None  # The flag is off in old runs.

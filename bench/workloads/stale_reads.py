@@ -14,6 +14,7 @@ from splitbrain.histories.operation import Value
 from splitbrain.support.units import SECOND
 
 from ..definition import catalogue
+from ..definition.client_servers import client_servers
 from ..definition.generators import DONE, Context, Request, Step, Update, Wait
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
@@ -27,11 +28,7 @@ MAX_FAILURES: Final = 5
 def calls(test: Test, random: random.Random) -> Calls:
     """Build the requests. Clients are assigned to servers round-robin, so the first ones do the final reads."""
     system = catalogue.system(test.system, test.world, test.workload, test.options)
-    declared = system.database.groups if system.database else {}
-    # Count the servers that clients connect to. Without declared groups, that is all of them.
-    servers = sum(
-        not declared or declared[group].clients for group in system.deploy(test.servers, None).groups.values()
-    )
+    servers = len(client_servers(system, test.servers))
     served = catalogue.supported_workloads(system)
     # Use `get` and `put` of strings if the system offers those instead of `read` and `write`.
     requests = _NewKeys(random, has_strings="kv" in served and "read_write" not in served)

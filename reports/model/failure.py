@@ -95,9 +95,16 @@ class Failure:
         """The operations of the counterexample, if any."""
         return () if self.evidence is None else self.evidence.operations
 
+    @property
+    def former_anomaly(self) -> str:
+        """The anomaly's less specific name in earlier releases, or ""."""
+        if self.evidence is not None and self.evidence.formerly:
+            return self.evidence.formerly
+        return str(self.source.details.get("formerly", "")) if isinstance(self.source, Verdict) else ""
+
     def has_key(self, key: str) -> bool:
         """Return whether a regression test that stores this key guards against the failure."""
-        anomalies = MISSED_WRITES if self.anomaly in MISSED_WRITES else ()
+        anomalies = MISSED_WRITES if self.anomaly in MISSED_WRITES else filter(None, [self.former_anomaly])
         return key in (self.key, *(f"{self.finder}: {anomaly}" for anomaly in anomalies))
 
     def is_same(self, other: "Failure | None") -> bool:
@@ -206,9 +213,9 @@ def cause_formerly(run: Graded) -> str:
     earliest = min(run.record.findings, key=lambda finding: finding.time, default=None)
     if underlying is not None and underlying.kind != "crash" and earliest is not None and earliest.is_ignored:
         return _of_finding(earliest).cause
-    if underlying is None or underlying.evidence is None or not underlying.evidence.formerly:
+    if underlying is None or not underlying.former_anomaly:
         return ""
-    return f"{underlying.finder}: {underlying.evidence.formerly}{_operation_suffix(underlying.operation)}"
+    return f"{underlying.finder}: {underlying.former_anomaly}{_operation_suffix(underlying.operation)}"
 
 
 def _of_verdict(verdict: Verdict, run: Graded) -> Failure:

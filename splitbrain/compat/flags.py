@@ -99,9 +99,11 @@ class CompatFlags(Struct, frozen=True):
     """Whether skipped time also advances the clients' clocks."""
     avoids_dequeue_timeouts: bool = True
     """Whether the workload `queue` keeps a backlog, and dequeues only when a response is likely."""
+    requires_every_server: bool = True
+    """Whether a workload that reads each server needs a client for each, to pass or to report a write as gone."""
 
 
-_PLANNER_8: Final = CompatFlags(avoids_dequeue_timeouts=False, skips_client_time=False)
+_PLANNER_8: Final = CompatFlags(requires_every_server=False, avoids_dequeue_timeouts=False, skips_client_time=False)
 _PLANNER_7: Final = replace(
     _PLANNER_8,
     probes_every_key=False,

@@ -265,8 +265,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._poll_servers()
         super()._heal()
         self._healing = self._is_healed = True
-        if self._reads_own_server:
-            self._served.forget_reads()  # Only reads after the faults count as coverage in this workload.
+        self._served.contacts = {}
         for server in self._servers.values():
             server.reset_readiness()
         if not self._beyond_tolerance:
@@ -308,6 +307,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             inconclusive_reason=self._final_checks.inconclusive_reason,
             remark=f"checks passed: {', '.join(checked.passed)}" if checked.passed else "",
             warnings=self._warnings(),
+            read_contacts=self._served.contacts or {},
             spans=self._recorder.spans,
             moments=self._injector.points.observed_triggers,
             file_operations=self._injector.points.operations,
@@ -335,7 +335,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         test = self._backend.config.test
         if test.requests or self._has_crashed or bundled(test.system) or defines(self._database, "checks"):
             return ()
-        unread_warning = "" if has_process_client(self._database) else self._served.warning
+        # bench/checking/replica_reads.py covers a workload that must read every server.
+        unread_warning = "" if self._reads_own_server or has_process_client(self._database) else self._served.warning
         return self._backend.silent_servers_warning(), unread_warning
 
     def _note_shell_syntax(self, error: BaseException | None) -> None:

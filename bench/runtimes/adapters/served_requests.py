@@ -24,17 +24,16 @@ class ServedRequests:
     def __init__(self, servers: Iterable[str], partners: Callable[[Invocation], Sequence[str]]) -> None:
         self.crash_point_selector: CrashPointSelector | None = None
         """Receives the invocation time of each server's last acknowledged write."""
-        self._servers = list(servers)
+        self.contacts: dict[int, Sequence[str]] | None = None
+        """Once it is set, receives the servers that each successful read has contacted, by operation."""
         self._partners = partners
-        self.forget_reads()
-
-    def forget_reads(self) -> None:
-        """Start counting again, with all servers unread."""
-        self._unread_servers = self._servers
+        self._unread_servers = list(servers)
         self._read_count = 0
 
     def record_completion(self, op: Invocation, *, is_ok: bool) -> None:
         if op.f in READS:
+            if is_ok and self.contacts is not None:
+                self.contacts[op.operation] = self._partners(op)
             if self._unread_servers and (contacted := self._partners(op)):
                 self._read_count += 1
                 self._unread_servers = [name for name in self._unread_servers if name not in contacted]

@@ -19,7 +19,7 @@ from splitbrain.bench.search.churn.planning import with_churn_plan
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
 from splitbrain.bench.shrinking.pinned_test import pinned_tests
-from splitbrain.checkers.data_types.durability import MISSING
+from splitbrain.checkers.data_types.durability import LAGGING
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.loss import Loss
 from splitbrain.reports.model.violation import Violation
@@ -70,9 +70,23 @@ def test_a_backup_that_misses_writes_fails_although_clients_follow_the_primary(n
     result = simulated(name, workload="stale_reads", schedule=CUT)
     findings = [each for verdict in result.verdicts for each in verdict.details.get("findings", ())]
     readers = {(each["anomaly"], result.history[each["operations"][-1]].node) for each in findings}
-    assert (result.grade, readers) == ("invalid", {(MISSING, "c2")})
+    assert (result.grade, readers) == ("invalid", {(LAGGING, "c2")})
+    assert f"n3 lacks {len(findings)} acknowledged write" in result.record.sentence
     _, with_final_reads, _ = pinned_tests(result)  # Shrinking begins with these tests.
     assert run(with_final_reads).found_by == result.found_by
+
+
+@pytest.mark.slow
+def test_a_server_without_a_client_does_not_pass_stale_reads():
+    record = simulated("drops", workload="stale_reads", schedule=CUT, clients=2).record
+    assert (record.grade, record.reason_code) == ("vacuous", "unread-servers")
+
+
+@pytest.mark.slow
+def test_servers_that_their_clients_avoid_are_a_caveat_of_stale_reads():
+    record = simulated("blocks", workload="stale_reads").record
+    assert [caveat.code for caveat in record.caveats] == ["unread-servers"]
+    assert "n2 and n3" in record.caveats[0].text
 
 
 @pytest.mark.slow
