@@ -138,8 +138,10 @@ class AcceptedFirst:
             accepted = 0
         if isinstance(event, Accept) and event.view == view.number:
             accepted = max(accepted, event.sequence)
-        if len(node.held) != node.sequence - accepted:
-            early = len(node.held) < node.sequence - accepted
+        # A reply leaves when it is no longer held, or from the duplicate table.
+        is_repeated = any(node.repeated.get(each.client) == each.request.operation for each in node.held.values())
+        early = is_repeated or len(node.held) < node.sequence - accepted
+        if early or len(node.held) > node.sequence - accepted:
             did = "responded before" if early else "still holds a reply after"
             return Broken(f"the primary {node_id} {did} its backup had accepted the request")
         newer = (view.number, accepted)

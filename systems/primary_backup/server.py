@@ -40,6 +40,8 @@ class Server(Node):
         """The latest timestamp received from the view service."""
         self.held: dict[int, Forward] = {}
         """Primary: executed requests that the backup has not accepted yet, by sequence number."""
+        self.repeated: dict[str, int] = {}
+        """Primary: each client's last operation whose reply was sent for a retry. Only an invariant reads this."""
         self.overdue = 0
         """Primary: held requests up to this sequence number are resent at the next tick."""
         self.early: dict[int, Forward] = {}
@@ -77,6 +79,7 @@ class Server(Node):
         self.view = view
         self.sequence = self.overdue = 0
         self.early.clear()
+        self.repeated.clear()
         self.synced = False
         if view.primary != self.me:
             # Held requests were never acknowledged to clients, and only the primary's state carries over to a new view.
@@ -101,6 +104,7 @@ class Server(Node):
             self.store.execute(src, msg)
             self.replicate(ctx, src, msg)
         elif msg.operation == newest and not self.holds(src, newest):
+            self.repeated[src] = newest
             self.answer(ctx, src, newest)
 
     def on_Accept(self, ctx: Context, src: str, msg: Accept) -> None:

@@ -33,6 +33,7 @@ def test_clients_see_every_planted_bug(name: str, bug: str) -> None:
     ("bug", "invariant"),
     [
         ("no-backup-ack", "accepted-first"),
+        ("early-repetition", "accepted-first"),
         ("no-view-ack", "views"),
         ("uninitialised-promoted", "one-primary"),
         ("transfer-repeated", "backup-equal"),
