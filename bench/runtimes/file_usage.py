@@ -50,7 +50,7 @@ class FileUsage(Struct, frozen=True):
         reread: The files that a server wrote, and read after a restart.
         shared: The files that a server wrote, and another one read.
         synced: The files that a server wrote and synced.
-        refused_moves: Those after the cluster's startup.
+        refused_moves: Those after the cluster's startup, except to files that servers do not read.
         flushed: The servers whose unsynced changes were all kept, because the disk could not track a directory change.
     """
 

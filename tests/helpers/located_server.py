@@ -164,7 +164,20 @@ def remove_and_give_up(record, error):
     sys.exit(str(error))
 
 
+def append_and_publish_status(record):
+    """Nobody reads the status."""
+    append(record)
+    opened("/tmp/status").close()
+    try:
+        os.rename("/tmp/status", "status")
+    except OSError:
+        with open("status", "w") as file:
+            file.write("up")
+    sync_folder()
+
+
 FORMATS = {
+    "status": (read, append_and_publish_status),
     "log": (read, append),
     "pread": (pread, append),
     "private-mapping": (read_private_mapping, append),

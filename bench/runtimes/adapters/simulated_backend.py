@@ -258,7 +258,8 @@ class SimulatedBackend(Backend):
         facts = (*record.facts, ("addresses", addresses)) if self._capture else record.facts
         if relay.backoff_end:
             facts = (*facts, ("TCP", "retransmits with backoff after a long partition"))
-        record = replace(record, files=simulation.data_flow.usage(origin), network_bypass=self._network_bypass)
+        files = simulation.data_flow.usage(simulation.server_files(), origin)
+        record = replace(record, files=files, network_bypass=self._network_bypass)
         return replace(record, trace=trace, servers=servers, warnings=warnings, facts=facts)
 
     def close(self) -> None:

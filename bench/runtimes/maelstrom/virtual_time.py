@@ -74,7 +74,7 @@ class SimulatedMaelstromRuntime(MaelstromRuntime):
             warnings.append(f"the compiler is part of this run, so a replay may differ: {advice}")
         points = self._injector.points  # The disk events and file operations that it observed.
         result = replace(result, moments=points.observed_triggers, file_operations=points.operations)
-        result = replace(result, files=self._simulation.data_flow.usage())
+        result = replace(result, files=self._simulation.data_flow.usage(self._simulation.server_files()))
         return self._assertions.added_to(replace(result, trace=trace, warnings=tuple(warnings)), self.now)
 
     def _start(self) -> None:

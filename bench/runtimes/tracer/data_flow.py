@@ -1,7 +1,7 @@
 """Collects the tracer's reports on the use of files (_native/data_flow.hpp) into a `FileUsage`."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final, cast
 
@@ -16,9 +16,13 @@ REPORT_KINDS: Final = ("flow", "refused", "flushed")
 
 
 class DataFlow:
-    """`names` has the name of each of the tracer's nodes. Programs see their directories in `workspace`."""
+    """`names` has the name of each of the tracer's nodes. Programs see their directories in `workspace`.
 
-    def __init__(self, names: Sequence[str], workspace: Path) -> None:
+    `exists` tests a path as programs see it.
+    """
+
+    def __init__(self, names: Sequence[str], workspace: Path, exists: Callable[[Path], bool]) -> None:
+        self._exists = exists
         self._names = names
         self._workspace = workspace
         self._uses: dict[str, dict[tuple[str, str, str, str], str]] = {"read": {}, "synced": {}, "updated": {}}
@@ -32,6 +36,9 @@ class DataFlow:
         """For each server, the series of the pending targets that it has removed."""
         self._probe_series: set[str] = set()
         """They hold for all servers, because a kill can interrupt a probe."""
+        self._surviving_series: set[str] = set()
+        """The series of the targets that a restarted server could have read."""
+        self._renamed_series: set[str] = set()
         self._flushed_at: dict[str, int] = {}
 
     @property
@@ -56,6 +63,9 @@ class DataFlow:
     def on_start(self, server: str) -> None:
         self._pending_targets[server].clear()
         self._removed_series[server].clear()
+        for owner, target in self._fallbacks:
+            if owner == server and self._exists(self._workspace / server / target):
+                self._surviving_series.add(_series_of(target))
 
     def on_flush(self, server: str, time: int) -> None:
         """Record that all the server's changes became durable without a sync."""
@@ -64,23 +74,36 @@ class DataFlow:
     def on_file_call(self, server: str, details: bytes) -> None:
         """Check whether a change on the server's disk makes up for a refused move."""
         pending = self._pending_targets[server]
-        if not pending:
+        if not self._moves:
             return
         step, _ = step_of(details)
+        if step.new_path:
+            self._renamed_series.add(_series_of(step.path))
+        if not pending:
+            return
         self._detect_probe(server, step)
         target = step.new_path or step.path
         if target in pending and step.call in ("create", "truncate", "write", "rename"):
             pending.remove(target)
             self._fallbacks[server, target] = "rename" if step.call == "rename" else "copy"
 
-    def usage(self, origin: int = 0) -> FileUsage:
-        """Return the observations. Their times are relative to `origin`, when the cluster was ready."""
+    def usage(self, opened: Iterable[str], origin: int = 0) -> FileUsage:
+        """Return the observations. Their times are relative to `origin`, when the cluster was ready.
+
+        `opened` are the paths that servers have tried to open for reading.
+        """
         reads = self._files("read")
+        # A lost or empty file is never read, so a target is unused only if it survived and was not even opened.
+        paths = [*(path for path in opened if not path.startswith(("/proc/", "/sys/"))), *(use.path for use in reads)]
+        sources = {move.source for move in self._moves}  # A copy opens these.
+        used = {_series_of(path) for path in paths if path not in sources} if self._moves else set()
+        unused = self._surviving_series - self._renamed_series - used
+        moves = (move for move in self._moves_since(origin) if _series_of(move.target) not in unused)
         return FileUsage(
             reread=tuple(use for use in reads if use.server == use.writer),
             shared=tuple(use for use in reads if use.server != use.writer),
             synced=self._files("synced"),
-            refused_moves=tuple(self._moves_since(origin)),
+            refused_moves=tuple(moves),
             flushed=frozenset(server for server, time in self._flushed_at.items() if time >= origin),
         )
 
@@ -118,3 +141,8 @@ class DataFlow:
             if Path(path).is_relative_to(folder):
                 return f"{prefix}{Path(path).relative_to(folder)}"
         return path
+
+
+def _series_of(path: str) -> str:
+    """Omit the folder, which a program may reach through a link."""
+    return without_numbers(Path(path).name)

@@ -124,7 +124,7 @@ class Simulation:
         """Additional warnings: each phrase maps to the machines that it applies to."""
         self._remarks: defaultdict[str, set[str]] = defaultdict(set)
         self._bytes_left = {"transfer": MAX_RECORDED_BYTES, "write": MAX_RECORDED_BYTES}
-        self.data_flow = DataFlow(self.names, WORKSPACE)
+        self.data_flow = DataFlow(self.names, WORKSPACE, lambda path: os.path.exists(self.locate(path)))
         self._rules = rules
         self._log = TracerFiles()
         self._started_ns = time_ns()

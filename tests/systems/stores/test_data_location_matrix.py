@@ -120,6 +120,8 @@ def test_data_on_both_sides_gets_a_caveat(run_store: Run) -> None:
         ("rename-or-replace", False, ("invalid",)),
         ("rename-or-move", True, ("unknown", "cross-device-rename")),
         ("rename-or-give-up", True, ("unknown", "cross-device-rename")),
+        ("status", True, ("valid",)),
+        ("status", False, ("invalid",)),
         ("probe", True, ("valid",)),
         ("probe", False, ("invalid",)),
     ],
