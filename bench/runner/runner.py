@@ -60,6 +60,7 @@ from .patient_clients import ExtendedTimeouts
 from .phase import Phase
 from .recovery import Recovery
 from .requests.read_only import reads_of
+from .requests.spare_key import with_spare_key
 from .warm_up import warm_up
 
 
@@ -89,8 +90,17 @@ class Runner:
 
         self._extended_timeouts = ExtendedTimeouts()
         self._faults, requests = build_fault_phase(test, system, workload, calls, plan)
+        recovery_calls = with_spare_key(calls, test, system)
         self._recovery = Recovery(
-            test, system, workload, calls, plan.faults, reads, self._faults.units, self._extended_timeouts, key_reads
+            test,
+            system,
+            workload,
+            recovery_calls,
+            plan.faults,
+            reads,
+            self._faults.units,
+            self._extended_timeouts,
+            key_reads,
         )
         fault_timeouts = self._faults.timeouts
 

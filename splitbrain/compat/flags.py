@@ -101,9 +101,16 @@ class CompatFlags(Struct, frozen=True):
     """Whether the workload `queue` keeps a backlog, and dequeues only when a response is likely."""
     requires_every_server: bool = True
     """Whether a workload that reads each server needs a client for each, to pass or to report a write as gone."""
+    probes_spare_compared_keys: bool = True
+    """Whether liveness probes write a separate key if the adapter compares its replicas."""
 
 
-_PLANNER_8: Final = CompatFlags(requires_every_server=False, avoids_dequeue_timeouts=False, skips_client_time=False)
+_PLANNER_8: Final = CompatFlags(
+    probes_spare_compared_keys=False,
+    requires_every_server=False,
+    avoids_dequeue_timeouts=False,
+    skips_client_time=False,
+)
 _PLANNER_7: Final = replace(
     _PLANNER_8,
     probes_every_key=False,

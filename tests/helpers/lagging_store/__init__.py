@@ -2,6 +2,7 @@
 
 import json
 import sys
+import time
 from pathlib import Path
 
 from splitbrain import Database, Group, Refused, external
@@ -41,13 +42,23 @@ class Replicas(Database):
         return Client([site, *site.others] if self.bug != "blocks" else [site.servers()[0]])
 
 
-def declare(*arguments, **attributes):
-    adapter = Replicas(*arguments, **attributes)
+class Compared(Replicas):
+    def differences(self, sites):
+        time.sleep(5)
+        logs = ((site.directory / "log").read_text().splitlines() for site in sites)
+        primary, *backups = (dict(map(str.split, lines)) for lines in logs)
+        return "" if all(backup == primary for backup in backups) else "a backup differs"
+
+
+def declare(*arguments, kind=Replicas, **attributes):
+    adapter = kind(*arguments, **attributes)
     return external("lagging", "a lagging store", adapter, workloads=("read_write",), world="simulated", liveness="3s")
 
 
 correct = declare()
 drops = declare("drops")
+compared = declare(kind=Compared)
+compared_drops = declare("drops", kind=Compared)
 raises = declare("raises")
 blocks = declare("blocks")
 everyone_writes = declare("accepts")

@@ -213,3 +213,11 @@ def test_a_search_shrinks_its_failure_without_another_rerun(tmp_path, monkeypatc
 def test_traffic_without_sql_does_not_load_sqlglot():
     code = "import sys, splitbrain.reports.traffic.accesses; assert 'sqlglot' not in sys.modules"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "found_by"), [("compared", ()), ("compared_drops", ("convergence",))])
+def test_probes_do_not_repair_replicas_before_they_are_compared(name, found_by):
+    down = [Fault(family="kill", on="n3", at="200ms", lasts="10s")]
+    result = simulated(name, schedule=down, keys=2)
+    assert (result.grade, result.found_by) == ("invalid" if found_by else "valid", found_by)
