@@ -285,8 +285,10 @@ def test_replicas_are_compared_before_the_final_writes_can_repair_them() -> None
     operations = passed.history.operations
     assert passed.grade == "valid"
     assert operations[-1].f == "write"
-    final_reads = operations[passed.timing.first_final : passed.timing.first_final_write]
 
-    (finding,) = simulated("dumping", **options).record.findings
+    dumped = simulated("dumping", **options)
+    assert dumped.timing.first_final_write is not None
+    final_reads = dumped.history.operations[dumped.timing.first_final : dumped.timing.first_final_write]
+    (finding,) = dumped.record.findings
     compared = {key: int(value) for key, value in json.loads(finding.sentence).items()}
     assert compared == {read.key: read.output for read in final_reads if read.output is not None}
