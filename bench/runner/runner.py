@@ -60,6 +60,7 @@ from .patient_clients import ExtendedTimeouts
 from .phase import Phase
 from .recovery import Recovery
 from .requests.read_only import reads_of
+from .requests.spare_key import with_spare_key
 from .warm_up import warm_up
 from .warm_up_error import warm_up_error
 
@@ -90,8 +91,17 @@ class Runner:
 
         self._extended_timeouts = ExtendedTimeouts()
         self._faults, requests = build_fault_phase(test, system, workload, calls, plan)
+        recovery_calls = with_spare_key(calls, test, system)
         self._recovery = Recovery(
-            test, system, workload, calls, plan.faults, reads, self._faults.units, self._extended_timeouts, key_reads
+            test,
+            system,
+            workload,
+            recovery_calls,
+            plan.faults,
+            reads,
+            self._faults.units,
+            self._extended_timeouts,
+            key_reads,
         )
         fault_timeouts = self._faults.timeouts
 
@@ -281,7 +291,7 @@ class Runner:
                 self._healed_at = now
                 self._extended_timeouts.units.clear()
                 self._pool.reset_deadlines(now + self._recovery.bound)
-                self._faults.healed()
+                self._faults.healed(now)
                 self._recovery.healed(now)
                 self._incidents.healed(now)
             case HostLost(server, reason):
@@ -313,9 +323,8 @@ class Runner:
                 self._end_phase()
         while self._phases and self._pool.free_threads:
             phase = self._phases[0]
-            step = self._pool.call_workload(
-                phase.generator.next, Context(now, tuple(self._pool.free_threads), self._threads)
-            )
+            context = Context(now, tuple(self._pool.free_threads), self._threads, self._faults.stable_since)
+            step = self._pool.call_workload(phase.generator.next, context)
             if isinstance(step, Request):
                 self._pool.invoke(step, phase, now)
             elif isinstance(step, Wait):

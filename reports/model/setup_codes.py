@@ -7,6 +7,7 @@ DATA_OUTSIDE_DISK: Final = "data-outside-disk"
 UNTRACKED_WRITES: Final = "untracked-writes"
 REFUSED_MOVE: Final = "cross-device-rename"
 DISK_STALL_EXIT: Final = "disk-stall-exit"
+UNREAD_SERVERS: Final = "unread-servers"
 EARLY_TEST_FAILURE: Final = "early-test-failure"
 PARTIAL_WORKLOAD: Final = "partial-workload"
 SKIPPED_TIME: Final = "skipped-time"
@@ -19,6 +20,7 @@ SETUP_CODES: Final = (
     UNTRACKED_WRITES,
     REFUSED_MOVE,
     DISK_STALL_EXIT,
+    UNREAD_SERVERS,
     EARLY_TEST_FAILURE,
     PARTIAL_WORKLOAD,
     SKIPPED_TIME,
