@@ -3,7 +3,7 @@
 import pytest
 
 from splitbrain import Fault, History, Operation
-from splitbrain.bench.checking.failed_programs import with_failed_programs
+from splitbrain.bench.checking.failed_programs import early_failure, with_failed_programs
 from splitbrain.bench.checking.finished_run import FinishedRun, RunnerSummary
 from splitbrain.bench.runtimes.runtime import RuntimeRecord
 from splitbrain.nemesis.fault import Effect
@@ -27,3 +27,13 @@ def test_a_failure_counts_unless_a_fault_explains_it(failed_at, counts):
     world = RuntimeRecord(effects=(Effect(unit=0, family="kill", started=20, stopped=30, count=1),))
     played = FinishedRun(history, summary, [Fault(unit=0, family="kill", at=20, lasts=10)], world)
     assert [each.time for each in with_failed_programs(played).summary.findings] == [failed_at + 1] * counts
+
+
+@pytest.mark.parametrize(("fault_at", "is_unconfirmed"), [(20, True), (0, False)])
+def test_a_failure_before_the_first_success_is_unconfirmed_without_a_fault(fault_at, is_unconfirmed):
+    history = History([execution(0, 5, fails=True), execution(1, 50, fails=False)])
+    summary = RunnerSummary(operations=2, healed_at=30, ended_at=70, units=(), findings=(), liveness=None)
+    world = RuntimeRecord(effects=(Effect(unit=0, family="kill", started=fault_at, stopped=30, count=1),))
+    played = FinishedRun(history, summary, [Fault(unit=0, family="kill", at=fault_at, lasts=10)], world)
+    assert not with_failed_programs(played).summary.findings
+    assert (early_failure(played) is not None) == is_unconfirmed

@@ -50,6 +50,7 @@ static const char *load(const char *key) {
 
 static const char *respond(char *line) {
     const char *command = strtok(line, " \n"), *key = strtok(NULL, " \n"), *value = strtok(NULL, "\n");
+    if (!strcmp(command, "DATE")) return labs(time(0) - atol(key)) < TIMER_SECONDS ? "OK" : "ERR wrong date";
     if (!is_first) return "FOLLOWER";
     if (!strcmp(command, "GET")) return load(key) ?: "NONE";
     // The keys are named x, y, z, k3, k4 and so on.

@@ -14,7 +14,7 @@ from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_
 
 from .cases import CASES
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("observed_failures", "brief")]
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("observed_failures")]
 
 SEARCH = "run --until-failure --seeds 2 --seed 1"
 CAMPAIGN = "campaign --seeds 2 --seed 1 --keep 1"
@@ -112,3 +112,9 @@ def test_a_scheduled_skip_follows_the_declaration(reaction, arguments, grade, de
 def test_a_fault_beyond_the_model_excuses_no_bug_signal(reaction, grade, declare):
     faults = [Fault(family="pause", at="500ms", lasts="100ms", on="one"), SKIP]  # It tolerates no pause.
     assert run(declare("external", "timer", reaction), faults=faults, beyond_tolerance=True, seed=1).grade == grade
+
+
+@pytest.mark.parametrize(("planner", "grade"), [(8, "invalid"), (9, "valid")])
+def test_skipped_time_reaches_the_clients(planner, grade, declare):
+    system = declare("external", "timer", "none", "client=SigningClient")
+    assert run(system, faults=[SKIP], seed=1, planner=planner).grade == grade
