@@ -223,3 +223,19 @@ def test_a_test_fails_if_all_its_seeds_are_inconclusive(pytester: pytest.Pyteste
     assert (result.ret, result.parseoutcomes()["failed"]) == (pytest.ExitCode.TESTS_FAILED, 2)
     result.stdout.fnmatch_lines_random(["FAILED *::test_store[[]*-1*", "FAILED *::test_none*"])
     result.stdout.fnmatch_lines(["this test is inconclusive: all 3 seeds *", "  inconclusive: no fault had an effect"])
+
+
+@pytest.mark.slow
+def test_only_the_users_assertions_are_rewritten(pytester: pytest.Pytester) -> None:
+    pytester.makeconftest("import pytest; pytest.register_assert_rewrite('splitbrain.histories')  # as for a wheel")
+    pytester.makepyfile(
+        """
+        from importlib.machinery import SourceFileLoader
+        from splitbrain.histories import history
+
+        def test_loaders():
+            assert isinstance(history.__loader__, SourceFileLoader)
+            assert not isinstance(__loader__, SourceFileLoader)
+        """
+    )
+    run(pytester).assert_outcomes(passed=1)
