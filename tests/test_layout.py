@@ -92,9 +92,22 @@ def name_of(path: Path) -> tuple[str, ...]:
 
 
 @cache
+def syntax_tree(path: Path) -> ast.Module:
+    return ast.parse(path.read_text())
+
+
+def statements(path: Path) -> Iterator[ast.AST]:
+    """Like `ast.walk`, but skips the expressions, which are most of the nodes."""
+    pending: list[ast.AST] = [syntax_tree(path)]
+    while pending:
+        yield (node := pending.pop())
+        pending += (child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr))
+
+
+@cache
 def import_statements() -> list[tuple[Path, ast.ImportFrom]]:
     """Each `from … import` of the source, also in functions and for types, with its file."""
-    nodes = ((path, node) for path in MODULES for node in ast.walk(ast.parse(path.read_text())))
+    nodes = ((path, node) for path in MODULES for node in statements(path))
     return [(path, node) for path, node in nodes if isinstance(node, ast.ImportFrom)]
 
 
@@ -187,7 +200,7 @@ def test_no_runtime_import_cycles() -> None:
     graph = networkx.DiGraph()
     for importer, path in modules.items():
         package = ".".join(("splitbrain", *name_of(path)[:-1]))
-        for name in runtime_imports(ast.parse(path.read_text()), package):
+        for name in runtime_imports(syntax_tree(path), package):
             graph.add_edge(importer, name if name in modules else name.rpartition(".")[0])
     call_time_import = ("splitbrain.bench.runner.preparation", "splitbrain.bench.runner.suite_length")
     assert graph.has_edge(*call_time_import)
@@ -259,7 +272,7 @@ def test_links_resolve() -> None:
 def test_readme_gives_the_command_that_ci_runs() -> None:
     readme, ci = (ROOT / "README.md").read_text(), (ROOT / ".ci" / "run").read_text()
     assert "pip install -e . && splitbrain demo" in readme
-    assert "pip install -e '.[test,databases]' && pytest" in readme
+    assert "pip install -e '.[test-core]' && pytest" in readme
     assert readme.count("pip install") == 2
     assert "-e '.[test,databases]'" in ci
     assert "\n  pytest --durations=20\n" in ci

@@ -33,6 +33,7 @@ def python(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
 @pytest.mark.parametrize("checker", CHECKERS)
 @pytest.mark.slow
 def test_type_checkers_report_only_the_invalid_call(python: Path, checker: str, tmp_path: Path) -> None:
+    pytest.importorskip(CHECKERS[checker][0])
     wrong = tmp_path / "wrong.py"
     wrong.write_text("import splitbrain\n\nsplitbrain.load(3)\n")
     command = [sys.executable, "-m", *CHECKERS[checker], str(python), shutil.copy(PROGRAM, tmp_path), str(wrong)]

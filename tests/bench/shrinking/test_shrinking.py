@@ -173,6 +173,7 @@ def test_the_emitted_test_fails_until_the_bug_is_fixed(name: str, smallest: dict
 
 @pytest.mark.parametrize("name", BUGS)
 def test_the_emitted_test_passes_ruff(name: str, smallest: dict[str, RunResult], tmp_path: Path) -> None:
+    pytest.importorskip("ruff")
     (tmp_path / "test_mine.py").write_text(regression_test_source(smallest[name]))
     for command in (["format", "--check"], ["check", "--select=E,F,W,I"]):
         subprocess.run([sys.executable, "-m", "ruff", *command, "--isolated", "--no-cache", str(tmp_path)], check=True)
