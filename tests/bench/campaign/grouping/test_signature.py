@@ -21,7 +21,7 @@ def test_a_valid_run_has_no_signature() -> None:
 
 
 def test_anomaly_signature_names_the_observing_operation() -> None:
-    assert cause(run(stored("stale backup"))) == "linearizable: lost write, of get"
+    assert cause(run(stored("stale backup"))) == "linearizable: stale read or lost write, of get"
 
 
 def test_an_invariant_takes_precedence_over_its_consequences() -> None:
