@@ -84,7 +84,7 @@ def test_tutorial_transcripts_match_the_text() -> None:
                 " +133.7 .*write x value=3 +sends Reply",
                 " +220.0 .*x: 2 → 4",
                 "INVALID  lost write",
-                r" +\* +103 +elif msg.operation == newest:",
+                r" +\* +106 +elif msg.operation == newest:",
                 "1 failed",
                 "1 passed",
                 "3 failure groups resolved",

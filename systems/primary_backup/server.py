@@ -104,8 +104,8 @@ class Server(Node):
             self.store.execute(src, msg)
             self.replicate(ctx, src, msg)
         elif msg.operation == newest and not self.holds(src, newest):
-            self.repeated[src] = newest
             self.answer(ctx, src, newest)
+            self.repeated[src] = newest
 
     def on_Accept(self, ctx: Context, src: str, msg: Accept) -> None:
         if msg.view == self.view.number and self.view.primary == self.me:
