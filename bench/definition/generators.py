@@ -88,8 +88,8 @@ class Context:
     now: int
     free: tuple[int, ...]
     threads: tuple[int, ...]
-    stable_since: int | None = 0
-    """When a fault last began or ended. It is None while a fault, such as message loss, hits requests at random."""
+    stable_since: int = 0
+    """When a fault last began or ended."""
 
     def only(self, threads: Iterable[int]) -> "Context":
         """Return this context restricted to `threads`."""

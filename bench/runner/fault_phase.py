@@ -14,7 +14,7 @@ import heapq
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import cycle, islice
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender, planned_sites
@@ -43,21 +43,6 @@ from .requests.pending_reads import PendingReads
 from .requests.read_only import OnlyReads, reads_of
 from .requests.scenario import Rounds, plain_writes
 from .requests.suspension import WhileSuspending
-
-ERRATIC_FAULTS: Final = (
-    "messages.loss",
-    "messages.delay",
-    "messages.hold",
-    "packets.loss",
-    "packets.delay",
-    "packets.corrupt",
-    "packets.reset",
-    "requests.loss",
-    "requests.delay",
-    "clients.timeout",
-    "files.errors",
-)
-"""Under these faults, a request may time out although the client's previous one has succeeded."""
 
 
 def build_fault_phase(
@@ -200,7 +185,6 @@ class FaultPhase:
         "_added_units",
         "_armed",
         "_due",
-        "_erratic",
         "_guard",
         "_initial_actions",
         "_is_healed",
@@ -229,8 +213,7 @@ class FaultPhase:
         self.due_at: dict[int, int] = {}
         self.timeouts: dict[int, int] = {}
         self.units: dict[int, Unit] = {}
-        self.stable_since: int | None = 0
-        self._erratic: set[int] = set()
+        self.stable_since = 0
         # Faults that others start count as unreached until they appear in `units`.
         self._unreached = {fault.unit for fault in plan.faults if fault.after_heal or fault.in_outage or fault.outage}
         self._added_units = plan.added  # The faults from `Plan.with_fault`, which outages do not postpone.
@@ -302,9 +285,7 @@ class FaultPhase:
         self.units[fault.unit] = unit
         self.due_at.setdefault(fault.unit, fault.begins)  # A controller's own fault has a time on the runtime's clock.
         self._armed.pop(fault.unit, None)
-        if fault.family in ERRATIC_FAULTS:
-            self._erratic.add(fault.unit)
-        self._note_change(now)
+        self.stable_since = now
         if fault.after_heal:
             return []  # It ends with its phase.
         if self._guard is not None and fault.family != "stall":  # a thread suspension
@@ -321,8 +302,7 @@ class FaultPhase:
 
     def ended(self, unit: int, now: int) -> None:
         self.timeouts.pop(unit, None)
-        self._erratic.discard(unit)
-        self._note_change(now)
+        self.stable_since = now
         self.controller.ended(unit, now)
         if self._guard is not None:
             self._guard.ended(unit, now)
@@ -343,13 +323,9 @@ class FaultPhase:
     def healed(self, now: int) -> None:
         """All faults are over."""
         self._is_healed = True
-        self._erratic.clear()
-        self._note_change(now)
+        self.stable_since = now
         self.clock.stop_waiting()
         self._stops.clear()
-
-    def _note_change(self, now: int) -> None:
-        self.stable_since = None if self._erratic else now
 
     def _not_due_yet(self) -> list[int]:
         return [unit for _, unit, _ in (*self._due, *self._added)]

@@ -54,10 +54,9 @@ class _Requests:
         self._has_timed_out = False
 
     def next(self, context: Context) -> Step:
-        since = context.stable_since
-        if since is None or self._has_timed_out:
+        if self._has_timed_out:
             return self._enqueue()
-        served = [thread for thread in context.free if self._served_at.get(thread, 0) >= since]
+        served = [thread for thread in context.free if self._served_at.get(thread, -1) >= context.stable_since]
         if served and self._random.random() < (self._length + 1) / (self._length + BACKLOG + 2):
             return Request("dequeue", thread=served[0])
         return self._enqueue()

@@ -1,7 +1,7 @@
 """Registers and a queue on one durable node, which deduplicates retries. Any other servers only relay requests.
 
 With the bug `cache`, it caches reads for 100 ms, and nothing is lost. With `forgets`, each restart loses the
-registers and one element.
+registers and one element. With `cold`, reads find nothing for 50 ms after a start. `repeats` executes each retry.
 """
 
 from functools import partial
@@ -39,6 +39,12 @@ class Server(Node):
         self.registers, self.elements, self.replies = dict(state.registers), [*state.elements], dict(state.replies)
         if self.bug == "forgets":
             self.registers, self.elements = {}, self.elements[1:]
+        self.is_cold = self.bug == "cold"
+        if self.is_cold:
+            ctx.set_timer("loaded", 50 * MILLISECOND)
+
+    def on_timer_loaded(self, ctx):
+        self.is_cold = False
 
     def on_timer_expire(self, ctx):
         self.cache.clear()
@@ -47,7 +53,8 @@ class Server(Node):
         if ctx.id != "s1":
             ctx.send("s1", ask)
             return
-        if ask.client not in self.replies or self.replies[ask.client].ask.number < ask.number:
+        latest = self.replies[ask.client].ask.number if ask.client in self.replies else -1
+        if latest < ask.number or (latest == ask.number and self.bug == "repeats"):
             self.replies[ask.client] = Reply(ask, self.execute(ctx, ask))
             ctx.storage.put("state", State((*self.registers.items(),), (*self.elements,), (*self.replies.items(),)))
             ctx.storage.sync()
@@ -63,7 +70,7 @@ class Server(Node):
                     ctx.set_timer("expire", 100 * MILLISECOND)
                 return self.cache.setdefault(ask.key, self.registers.get(ask.key))
             case "read":
-                return self.registers.get(ask.key)
+                return None if self.is_cold else self.registers.get(ask.key)
             case "write":
                 self.registers[ask.key] = ask.input
             case "enqueue":
@@ -112,6 +119,6 @@ system = System(
     deploy=deploy,
     servers=1,
     workloads=("read_write", "queue", "stale_reads"),
-    bugs={name: Bug(name, name) for name in ("cache", "forgets")},
+    bugs={name: Bug(name, name) for name in ("cache", "cold", "forgets", "repeats")},
     fault_model=FaultModel({"server": Tolerance(kill=1, pause=1)}, liveness="3s", note="disks are never lost"),
 )
