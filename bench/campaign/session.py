@@ -285,7 +285,8 @@ class CampaignSession:
         if row.directory and not is_kept:
             rmtree(row.directory, ignore_errors=True)
         saved_name = Path(row.directory).name if row.directory and is_kept else ""
-        row = replace(row, at=round(self.seconds, 3), directory=saved_name, others=UNSET)
+        row = self._tally.with_new_failure_first(row)
+        row = replace(row, at=round(self.seconds, 3), directory=saved_name, others=UNSET, further_failures=UNSET)
         self._early.discard(row)
         new_bucket = self._campaign_run.add(row)
         store.write(row)  # The row is counted first, in case the disk is full.

@@ -8,15 +8,15 @@ A failure that this can explain is reported with the remedy, and makes the run i
 from collections.abc import Sequence
 from itertools import takewhile
 from math import inf
-from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from splitbrain.checkers.verdict import Verdict
-from splitbrain.histories.history import History
 from splitbrain.nemesis.family import KILLS
 from splitbrain.reports.model.caveat import Caveat
+from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.failure import Failure, failures_of
+from splitbrain.reports.model.pass_rule import as_unconfirmed
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.model.setup_codes import REFUSED_MOVE
 
@@ -26,16 +26,10 @@ from .live_check import LiveChecker
 from .run_metrics import RunMetrics
 
 
-class _Graded(NamedTuple):
-    record: RunRecord
-    history: History
-    verdicts: Sequence[Verdict]
-
-
 def with_refused_moves(record: RunRecord, run: RunMetrics, verdicts: Sequence[Verdict]) -> RunRecord:
     """Return the record as inconclusive if refused moves can explain all its failures, and otherwise unchanged."""
     moves = run.finished.runtime.files.refused_moves
-    failures = list(failures_of(_Graded(record, run.finished.history, verdicts))) if moves else []
+    failures = list(failures_of(CheckedRun(record, run.finished.history, verdicts))) if moves else []
     causes = [_cause_of(failure, run) for failure in failures]
     cause = causes[0] if causes and all(causes) else None
     if cause is None:
@@ -43,14 +37,8 @@ def with_refused_moves(record: RunRecord, run: RunMetrics, verdicts: Sequence[Ve
     sentence = f"{cause.sentence}; this may explain the run's failure ({failures[0].name})"
     observed = record.sentence.replace(f"; {cause.sentence}", "")  # A crash's message has the remedy too.
     other_warnings = (warning for warning in record.warnings if warning != cause.sentence)
-    return replace(
-        record,
-        grade="unknown",
-        sentence=sentence,
-        objection=("unknown", sentence),
-        reason_code=REFUSED_MOVE,
-        warnings=(f"unconfirmed failure: {observed}", *other_warnings),
-    )
+    unconfirmed = as_unconfirmed(record, REFUSED_MOVE, sentence, failures[0].name)
+    return replace(unconfirmed, warnings=(f"unconfirmed failure: {observed}", *other_warnings))
 
 
 def refused_move_caveats(run: FinishedRun) -> tuple[Caveat, ...]:

@@ -59,7 +59,9 @@ def with_scheduled_expiry(record: RunRecord, run: RunMetrics, verdicts: Sequence
 
     Unlike a search, such a run has no rerun without the skips that could pass instead.
     """
-    if {fault.family for fault in run.test.schedule} != {"idle"}:
+    aim = run.test.plan.aim if run.test.plan else None
+    is_scheduled = aim is None or aim.most == 0  # The latter is a search's control run, which has no crash points.
+    if not is_scheduled or {effect.family for effect in record.effects} != {"idle"}:
         return record
     failures = list(failures_of(CheckedRun(record, run.finished.history, verdicts)))
     skip_times = [effect.started for effect in record.effects if effect.started is not None]
@@ -67,8 +69,8 @@ def with_scheduled_expiry(record: RunRecord, run: RunMetrics, verdicts: Sequence
     if not (follows_skip and ExpiryDeclarations.of(run.test).permits(failures)):
         return record
     sentence = (
-        f"after skipped time, {record.sentence}; the declared `expiry` may explain this, so shorten or remove the "
-        "`idle` faults"
+        f"after skipped time, {record.sentence}; the declared `expiry` may explain this, so this run needs shorter "
+        "`idle` faults or none"
     )
     return as_unconfirmed(record, setup_codes.SKIPPED_TIME, sentence, failures[0].name)
 

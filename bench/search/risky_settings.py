@@ -15,6 +15,7 @@ A possible limit is ignored only if `Risk.permits` it. Otherwise the outcome is 
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from dataclasses import replace as changed
 from typing import Final, Literal
 
 from msgspec.structs import replace
@@ -131,8 +132,10 @@ def with_aim(test: Test, **changes: object) -> Test:
 
 
 def _all_failures(control: RunResult) -> list[Failure]:
-    """Return a control run's failures, including crashes that it ignored because they followed a time skip."""
+    """Return a control run's failures, including those that it did not count because they followed a time skip."""
     crashes = [replace(crash, excuse="") for crash in control.record.crashes if crash.excuse == "idle"]
+    if control.record.reason_code == setup_codes.SKIPPED_TIME:
+        control = changed(control, record=replace(control.record, grade="invalid"))
     return [*failures_of(control), *inner_failures(crashes, ())]
 
 

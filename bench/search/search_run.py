@@ -19,6 +19,7 @@ from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import CONTROL_PENDING_WARNING, IGNORED_PREFIX, underlying_failure
 from splitbrain.reports.model.pass_rule import as_unconfirmed, blocks_pass
+from splitbrain.systems.stores.exchange import abbreviated
 
 from ..definition.test import Test, run_id
 from ..investigation import Investigation, NotSaved
@@ -36,6 +37,8 @@ LOCALIZATION_SECONDS: Final = 60.0
 """The CPU time limit for all reruns that localize one failure."""
 MAX_QUOTED_CHARS: Final = 200
 """The maximum number of characters of a failure message to quote in a warning."""
+MAX_QUOTED_LINES: Final = 2
+"""The later lines of a startup error have advice for a wrong declaration."""
 
 
 class Observed(NamedTuple):
@@ -47,7 +50,11 @@ class Observed(NamedTuple):
 
     @classmethod
     def at_startup(cls, error: Exception, test: Test) -> "Observed":
-        return cls(truncate_text(str(error), MAX_QUOTED_CHARS), command(replace(test, plan=None, faults="none")))
+        lines = (
+            truncate_text(abbreviated(line.strip()), MAX_QUOTED_CHARS)
+            for line in str(error).splitlines()[:MAX_QUOTED_LINES]
+        )
+        return cls(" ".join(lines), command(replace(test, plan=None, faults="none")))
 
 
 class SearchRun(ABC):
@@ -124,11 +131,13 @@ class SearchRun(ABC):
         all_warnings = tuple(dict.fromkeys((*self._notes, *warnings, *result.record.warnings)))
         ignored = tuple(dict.fromkeys((*self._ignored, *result.record.ignored)))
         result = changed(result, record=replace(result.record, warnings=all_warnings, ignored=ignored), directory=None)
-        is_stand_in = "risky-move" in result.record.doubts and not result.record.unconfirmed_failure
+        is_unconfirmed = "risky-move" in result.record.doubts
+        is_stand_in = is_unconfirmed and not result.record.unconfirmed_failure
         if self._folder is not None and result.grade != "valid" and not is_stand_in:
             self._on_result(result)
             # "-first" keeps the plain name free for the rerun in `save`.
-            result = store(result, self._folder / f"{run_id(result.test)}-first")
+            suffix = "" if is_unconfirmed else "-first"
+            result = store(result, self._folder / f"{run_id(result.test)}{suffix}")
         self._replace_result(result)
 
     def _set_provisional_result(self, result: RunResult) -> None:
@@ -154,6 +163,7 @@ class SearchRun(ABC):
         """Describe the result's failure, and save the run that shows it best."""
         failure = underlying_failure(result)
         assert failure is not None
+        witness = changed(witness, record=replace(witness.record, doubts=("risky-move",)))
         return Observed(
             truncate_text(result.record.sentence, MAX_QUOTED_CHARS), self._save_control(witness), failure.name
         )

@@ -30,7 +30,7 @@ from ..selection import tolerates
 from .armed import ArmedFault
 from .cluster_observer import ClusterObserver
 from .crash_point_selector import CrashPointSelector
-from .expected_exits import DISK_STALL, exceeds_fault_model, fault_explaining_exit
+from .expected_exits import DISK_STALL, exceeds_fault_model, fault_explaining_exit, follows_time_skip
 from .interface import Listener
 from .point_kinds import Point, kind_of
 from .points import PointTracker
@@ -205,6 +205,8 @@ class FaultInjector:
             return "corruption"
         tolerance = self._model.tolerance(self._groups.get(name, ""))
         effects = [effect for effect in self.effects.values() if effect.count or effect.targets]
+        if tolerance.expiry and follows_time_skip(name, effects, self._time.now):
+            return "idle"
         on_server = (effect for effect in effects if name in effect.targets)
         untolerated = {effect.unit for effect in on_server if not tolerates(tolerance, effect.family, self._model)}
         return fault_explaining_exit(name, effects, untolerated | self._units_exceeding_model, self._time.now)

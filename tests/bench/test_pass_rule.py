@@ -11,7 +11,7 @@ from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.campaign.tracking.triage import Triage
 from splitbrain.bench.cli.series import Series
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.exit_codes import NOT_A_PASS, VALID
+from splitbrain.bench.exit_codes import INVALID, NOT_A_PASS, VALID
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
@@ -55,6 +55,14 @@ def test_the_unconfirmed_failure_of_a_rerun_counts(code, exit_code):
 def test_a_known_failure_does_not_hide_an_unconfirmed_one(monkeypatch, cli):
     MadeUpRuns(monkeypatch, lambda had: "lost write" if "idle" in had else "crash")
     assert "fails only with skipped time" in cli(campaign_with_known("crash*"), expect=NOT_A_PASS).stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("outcome", "exit_code"), [("crash", VALID), ("crash and lost write", INVALID)])
+def test_a_known_crash_does_not_hide_a_violation_of_the_same_run(outcome, exit_code, monkeypatch, cli):
+    MadeUpRuns(monkeypatch, lambda had: outcome)
+    printed = cli(campaign_with_known("crash*"), expect=exit_code).stdout
+    assert ("lost write" in printed) == (exit_code == INVALID)
 
 
 @pytest.mark.slow

@@ -21,7 +21,7 @@ from splitbrain.support.units import SECOND
 
 STORE = "compacting_store:system"
 SITES = ("create new", "remove log", "rename new to data", "truncate index")
-READS = {"valid": 2, "lost write": None, "value nobody wrote": 99, "crash": 2, "hang": 2}
+READS = {"valid": 2, "lost write": None, "value nobody wrote": 99, "crash": 2, "hang": 2, "crash and lost write": None}
 """For each outcome, the answer to the last reads."""
 FAMILIES = {"idle": "idle", "restart": "kill", "blackout": "power", "oversleep": "kill"}
 RUN = import_module("splitbrain.bench.run")
@@ -65,7 +65,7 @@ class MadeUpRuns:
             writer.write(event)
         crash = Crash(node="n1", sentence="n1 ended by itself, with code 1: a crash", time=9 * SECOND)
         liveness = Liveness(promised=outcome == "hang", met=False, sentence="not served")
-        summary = RunnerSummary(4, None, 10 * SECOND, (), (), liveness, crashes=(crash,) * (outcome == "crash"))
+        summary = RunnerSummary(4, None, 10 * SECOND, (), (), liveness, crashes=(crash,) * ("crash" in outcome))
         world = RuntimeRecord(
             effects=tuple(map(_effect, faults)),
             trace=RuntimeLog(hash=outcome),

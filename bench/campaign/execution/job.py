@@ -25,7 +25,7 @@ from splitbrain.errors import ContractError
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
-from splitbrain.reports.model.failure import cause, cause_formerly, failure_of_crash, underlying_failure
+from splitbrain.reports.model.failure import cause, cause_formerly, failure_of_crash, failures_of, underlying_failure
 from splitbrain.reports.model.record import Crash
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
@@ -47,7 +47,7 @@ from ...search.search_run import SearchRun
 from ...search.strategies import STRATEGIES
 from ...time_budget import TimeBudget
 from ...verdict_guard import VerdictGuard
-from .row import ERROR, NOT_STARTED, Arcs, RerunRow, ResultRow
+from .row import ERROR, NOT_STARTED, Arcs, FailureFields, RerunRow, ResultRow
 
 OUT_OF_TIME: Final = "the campaign ran out of time"
 
@@ -259,11 +259,9 @@ def _startup_error_row(job: Job, error: ContractError) -> ResultRow:
         return row_without_result(job, NOT_STARTED, str(error))
     failure = failure_of_crash(Crash(node="", sentence=str(error), time=0, origin=origin))
     return replace(
-        row_without_result(job, "crashed", f"with {job.test.servers} servers, {error}"),
-        key=failure.key,
-        origin=origin,
-        failure=failure.name,
-        cause=failure.cause,
+        row_without_result(job, "crashed", f"with {job.test.servers} servers, {error}").named_after(
+            FailureFields.of(failure)
+        ),
         found_by=(failure.finder,),
         command=command(replace(job.test, plan=None, faults="none")),
     )
@@ -323,6 +321,15 @@ def internal_error_row(job: Job, error: Exception) -> ResultRow:
     return row_without_result(job, ERROR, f"{type(error).__name__}: {error} ({line_of(error)})")
 
 
+def _further_failures(result: RunResult) -> tuple[FailureFields, ...]:
+    """A crash may explain why its run did not recover, but not a wrong response or a different crash."""
+    crash = underlying_failure(result)
+    if crash is None or crash.kind != "crash":
+        return ()
+    independent = (failure for failure in failures_of(result) if failure.kind in ("answer", "crash"))
+    return tuple(FailureFields.of(failure) for failure in independent if failure.origin != crash.origin)
+
+
 def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
     record = result.record
     passed = record.grade == "valid"
@@ -353,6 +360,7 @@ def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
         reason_code=record.reason_code,
         ignored=record.ignored,
         unconfirmed_failure=record.unconfirmed_failure,
+        further_failures=_further_failures(result) or msgspec.UNSET,
         sites=sites,
         plan=None if passed else result.test.plan,
     )

@@ -1,9 +1,9 @@
 """The stored result of one test of a campaign, which is one line of `results.jsonl`."""
 
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal, Self, TypeAlias
 
 import msgspec
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from splitbrain.compat import stored_text
 from splitbrain.nemesis.injection.point_kinds import kind_of
@@ -13,6 +13,7 @@ from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.assertions import Assertion
 from splitbrain.reports.model.caveat import Caveat
+from splitbrain.reports.model.failure import Failure
 from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.pass_rule import blocks_pass
 from splitbrain.reports.model.record import Doubt, Grade
@@ -50,6 +51,21 @@ RerunPurpose: TypeAlias = Literal["example", "plan", "test", "measure", "second"
 - measure: a fault schedule with another seed, to estimate its failure rate.
 - second: a rerun that failed differently from the original run.
 """
+
+
+class FailureFields(msgspec.Struct, frozen=True):
+    """The fields of a `ResultRow` that identify its failure."""
+
+    key: str
+    origin: Origin
+    failure: str
+    cause: str
+    failed_operation: str
+    failed_at: int
+
+    @classmethod
+    def of(cls, failure: Failure) -> "FailureFields":
+        return cls(failure.key, failure.origin, failure.name, failure.cause, failure.operation, failure.time)
 
 
 class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
@@ -130,6 +146,11 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     caveats: tuple[Caveat, ...] = ()  # what a passed run did not test
     reason_code: str = ""  # why the run is inconclusive, such as "no-write"
     unconfirmed_failure: str = ""  # the name of a failure that an inconclusive run observed
+    further_failures: tuple[FailureFields, ...] | msgspec.UnsetType = msgspec.UNSET
+    """The other crashes and the consistency violations of a crashed run. They are not stored."""
+
+    def named_after(self, failure: FailureFields) -> Self:
+        return replace(self, formerly="", **asdict(failure))
 
     def as_run(self, planned: Test) -> Test:
         """Return the planned test with the search's choices for this run applied."""

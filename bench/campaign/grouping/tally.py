@@ -207,6 +207,13 @@ class Tally:
         self.rerun_counts[{VALID: "passed", INVALID: "failed"}.get(row.exit_code, "inconclusive")] += 1
         return self._add_to_bucket(row, is_test=False) if blocks_pass(row) else None
 
+    def with_new_failure_first(self, row: ResultRow) -> ResultRow:
+        """Name a run after its first failure that is not known, so that a known crash hides no other bug."""
+        if not row.further_failures:
+            return row
+        candidates = (row, *map(row.named_after, row.further_failures))
+        return next((candidate for candidate in candidates if not self._is_known(candidate)), row)
+
     def runs_of(self, tests: Iterable[int]) -> int:
         """The number of runs of the tests with these positions in the plan."""
         return sum(self.runs[test].count for test in tests if test in self.runs)
@@ -306,6 +313,11 @@ class Tally:
         """Return the buckets in display order."""
         return iter(sorted(self.buckets.values(), key=lambda bucket: bucket.rank))
 
+    def _is_known(self, row: ResultRow) -> bool:
+        systems = row.system, self._names.get(row.system, row.system)
+        names = (row.name, row.unconfirmed_failure) if row.unconfirmed_failure else (row.name,)
+        return any(is_known(FailureSignature.of(row), name, systems, self._known) for name in names)
+
     def _configuration_of(self, row: ResultRow) -> tuple[int, ConfigurationKey]:
         """Return the plan index and the configuration of a row's test."""
         index = row.number % (len(self._variants) or 1)  # The plan runs its tests round-robin.
@@ -317,9 +329,7 @@ class Tally:
         signature = FailureSignature.of(row)
         index, configuration = self._configuration_of(row)
         fault_types = frozenset(row.tested.episodes if row.tested else ())  # the fault types that had an effect
-        systems = row.system, self._names.get(row.system, row.system)
-        names = (row.name, row.unconfirmed_failure) if row.unconfirmed_failure else (row.name,)
-        known = any(is_known(signature, name, systems, self._known) for name in names)
+        known = self._is_known(row)
         is_new_bucket = (signature, known) not in self.buckets
         if is_new_bucket:
             is_old = self._earlier_keys is not None and any(each in self._earlier_keys for each in signature.keys)

@@ -27,5 +27,7 @@ def test_a_test_with_random_faults_keeps_its_id(system, planner):
 @pytest.mark.parametrize(("system", "strategy"), [("raft", "walk"), *(("etcd", name) for name in STRATEGIES)])
 def test_a_search_test_keeps_its_id(system, strategy):
     for seed in range(4):
-        test = STRATEGIES[strategy].replan(Test(system, seed=seed, mode="simulated"), {"walk": [], "faults": []})
+        test = STRATEGIES[strategy].replan(
+            Test(system, seed=seed, mode="simulated"), {"walk": [], "faults": [], "stalls": {}}
+        )
         assert run_id(decoded(test)) == run_id(test)

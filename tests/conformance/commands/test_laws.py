@@ -108,6 +108,13 @@ def test_a_scheduled_skip_follows_the_declaration(reaction, arguments, grade, de
     assert run(declare("external", "timer", reaction, arguments), faults=[SKIP], seed=1).grade == grade
 
 
+def test_a_permitted_exit_does_not_hide_the_crash_of_another_group(declare):
+    groups = "'lease': splitbrain.Group(1), 'db': splitbrain.Group(1, clients=False, tolerance=Tolerance(expiry=False))"
+    kill = Fault(family="kill", at="100ms", lasts="100ms", on="lease1")
+    result = run(declare("external", "timer", "exit", f"expiry=True, groups={{{groups}}}"), faults=[kill, SKIP], seed=1)
+    assert [crash.node for crash in result.record.crashes if not crash.excuse] == ["db1"]
+
+
 @pytest.mark.parametrize(("reaction", "grade"), [("abort", "valid"), ("segfault", "crashed")])
 def test_a_fault_beyond_the_model_excuses_no_bug_signal(reaction, grade, declare):
     faults = [Fault(family="pause", at="500ms", lasts="100ms", on="one"), SKIP]  # It tolerates no pause.
