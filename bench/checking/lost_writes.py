@@ -68,7 +68,7 @@ def reclassify_by_final_reads(
 
     Servers that cache their responses miss a recent write too. The write must therefore have been read before, or a
     fault must have followed it, and no other write may have reappeared after all servers had missed it. Only a restart
-    counts as a fault of a single server.
+    counts as a fault of a single server. It also empties any cache.
     """
     recovered_at = min((event.time for event in history.nemesis if event.what == "heal"), default=None)
     if recovered_at is None:
@@ -88,10 +88,9 @@ def reclassify_by_final_reads(
         if not cover_all_servers(stale_reads) or _is_any_observed([written(write)], later):
             return False
         read_at = stale_reads[-1].invoked
-        if len(servers) == 1:
-            follows_fault = _last_restart(history, KILLS, write.completed or 0, read_at) is not None
-        else:
-            follows_fault = bool(active(all_faults, write.invoked, read_at))
+        if len(servers) == 1 and _last_restart(history, KILLS, write.completed or 0, read_at):
+            return True
+        follows_fault = len(servers) > 1 and bool(active(all_faults, write.invoked, read_at))
         return (follows_fault or _is_any_observed([written(write)], operations)) and not has_caches()
 
     def reclassify(model: Model | None, evidence: Evidence) -> Evidence:
@@ -192,11 +191,7 @@ def _is_gone_since_restart(evidence: Evidence, history: History, is_stopped: boo
         newer_values.append(observed.value)
     missing_values = [value for value in newer_values if value is not None and not mentions(stale.value, value)]
     after_restart = (op for op in operations if (op.completed or 0) > restarted_at)
-    if not missing_values or _is_any_observed(missing_values, after_restart):
-        return False
-
-    # 4. If another missed write did reappear, the server may only respond before it has loaded its data.
-    return not any(_temporary_misses(history))
+    return bool(missing_values) and not _is_any_observed(missing_values, after_restart)
 
 
 def _was_replaced(result: Value, operations: Sequence[Operation]) -> bool:

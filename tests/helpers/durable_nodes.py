@@ -1,7 +1,7 @@
 """Registers and a queue on one durable node, which deduplicates retries. Any other servers only relay requests.
 
 With the bug `cache`, it caches reads for 100 ms, and nothing is lost. With `forgets`, each restart loses the
-registers and one element. With `cold`, reads find nothing for 50 ms after a start. `repeats` executes each retry.
+registers and one element. `repeats` executes each retry.
 """
 
 from functools import partial
@@ -39,12 +39,6 @@ class Server(Node):
         self.registers, self.elements, self.replies = dict(state.registers), [*state.elements], dict(state.replies)
         if self.bug == "forgets":
             self.registers, self.elements = {}, self.elements[1:]
-        self.is_cold = self.bug == "cold"
-        if self.is_cold:
-            ctx.set_timer("loaded", 50 * MILLISECOND)
-
-    def on_timer_loaded(self, ctx):
-        self.is_cold = False
 
     def on_timer_expire(self, ctx):
         self.cache.clear()
@@ -70,7 +64,7 @@ class Server(Node):
                     ctx.set_timer("expire", 100 * MILLISECOND)
                 return self.cache.setdefault(ask.key, self.registers.get(ask.key))
             case "read":
-                return None if self.is_cold else self.registers.get(ask.key)
+                return self.registers.get(ask.key)
             case "write":
                 self.registers[ask.key] = ask.input
             case "enqueue":
@@ -119,6 +113,6 @@ system = System(
     deploy=deploy,
     servers=1,
     workloads=("read_write", "queue", "stale_reads"),
-    bugs={name: Bug(name, name) for name in ("cache", "cold", "forgets", "repeats")},
+    bugs={name: Bug(name, name) for name in ("cache", "forgets", "repeats")},
     fault_model=FaultModel({"server": Tolerance(kill=1, pause=1)}, liveness="3s", note="disks are never lost"),
 )

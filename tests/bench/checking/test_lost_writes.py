@@ -21,11 +21,6 @@ def test_a_cache_never_loses_a_write(faults: str, share: float) -> None:
     assert found <= {"stale read", "stale read or lost write"}
 
 
-def test_a_server_that_responds_before_loading_its_data_loses_no_write() -> None:
-    kills = [Fault(unit=unit, family="kill", on="s1", at=f"{100 + 150 * unit}ms", lasts="10ms") for unit in range(5)]
-    assert names(5, bug="cold", rate=300, keys=10, schedule=kills) <= {"stale read", "stale read or lost write"}
-
-
 def test_a_single_server_that_forgets_its_data_loses_writes() -> None:
     assert names(
         5, bug="forgets", rate=100, schedule=[Fault(family="kill", on="s1", at="700ms", lasts="5s")], timeout="100ms"
