@@ -191,7 +191,11 @@ class Series:
         is_announced = self._announced is not None and self._announced.number == row.number
         if listed or row.needs_declaration:
             self._print(list(row_lines(row)))
-        elif row is self.failure and not is_announced:  # Its trace follows after shrinking, which takes seconds.
+            return
+        for other in row.others or ():
+            if other.needs_declaration:  # Unlike a rerun's definite failure, it is not saved with this run.
+                self._print(list(row_lines(other)))
+        if row is self.failure and not is_announced:  # Its trace follows after shrinking, which takes seconds.
             announce(failure_notice(row.seed, row.found_by))
 
     def _print(self, lines: list[Line]) -> None:

@@ -22,7 +22,7 @@ from splitbrain.bench.run_analysis import RunAnalysis
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.reports.model.trace_summary import TraceSummary
 
-pytestmark = pytest.mark.usefixtures("brief", "in_tmp_path")
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
 TEST = [STORE, "--world", "simulated", "--seed", "1"]
 SEARCH = ["run", *TEST, "--until-failure", "--seeds", "8", "--shrink"]
@@ -168,7 +168,7 @@ def test_an_ignored_failure_prints_a_reproducing_command_even_when_quiet(monkeyp
     made = MadeUpRuns(monkeypatch, lambda had: "crash" if "idle" in had else "valid")
     assert command(["run", "compacting_store:expiring", *SEARCH[2:], "-q"]) == 0
     shown = capsys.readouterr().out.partition(". Run again: splitbrain ")[2].splitlines()[0]
-    assert command(shown.split()) == 1
+    assert command(shown.split()) == 2
     assert made.runs[-1].had == {"idle"}
 
 

@@ -48,7 +48,7 @@ def test_one_pass_without_skipped_time_does_not_dismiss_a_failure(monkeypatch):
         ({"large", "kill"}, "lost write", "invalid"),
         ({"large", "kill"}, "crash", "crashed"),
         ({"large"}, "value nobody wrote", "unknown"),
-        ({"large"}, "crash", "valid"),
+        ({"large"}, "crash", "unknown"),
     ],
 )
 def test_large_values_do_not_dismiss_a_violation(needs, failure, grade, monkeypatch):
