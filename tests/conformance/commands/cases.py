@@ -2,7 +2,7 @@
 
 A *trigger* is a timer of ten minutes, a large value, or more keys, clients or servers than the default. The *reaction*
 of a triggered system is to `lose` a write, `hang`, `refuse` it with an error, `exit`, or crash. With the timer, `lose`
-is a TTL, and `exit` is a server whose lease has ended.
+is a TTL, and `exit` is a server whose lease has ended. `repeat` applies an append twice.
 """
 
 from typing import NamedTuple
@@ -60,4 +60,5 @@ CASES = (
     Case("nodes", "servers", "lose", NOT_A_PASS, "chosen-size"),
     Case("nodes", "servers", "hang", NOT_A_PASS, "chosen-size"),
     Case("nodes", "none", "none", VALID),
+    Case("external", "timer", "repeat", INVALID, "duplicate append", expiry=False),
 )

@@ -4,7 +4,14 @@ import time
 
 from splitbrain import SECOND, Lines, Refused, Tolerance, store
 
-CLIENT = Lines(write="SET {key} {value}", read="GET {key}", ok="OK", missing="NONE", not_leader="FOLLOWER")
+CLIENT = Lines(
+    write="SET {key} {value}",
+    read="GET {key}",
+    append="APPEND {key} {value}",
+    ok="OK",
+    missing="NONE",
+    not_leader="FOLLOWER",
+)
 
 
 class SigningClient:
@@ -36,6 +43,7 @@ def declare(program, trigger, reaction, *, expiry=None, client=CLIENT, **argumen
         f"{program} {{address}} {{first}} {{count}} {trigger} {reaction}",
         name="files",
         client=client,
+        workloads=["kv" if reaction == "repeat" else "read_write"],
         port=7000,
         peer="{address}",
         fields={"count": lambda site: len(site.servers())},

@@ -48,6 +48,18 @@ static const char *load(const char *key) {
     return has_expired ? NULL : strchr(text, ' ') + 1;
 }
 
+// Without a key, it repeats the previous append, as a server does that takes it for timed out.
+static void append(const char *key, const char *suffix) {
+    static char last_key[LARGE], last_suffix[LARGE], value[MAX_LINE];
+    if (key) {
+        strcpy(last_key, key);
+        strcpy(last_suffix, suffix);
+    }
+    if (!*last_key) return;
+    snprintf(value, MAX_LINE, "%s%s", load(last_key) ?: "", last_suffix);
+    save(last_key, value);
+}
+
 static const char *respond(char *line) {
     const char *command = strtok(line, " \n"), *key = strtok(NULL, " \n"), *value = strtok(NULL, "\n");
     if (!strcmp(command, "DATE")) return labs(time(0) - atol(key)) < TIMER_SECONDS ? "OK" : "ERR wrong date";
@@ -59,7 +71,7 @@ static const char *respond(char *line) {
         if (does("refuse")) return "ERR too much";
         return does("hang") ? NULL : "OK";
     }
-    save(key, value);
+    (strcmp(command, "APPEND") ? save : append)(key, value);
     return "OK";
 }
 
@@ -99,7 +111,10 @@ int main(int argc, char **argv) {
     for (time_t started = time(0);;) {
         poll(sockets, count, 200);
         if (!is_first) sendto(heartbeats, "up", 2, 0, (void *)&first, sizeof first);
-        if (on("timer") && time(0) - started > TIMER_SECONDS) end_if_fatal();
+        if (on("timer") && time(0) - started > TIMER_SECONDS) {
+            end_if_fatal();
+            if (does("repeat")) append(NULL, NULL);
+        }
         if (sockets[0].revents) sockets[count++] = (struct pollfd){accept(sockets[0].fd, 0, 0), POLLIN};
         for (int i = 1; i < count; i++) {
             if (sockets[i].revents && !receive(sockets[i].fd)) {
