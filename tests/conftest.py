@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 from hypothesis import settings
 from third_party_data import DATA, skip_reason
+from tier_report import TierReport
 
 # A background job starts with SIGINT ignored, which the tests' subprocesses would inherit.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -34,13 +35,13 @@ FLAGS = [
 # PYTHONPYCACHEPREFIX does not help: it hides the libraries' bytecode, and traced programs never write their own.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 
-# Collecting the tests creates millions of long-lived objects, which the default threshold of 700 scans again and again.
+# Runs create many short-lived objects, which the default threshold of 700 scans again and again.
 gc.set_threshold(10_000)
 
 # Shrinking adds seconds to each failing `splitbrain run`. Tests of shrinking pass --shrink.
 os.environ["SPLITBRAIN_SHRINK"] = "0"
-# Most tests read the details of a run, as `-v` prints them. Tests of the default output use the fixture `brief`.
-os.environ["SPLITBRAIN_VERBOSE"] = "1"
+# Tests get the default output, unless they pass `-v` or use the fixture `verbose`.
+os.environ.pop("SPLITBRAIN_VERBOSE", None)
 # pytest-xdist keeps the cores busy already. The tests of workers pass --jobs.
 os.environ["SPLITBRAIN_JOBS"] = "1"
 # No test depends on the day on which it runs.
@@ -60,6 +61,18 @@ def pytest_xdist_auto_num_workers(config: pytest.Config) -> int | None:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--no-skips", action="store_true", help="Count a test that is skipped as a failure.")
+    parser.addoption("--tier-report", action="store_true", help="List the tests that cost more than their tier allows.")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Collection creates millions of objects that live until the end, so keep the garbage collector away from them."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -83,6 +96,8 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("tier_report", False):
+        config.pluginmanager.register(TierReport())
     # Adopt the orphaned children of killed xdist workers.
     if sys.platform == "linux" and config.getoption("numprocesses", None):
         ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
@@ -118,9 +133,9 @@ def cli(request: pytest.FixtureRequest, capsys: pytest.CaptureFixture[str]) -> C
 
 
 @pytest.fixture
-def brief(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Use the default output instead of verbose output."""
-    monkeypatch.delenv("SPLITBRAIN_VERBOSE")
+def verbose(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Pass `-v` to all commands of the test, including those in subprocesses."""
+    monkeypatch.setenv("SPLITBRAIN_VERBOSE", "1")
 
 
 @pytest.fixture(

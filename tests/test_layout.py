@@ -275,7 +275,7 @@ def test_readme_gives_the_command_that_ci_runs() -> None:
     assert "pip install -e '.[test-core]' && pytest" in readme
     assert readme.count("pip install") == 2
     assert "-e '.[test,databases]'" in ci
-    assert "\n  pytest --durations=20\n" in ci
+    assert "\n  pytest --tier-report\n" in ci
 
 
 def test_no_module_is_longer_than_600_lines() -> None:

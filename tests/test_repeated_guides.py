@@ -27,7 +27,7 @@ def file_in_guide(name):
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
-def test_each_command_uses_the_newest_result(tmp_path, monkeypatch, capsys, brief):
+def test_each_command_uses_the_newest_result(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("webbrowser.open", lambda _: True)
     monkeypatch.setenv("SPLITBRAIN_JOBS", "1")

@@ -23,7 +23,7 @@ CAMPAIGN = ["campaign", SYSTEM, "--faults=kill", "--operations=20", "--seed=0", 
 
 
 @pytest.fixture(autouse=True)
-def in_process_campaigns(monkeypatch, brief, in_tmp_path):
+def in_process_campaigns(monkeypatch, in_tmp_path):
     """Campaigns run in this process, whose messages may be reworded."""
     monkeypatch.setattr("splitbrain.bench.campaign.orchestration.Pool", lambda *_, early, **__: _InProcess(None, early))
 

@@ -30,7 +30,7 @@ from splitbrain.checkers.models.model import UNNAMED
 from splitbrain.reports.model.record import Liveness
 from splitbrain.support.units import SECOND
 
-pytestmark = pytest.mark.usefixtures("brief", "in_tmp_path")
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
 TEST = [STORE, "--world", "simulated", "--seed", "1"]
 

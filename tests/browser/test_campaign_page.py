@@ -117,7 +117,7 @@ def headings(page: Any, table: str) -> list[str]:
 
 
 def test_a_passing_campaign_shows_totals_commands_and_a_plotted_run(
-    page: Any, tmp_path: Path, brief: None, capsys: pytest.CaptureFixture[str]
+    page: Any, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     options = ["--faults", "partition,kill", "--seeds", "10", "-j", "1", "--runs-dir", str(tmp_path)]
     assert main.run(["campaign", "primary_backup", *options]) == 0

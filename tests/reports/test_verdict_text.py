@@ -68,6 +68,7 @@ def test_clients_have_the_names_of_the_file(check_outputs, tmp_path, clients, wr
         assert not re.search(r"(?i)process [018]\b", text)
 
 
+@pytest.mark.usefixtures("verbose")
 def test_a_client_keeps_its_number_after_an_unknown_outcome(check_outputs):
     rows = [("write", 1, None, 1, 2), ("write", 2, None, 3, None), ("read", None, None, 5, 6)]
     fields = ("op", "in", "out", "call", "return")
@@ -124,6 +125,7 @@ def test_a_missed_own_write_is_never_reported_as_all_guarantees_holding(check_ou
     assert not re.search(r"all hold|key (nil|null|None)", terminal + page + data)
 
 
+@pytest.mark.usefixtures("verbose")
 def test_a_value_that_is_found_again_is_not_lost_though_it_is_written_later(check_outputs):
     steps = [(0, "write", 1), (0, "write", 2), (1, "read", None), (1, "read", 2), (0, "write", 1), (0, "write", 2)]
     for text in check_outputs(log(*steps)):

@@ -31,6 +31,7 @@ def rows(name: str) -> list[dict[str, object]]:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("verbose")
 def test_failures_are_grouped_and_new_groups_are_announced(campaign: Command) -> None:
     Path("mine.toml").write_text('system = "ping_pong"\nfaults = "none"\nbug = "previous-ping"\nseeds = 4\n')
     result = campaign("mine.toml")

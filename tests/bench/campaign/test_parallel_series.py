@@ -16,7 +16,7 @@ from splitbrain.bench.campaign.execution.job import run_job
 from splitbrain.bench.cli import main
 from splitbrain.bench.runtimes.processes.throttling import process_tree
 
-pytestmark = [pytest.mark.usefixtures("brief", "in_tmp_path"), pytest.mark.real_time]
+pytestmark = [pytest.mark.usefixtures("in_tmp_path"), pytest.mark.real_time]
 
 OWN_SYSTEM = """
 from dataclasses import replace

@@ -18,7 +18,7 @@ TEXT = "fault 1 (kill) never fired"
 
 
 @pytest.fixture(autouse=True)
-def schedule(brief, in_tmp_path):
+def schedule(in_tmp_path):
     delay = {"family": "messages.delay", "on": "all", "at": "1ms", "lasts": "10s", "rate": 1, "delay": "5ms"}
     Path("faults.json").write_text(json.dumps([delay, {"family": "kill", "on": "s1", "at": "1h", "lasts": "1s"}]))
 

@@ -51,6 +51,7 @@ def test_checking_a_run_uses_its_workload_and_matches_its_report(cli: Command) -
 
 
 @pytest.mark.parametrize(("system", "workload"), [("ping_pong", "ping"), ("transactions", "transactions")])
+@pytest.mark.usefixtures("verbose")
 def test_runs_without_a_matching_model_can_be_checked(system: str, workload: str, cli: Command) -> None:
     run(Test(system=system, workload=workload, seed=1, faults="none", operations=20), Path("one"))
     result = cli("check", "one")
@@ -58,6 +59,7 @@ def test_runs_without_a_matching_model_can_be_checked(system: str, workload: str
     assert not re.search("note:|warning:", result.stdout)
 
 
+@pytest.mark.usefixtures("verbose")
 def test_no_untrusted_module_is_imported(monkeypatch: pytest.MonkeyPatch, cli: Command) -> None:
     run(Test(system="raft", workload="register", seed=1, faults="none", operations=20), Path("one"))
     recorded = Path("one/test.json")
@@ -100,6 +102,7 @@ def test_a_model_that_makes_the_history_valid_is_suggested(
     assert json.loads(result.stdout)["valid_instead"] == instead
 
 
+@pytest.mark.usefixtures("verbose")
 def test_no_other_model_is_suggested_for_a_real_violation(cli: Command) -> None:
     for rows in (
         [(0, "write", 1, None), (0, "write", 2, None), (1, "read", None, 1)],

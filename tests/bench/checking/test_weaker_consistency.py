@@ -28,6 +28,7 @@ def history_files(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> None:
     Path("fresh.jsonl").write_text(STALE.replace('"output":1', '"output":2'))
 
 
+@pytest.mark.usefixtures("verbose")
 def test_weaker_levels_are_printed_only_for_invalid_histories(capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run(["check", "stale.jsonl"]) == 1
     assert f"  {SENTENCE}\n  session guarantees: all hold\n" in capsys.readouterr().out

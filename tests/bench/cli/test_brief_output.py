@@ -27,7 +27,7 @@ CUT = '[{"family": "partition", "shape": "isolate", "on": "leader", "at": "400ms
 
 
 @pytest.fixture(autouse=True)
-def narrow_terminal_and_schedule(brief, monkeypatch, in_tmp_path):
+def narrow_terminal_and_schedule(monkeypatch, in_tmp_path):
     monkeypatch.setenv("COLUMNS", "80")
     Path("cut.json").write_text(CUT)
 

@@ -139,6 +139,7 @@ def test_a_folder_without_a_history_is_an_error(cli: Command) -> None:
     assert result.stderr == "splitbrain: f: a folder without a history\n"
 
 
+@pytest.mark.usefixtures("verbose")
 def test_a_model_name_may_include_an_initial_value(cli: Command) -> None:
     path = write("h.edn", ZERO)
     result = cli("check", path, "--json")
@@ -172,6 +173,7 @@ def test_unknown_models_are_rejected(model: str, message: str, cli: Command) -> 
     assert result.stderr.startswith(f"splitbrain: {message}")
 
 
+@pytest.mark.usefixtures("verbose")
 def test_the_last_matching_pattern_wins(cli: Command) -> None:
     path = write("a/h.edn", ZERO)
     result = cli("check", path, "--model", "register:0", "--model", "a/*=register:1", "--model", "b/*=register")
@@ -187,6 +189,7 @@ def test_the_last_matching_pattern_wins(cli: Command) -> None:
         ("porcupine", "engine porcupine, not native"),
     ],
 )
+@pytest.mark.usefixtures("verbose")
 def test_engine_option_selects_the_engine(engine: str, decided: str, cli: Command) -> None:
     result = cli("check", write("h.jsonl", OURS), "--engine", engine)
     assert result.exit_code == 0

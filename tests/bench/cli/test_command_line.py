@@ -68,6 +68,7 @@ def test_valid_run_exits_0(cli: Command) -> None:
     assert "splitbrain run ping_pong --seed 1\n" in out
 
 
+@pytest.mark.usefixtures("verbose")
 def test_valid_history_exits_0(cli: Command) -> None:
     result = cli("check", history("h.jsonl", VALID))
     assert result.exit_code == 0
@@ -98,6 +99,7 @@ def test_non_linearizable_history_exits_1(cli: Command) -> None:
     assert "already acknowledged: write of 1 by process 0" in out
 
 
+@pytest.mark.usefixtures("verbose")
 def test_planted_bug_exits_1_and_the_printed_command_reproduces_it(cli: Command) -> None:
     options = ("--bug", "previous-ping", "--faults", "none")
     result = cli("run", "ping_pong", "--seed", 1, *options)
@@ -115,12 +117,14 @@ def test_malformed_response_exits_1(ping: Command) -> None:
     assert "the output of a cas must be true or false, not (" in result.stdout
 
 
+@pytest.mark.usefixtures("verbose")
 def test_broken_invariant_exits_1(ping: Command) -> None:
     result = ping("broken")
     assert result.exit_code == 1
     assert "invariant never broken at s1: it does not hold" in result.stdout
 
 
+@pytest.mark.usefixtures("verbose")
 def test_liveness_failure_exits_1(ping: Command) -> None:
     result = ping("tired")
     assert result.exit_code == 1
@@ -129,6 +133,7 @@ def test_liveness_failure_exits_1(ping: Command) -> None:
     assert liveness.sentence in result.stdout
 
 
+@pytest.mark.usefixtures("verbose")
 def test_vacuous_run_exits_2(ping: Command) -> None:
     result = ping("silent", "--beyond-tolerance")
     assert result.exit_code == 2
@@ -137,6 +142,7 @@ def test_vacuous_run_exits_2(ping: Command) -> None:
     assert result.stdout.startswith(f"INCONCLUSIVE  {record.sentence}")
 
 
+@pytest.mark.usefixtures("verbose")
 def test_inert_run_exits_2(cli: Command) -> None:
     late = [{"family": "kill", "on": "s1", "at": 10**15, "lasts": "1s"}]
     Path("late.json").write_text(json.dumps(late))
@@ -266,6 +272,7 @@ def test_unwritable_path_exits_254(cli: Command) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("verbose")
 def test_valid_run_exits_0_despite_a_full_disk(cli: Command) -> None:
     with start(["run", "primary_backup", "--seed", "1"], before=file_size_limit(5000)) as process:
         out, err = process.communicate()
@@ -339,6 +346,7 @@ def test_another_folder_is_never_overwritten(cli: Command) -> None:
     assert (place / "mine.json").exists()
 
 
+@pytest.mark.usefixtures("verbose")
 def test_system_crash_exits_1_and_shows_its_line_first(ping: Command) -> None:
     result = ping("faulty")
     assert result.exit_code == 1
@@ -351,6 +359,7 @@ def test_system_crash_exits_1_and_shows_its_line_first(ping: Command) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("verbose")
 def test_unencodable_text_is_escaped(cli: Command, ping: Command) -> None:
     result = ping("unwritable", "--clients", 1)
     assert result.exit_code == 1
@@ -361,6 +370,7 @@ def test_unencodable_text_is_escaped(cli: Command, ping: Command) -> None:
     assert json.loads(row)["grade"] == "crashed"
 
 
+@pytest.mark.usefixtures("verbose")
 def test_an_invariant_that_raises_is_a_crash(cli: Command) -> None:
     result = cli("run", "faulty_systems:confused", "--faults", "kill", "--seed", 1)
     assert result.exit_code == 1
@@ -368,6 +378,7 @@ def test_an_invariant_that_raises_is_a_crash(cli: Command) -> None:
     assert re.match(r"CRASHED  s1: Confused.observe at \S+ s: IndexError: never mind \(faulty_systems.py:\d+\)", line)
 
 
+@pytest.mark.usefixtures("verbose")
 def test_a_workload_that_raises_is_a_crash(ping: Command) -> None:
     result = ping("erratic")
     assert result.exit_code == 1
@@ -376,6 +387,7 @@ def test_a_workload_that_raises_is_a_crash(ping: Command) -> None:
 
 
 @pytest.mark.parametrize("options", [(), ("--stop-on-violation",)])
+@pytest.mark.usefixtures("verbose")
 def test_a_checker_that_raises_gives_no_verdict(options: Sequence[str], cli: Command, ping: Command) -> None:
     result = ping("misjudged", *options)
     assert result.exit_code == 2
@@ -385,6 +397,7 @@ def test_a_checker_that_raises_gives_no_verdict(options: Sequence[str], cli: Com
     assert Path("runs/latest/report.html").exists()
 
 
+@pytest.mark.usefixtures("verbose")
 def test_a_crash_ends_no_series_of_seeds(ping: Command) -> None:
     result = ping("sometimes", "--seed", 1, "--seeds", 10)
     assert result.exit_code == 1
@@ -414,6 +427,7 @@ def test_intermittent_startup_failures_do_not_end_a_series(ping: Command) -> Non
         ("numbers_errors", "the error is a int: pass a string"),
     ],
 )
+@pytest.mark.usefixtures("verbose")
 def test_contract_violation_exits_1(attribute: str, message: str, ping: Command) -> None:
     result = ping(attribute)
     assert result.exit_code == 1
@@ -559,6 +573,7 @@ def test_unwritable_output_exits_254() -> None:
         assert subprocess.run([*command[:-1], "planets"], stderr=full).returncode == BAD_INPUT
 
 
+@pytest.mark.usefixtures("verbose")
 def test_several_seeds_one_line_each(cli: Command) -> None:
     result = cli("run", "ping_pong", "--seed", 5, "--seeds", 3, "--faults", "none")
     assert result.exit_code == 0
@@ -578,6 +593,7 @@ def test_a_seed_is_drawn_and_printed(cli: Command) -> None:
     assert f"--seed {seed}\n" in result.stdout
 
 
+@pytest.mark.usefixtures("verbose")
 def test_the_run_directory_holds_everything(cli: Command) -> None:
     assert cli("run", "primary_backup", "--seed", 1).exit_code == 0
     place = Path("runs/latest")
@@ -721,7 +737,7 @@ def test_one_broken_plug_in_hides_no_other(monkeypatch: pytest.MonkeyPatch, cli:
 
 
 @pytest.mark.slow
-def test_the_demo_shows_two_leaders_and_passes_the_correct_twin(brief: None, cli: Command) -> None:
+def test_the_demo_shows_two_leaders_and_passes_the_correct_twin(cli: Command) -> None:
     result = cli("demo")
     assert result.exit_code == 0
     out = result.stdout

@@ -17,6 +17,7 @@ def has_stored_name(result):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("verbose")
 def test_explain_and_regression_tests_use_the_display_name(tmp_path, capsys):
     found = first(seeds("versioned", bug="maybe-is-no"), has_stored_name)
     result = run(found.test, tmp_path / "run")

@@ -83,6 +83,7 @@ def test_a_failing_run_is_shrunk_and_explained(
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("verbose")
 def test_without_time_to_shrink_the_command_is_suggested(run_json: Ask, capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run(f"run {TWICE} --shrink --shrink-time 1ms".split()) == 1
     assert re.search(r"Key events.*splitbrain shrink runs/default/", capsys.readouterr().out, re.DOTALL)

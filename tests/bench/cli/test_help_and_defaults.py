@@ -22,7 +22,7 @@ PING = "from splitbrain.systems.ping_pong import system as {}\n"
 
 
 @pytest.fixture(autouse=True)
-def restore_sys_path(brief, monkeypatch, in_tmp_path):
+def restore_sys_path(monkeypatch, in_tmp_path):
     monkeypatch.setattr(sys, "path", [*sys.path])
 
 

@@ -73,6 +73,7 @@ def test_a_rerun_of_external_servers_is_refused_in_one_line(on_arm64, release, c
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("verbose")
 def test_explain_shows_the_stored_failure_and_promises_no_replay(on_arm64):
     code, output = on_arm64("explain", FAILED)
     assert code == 1

@@ -36,6 +36,7 @@ def test_commands_are_quoted_for_the_shell(platform: str, line: str, monkeypatch
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("verbose")
 def test_arrows_are_readable_in_a_windows_encoding(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PYTHONIOENCODING", "cp1252")
     output = subprocess.check_output([sys.executable, "-m", "splitbrain", "demo"], cwd=tmp_path)

@@ -19,7 +19,7 @@ RUN = "splitbrain run store.py --bug forgets --faults kill --seed 1"
 
 
 @pytest.fixture(autouse=True)
-def project(tmp_path, monkeypatch, brief):
+def project(tmp_path, monkeypatch):
     folder = tmp_path / "my project"
     (folder / "below").mkdir(parents=True)
     shutil.copy(graded_register.__file__, folder / "store.py")

@@ -93,7 +93,7 @@ class Outputs:
 
 
 @pytest.fixture
-def outputs(monkeypatch, capsys, brief, in_tmp_path):
+def outputs(monkeypatch, capsys, in_tmp_path):
     monkeypatch.setattr("splitbrain.bench.diagnosis.trace_rerun.TraceRerun._observe", lambda *_: None)  # It takes long.
     return Outputs(capsys)
 

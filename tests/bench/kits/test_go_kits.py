@@ -145,6 +145,7 @@ class TestRuns:
             *((layout, "sharded", "moves no data", []) for layout in KINDS),
         ],
     )
+    @pytest.mark.usefixtures("verbose")
     def test_planted_bug_is_found(self, tmp_path: Path, layout: str, lab: str, bug: str, faults: list[dict]) -> None:
         solution = Solution(tmp_path, layout)
         solution.build(lab, bug)

@@ -218,6 +218,7 @@ def test_interrupted_localization_is_reported_and_retried(tmp_path, monkeypatch)
     assert command(["explain", last.directory]) == 1
 
 
+@pytest.mark.usefixtures("verbose")
 def test_a_campaign_stores_and_names_the_crash_point(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2"]

@@ -67,6 +67,7 @@ def test_the_element_may_be_the_key(found: bool) -> None:
     assert check(History.from_records(records)).validity == ("invalid" if found else "valid")
 
 
+@pytest.mark.usefixtures("verbose")
 def test_the_responses_of_add_count_as_checked(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     steps = [("add", True), ("add", False), ("remove", None), ("add", True)]
     path = tmp_path / "set.json"

@@ -32,6 +32,7 @@ RARE, SECOND = '"forgets" if luck < 0.25 else None', '"greedy"'
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("verbose")
 def test_failure_status_is_tracked_across_six_campaigns(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

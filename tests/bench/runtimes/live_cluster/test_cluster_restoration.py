@@ -227,6 +227,7 @@ def as_released(folder: Path) -> None:
     undo.write_text(undo.read_text().replace(" --context staging", ""))
 
 
+@pytest.mark.usefixtures("verbose")
 def test_a_cut_that_breaks_its_own_connection_stays_in_the_ledger(shop: Project, ssh: str) -> None:
     rule = "table inet cut { chain in { type filter hook input priority 0; tcp dport 2222 reject with tcp reset; }; }"
     Path("cut.nft").write_text(f"{rule}\n")
@@ -267,6 +268,7 @@ def test_the_default_faults_kill_servers_that_keep_their_data(shop: Project) -> 
     assert families(str(shop.file)) == {"kill", "pause", "partition"}
 
 
+@pytest.mark.usefixtures("verbose")
 def test_ports_are_not_mistaken_for_local_because_of_a_mounted_socket(shop: Project) -> None:
     record, said = splitbrain(f"run {shop.file} --faults none --operations 30", *OTHER_NETWORK)
     assert record.grade == "valid", record.sentence

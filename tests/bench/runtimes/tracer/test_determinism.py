@@ -175,6 +175,7 @@ def test_a_run_is_equal_for_another_caller(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("verbose")
 def test_a_replay_that_differs_says_where_and_why_and_promises_nothing(tmp_path: Path) -> None:
     outside = script(tmp_path / "outside", "before")
     script(tmp_path / "node.py", ECHO % str(outside))

@@ -128,7 +128,7 @@ def test_file_calls_at_the_same_time_keep_their_own_lines() -> None:
 def test_the_terminal_shows_the_line_of_a_crash() -> None:
     require("cc")
     build(build_with_write_handler("_exit(3);"), Path.cwd())
-    environment = os.environ | {"SPLITBRAIN_VERBOSE": "0", "COLUMNS": "160"}
+    environment = os.environ | {"COLUMNS": "160"}
     done = subprocess.run([sys.executable, "-m", "splitbrain", *RUN.split()], env=environment, capture_output=True)
     assert re.search(rb"(?m)^>.* crash +replica\.c:14 set$", done.stdout), done.stdout.decode()
 

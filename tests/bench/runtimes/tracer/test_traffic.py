@@ -33,6 +33,7 @@ def output(*words: object) -> str:
     return subprocess.run([*map(str, words)], capture_output=True, text=True, check=True, timeout=60).stdout
 
 
+@pytest.mark.usefixtures("verbose")
 def test_tshark_decodes_each_write_within_its_times(
     recorded_run: RunResult, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -53,6 +54,7 @@ def test_tshark_decodes_each_write_within_its_times(
     assert all(each.invoked < arrivals[each.input] < each.completed for each in writes)  # type: ignore[index, operator]
 
 
+@pytest.mark.usefixtures("verbose")
 def test_gdb_opens_the_core_of_a_stopped_replay(
     recorded_run: RunResult, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
