@@ -79,7 +79,9 @@ class ChurnRun(SearchRun):
             size = self._suspects[0]
             retry = self._reset(size, test)
             result = self._first_run(retry)
-            if result.test == retry:
+            # If the retry did not start either, it has reported another size. A refusal of that must not hide a crash.
+            is_covered = self.unconfirmed or refuses_to_start(error) or refuses_warm_up(error)
+            if result.test == retry or not is_covered:
                 is_refusal = refuses_to_start(error) or (size in REFUSABLE_SIZES and refuses_warm_up(error))
                 self._abandon(size, test, result, Observed.at_startup(error, test), is_refusal=is_refusal)
             return result
