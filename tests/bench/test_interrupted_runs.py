@@ -107,6 +107,7 @@ def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: 
 
 @pytest.mark.parametrize("world", ["simulated", pytest.param("local", marks=pytest.mark.slow)])
 @pytest.mark.slow
+@pytest.mark.usefixtures("verbose")
 def test_a_duplicate_sigint_counts_as_one_ctrl_c(world: str) -> None:
     """The terminal tells everybody, and whoever has started the run passes it on."""
 
@@ -126,6 +127,7 @@ def test_a_duplicate_sigint_counts_as_one_ctrl_c(world: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("verbose")
 def test_an_unwritable_file_does_not_affect_other_files() -> None:
     with start(FAILING, file_size_limit(30_000)) as process:
         out, err = process.communicate()
@@ -140,6 +142,7 @@ def test_an_unwritable_file_does_not_affect_other_files() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seeds", [[], ["--seeds", "2"]])
+@pytest.mark.usefixtures("verbose")
 def test_an_unwritable_journal_preserves_the_verdict(seeds: list[str]) -> None:
     with start([*FAILING, *seeds], file_size_limit(3000)) as process:
         out, err = process.communicate()
@@ -187,6 +190,7 @@ def test_ctrl_c_after_the_verdict_does_not_change_it(
         ("cli.run_output.link_latest", 1, "INVALID  "),
     ],
 )
+@pytest.mark.usefixtures("verbose")
 def test_ctrl_c_is_deferred_during_writes(
     place: str, code: int, headline: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -309,6 +313,7 @@ __main__.main()
 
 @pytest.mark.slow
 @pytest.mark.parametrize("code", ["class Owner: named = Named()", "exec('signal.raise_signal(signal.SIGINT)')"])
+@pytest.mark.usefixtures("verbose")
 def test_ctrl_c_while_a_module_is_loaded_does_not_change_the_verdict(code: str) -> None:
     Path("pressed.py").write_text(PRESSED_IN.format(code=code))
     done = subprocess.run([sys.executable, "-m", "pressed", *FAILING], capture_output=True, text=True, check=False)

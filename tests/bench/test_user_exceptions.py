@@ -96,6 +96,7 @@ def test_an_exit_in_the_thread_that_asks_for_roles_is_noticed(run: Run) -> None:
         pytest.param(TRACED, "AssertionError", INVALID, "broken at n1: charged twice", marks=needs_tracer),
     ],
 )
+@pytest.mark.usefixtures("verbose")
 def test_a_last_check_that_raises_does_not_pass(run: Run, system: str, error: str, expected: int, words: str) -> None:
     code, said = run(system, "differences", error)
     assert code == expected
