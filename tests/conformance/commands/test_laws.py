@@ -23,12 +23,14 @@ SKIP = Fault(family="idle", at="1s", lasts="100ms", delay="1h")
 
 
 def with_each_command(cases):
-    """The sample runs the commands in turn, and the long tests run the other pairs."""
-    return [
-        pytest.param(case, command, id=f"{case}, {name}", marks=[pytest.mark.long] * ((row + column) % 2))
-        for row, case in enumerate(cases)
-        for column, (name, command) in enumerate(COMMANDS.items())
-    ]
+    """The sample runs the commands in turn. The long tests run the other pairs, and the most expensive cases."""
+    pairs = []
+    for row, case in enumerate(cases):
+        is_expensive = (case.kind, case.trigger) == ("external", "keys") and case.reaction != "lose"
+        for column, (name, command) in enumerate(COMMANDS.items()):
+            marks = [pytest.mark.long] if is_expensive or (row + column) % 2 else []
+            pairs.append(pytest.param(case, command, id=f"{case}, {name}", marks=marks))
+    return pairs
 
 
 def system_of(case, declare):
