@@ -26,7 +26,7 @@ from splitbrain.support import shell
 from splitbrain.support.units import SECOND
 
 from ..campaign.execution.early_verdicts import early_sentence, is_certain
-from ..campaign.execution.row import INCONCLUSIVE, NOT_STARTED, ResultRow
+from ..campaign.execution.row import NOT_STARTED, ResultRow
 from ..campaign.grouping.inconclusive import RUNS_PER_INCONCLUSIVE, inconclusive_reason_of
 from ..campaign.grouping.tally import Tally
 from ..campaign.output.terminal import format_verdict_counts, ignored_lines, totals
@@ -153,13 +153,7 @@ class Series:
 
     def _campaign_hint(self) -> list[Line]:
         """Suggest `campaign`, which tolerates a few inconclusive runs, if only those keep this series from passing."""
-        other_verdicts = self.tally.grades.keys() - {"valid"}
-        if (
-            not self.is_complete
-            or self.tolerates_inconclusive_runs
-            or not other_verdicts.issubset(INCONCLUSIVE)
-            or inconclusive_reason_of(self.tally)
-        ):
+        if not self.is_complete or self.tolerates_inconclusive_runs or inconclusive_reason_of(self.tally):
             return []
         if not all(group.is_inconclusive for group in self.tally.buckets.values()):  # Some may hide a failure.
             return []

@@ -258,10 +258,9 @@ def _startup_error_row(job: Job, error: ContractError) -> ResultRow:
     if not (origin.is_bug_signal and job.test.plan is not None and job.test.plan.walk):
         return row_without_result(job, NOT_STARTED, str(error))
     failure = failure_of_crash(Crash(node="", sentence=str(error), time=0, origin=origin))
+    row = row_without_result(job, "crashed", f"with {job.test.servers} servers, {error}")
     return replace(
-        row_without_result(job, "crashed", f"with {job.test.servers} servers, {error}").named_after(
-            FailureFields.of(failure)
-        ),
+        row.named_after(FailureFields.of(failure)),
         found_by=(failure.finder,),
         command=command(replace(job.test, plan=None, faults="none")),
     )
@@ -333,17 +332,14 @@ def _further_failures(result: RunResult) -> tuple[FailureFields, ...]:
 def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
     record = result.record
     passed = record.grade == "valid"
-    failure = underlying_failure(result)
+    row = row_without_result(job, record.grade, record.sentence.replace(TRY_OTHER_SEEDS, ""))
+    if failure := underlying_failure(result):
+        row = row.named_after(FailureFields.of(failure))
     return replace(
-        row_without_result(job, record.grade, record.sentence.replace(TRY_OTHER_SEEDS, "")),
+        row,
         options=result.test.options,
         servers=result.test.servers,
         seed=result.test.seed,
-        key=failure.key if failure else "",
-        origin=failure.origin if failure else None,
-        failure=failure.name if failure else "",
-        failed_operation=failure.operation if failure else "",
-        failed_at=failure.time if failure else None,
         cause=cause(result),
         formerly=cause_formerly(result),
         found_by=result.found_by,
