@@ -1,16 +1,31 @@
 """Faults as data: a scheduled `Fault` and its `Trigger`, the injected `Unit`, and the observed `Effect`."""
 
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Final, Literal, TypeAlias
 
 import msgspec
 from msgspec.structs import force_setattr
 
 from splitbrain.histories.operation import Value
+from splitbrain.support.loading import resolve
 from splitbrain.support.units import Duration, length_of
 
-from .family import FAMILIES, Family
 from .loss import Loss
 from .selectors import reference_in
+
+OriginalFamily: TypeAlias = Literal[
+    "partition", "kill", "pause", "messages.loss", "messages.duplicate", "messages.delay", "messages.hold", "crash",
+    "disk.loss", "disk.reorder", "disk.torn", "clock.drift", "clock.jump", "admin", "cpu.slow", "files.limit",
+    "files.errors", "files.full", "packets.loss", "packets.delay", "packets.duplicate", "packets.reorder",
+    "packets.corrupt", "packets.bandwidth", "packets.reset", "links.hold", "clients.timeout", "power", "upgrade",
+    "old-messages", "patient-clients", "members", "corruption", "requests.delay", "requests.loss", "deploy", "idle",
+    "stall",
+]  # fmt: skip
+"""The types of release 0.10, in the order on which its seeds depend. A new type needs no entry."""
+
+if TYPE_CHECKING:
+    Family: TypeAlias = OriginalFamily | str  # The name of a fault type (family.py). Editors complete the literals.
+else:
+    Family = str
 
 # The less obvious events: `writes` is between two writes, and `point` is a crash point or a suspension point. `served`
 # is when all clients are served again after fault injection. `return` is the end of an outage. `caught` is when a
@@ -126,10 +141,10 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     if TYPE_CHECKING:
 
         def __init__(
-            self, *, unit: int = UNNUMBERED, family: Family, at: Duration | Trigger, lasts: Duration, on: str = "all",
-            shape: str = "", rate: float = 0.0, delay: Duration = 0, jitter: Duration = 0, bandwidth: int = 0,
-            type: str = "", until: Trigger | None = None, by: Duration = 0, outage: bool = False, linger: Duration = 0,
-            timeout: Duration = 0, reject: bool = False,
+            self, *, unit: int = UNNUMBERED, family: Family, at: Duration | Trigger, lasts: Duration,
+            on: str = "all", shape: str = "", rate: float = 0.0, delay: Duration = 0, jitter: Duration = 0,
+            bandwidth: int = 0, type: str = "", until: Trigger | None = None, by: Duration = 0, outage: bool = False,
+            linger: Duration = 0, timeout: Duration = 0, reject: bool = False,
         ) -> None: ...  # fmt: skip
 
     def __post_init__(self) -> None:
@@ -301,7 +316,8 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
             return "no effect"
         if self.seen:
             return self.seen
-        label = FAMILIES[self.family].count_labels[self.count != 1]  # (singular, plural)
+        type_of = resolve("splitbrain.nemesis.family:type_of")  # The fault types import this module.
+        label = type_of(self.family).count_labels[self.count != 1]  # (singular, plural)
         return f"{self.count:,} {label.replace('message', 'packet') if self.packets else label}"
 
 

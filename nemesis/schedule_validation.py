@@ -4,48 +4,17 @@ Each `_…_errors` function checks one aspect of a fault, and yields a message f
 reported, so their order matters. `nodes` are the known node names, if any, and `units` the schedule's fault ids.
 """
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 import msgspec
 
 from splitbrain.errors import UsageError
 from splitbrain.support.units import MIN_DURATION_NS
 
-from .family import CLOCKS, FAMILIES, FILE_ERRORS, PACKETS, REQUESTS, Family
+from .cluster.target_selection import SELECTORS
+from .family import FAMILIES, type_of
 from .fault import OUTAGE_EVENTS, Fault, Trigger
-from .injection.point_kinds import kind_of
-from .injection.targets import CLOCK_SHAPES, MESSAGE_SHAPES, SUCCESSION_SELECTORS
-from .partitions import SHAPES
 from .selectors import REFERENCE_KINDS, reference_in
-
-SELECTORS = ("one", "minority", "majority", "primaries", "all", "group", "trigger", *SUCCESSION_SELECTORS)
-WITH_PROBABILITY: Sequence[Family] = (
-    *(family for family in FAMILIES if family.startswith("messages.")),
-    *(family for family in PACKETS if family not in ("packets.delay", "packets.bandwidth")),
-    *FILE_ERRORS,
-    "old-messages",
-)
-"""Families with a probability for each message, packet or call."""
-WITH_FRACTION: Sequence[Family] = ("clock.drift", "cpu.slow")
-"""Families whose `rate` is below 1."""
-WITH_DELAY: Sequence[Family] = (
-    "messages.delay",
-    "clock.jump",
-    "packets.delay",
-    "packets.reorder",
-    "clients.timeout",
-    "power",
-    "idle",
-)
-"""Families that must have a `delay`."""
-FAMILIES_BY_FIELD: Mapping[str, Sequence[Family]] = {
-    "rate": (*WITH_PROBABILITY, *WITH_FRACTION, *REQUESTS, "links.hold", "power"),
-    "delay": (*WITH_DELAY, "messages.duplicate", "requests.delay", "old-messages"),
-    "jitter": ("packets.delay",),
-    "bandwidth": ("packets.bandwidth", "links.hold"),
-}
-"""The fault types that accept each numeric field."""
-LINK_FAULT_PREFIXES = ("messages.", "packets.", "links.", "old-messages")
 
 
 def validate_schedule(
@@ -92,21 +61,19 @@ def _fault_errors(fault: Fault, nodes: Collection[str] | None, units: Collection
 
     yield from _event_errors(fault)
     yield from _option_errors(fault)
-    yield from _shape_errors(fault)
-    yield from _amount_errors(fault)
+    yield from type_of(fault.family).errors(fault)
+    yield from _field_errors(fault)
 
-    accepts_type = fault.family.startswith("messages.") or fault.family in ("admin", "old-messages", *REQUESTS)
-    if fault.type and not accepts_type:
-        yield f"a {fault.family} has no `type`"
     if isinstance(fault.at, int) and 1 < fault.at + fault.lasts < MIN_DURATION_NS:  # A recorded fault may last 1 ns.
         yield f'lasts is {fault.lasts} ns: expected a duration with a unit, such as "{fault.lasts}s"'
 
 
 def _event_errors(fault: Fault) -> Iterator[str]:
     """Check that this type of fault can begin and end at its trigger events."""
-    if fault.after_heal and fault.family not in ("kill", "pause"):
+    extra_events = type_of(fault.family).extra_events
+    if fault.after_heal and "served" not in extra_events:
         yield "only a kill or a pause can wait for the moment `served`"
-    if fault.in_first_start and (fault.family, fault.on) != ("kill", "trigger"):
+    if fault.in_first_start and not ("first_start" in extra_events and fault.on == "trigger"):
         yield 'only a kill with "on": "trigger" can wait for the moment `first_start`'
     if fault.until_served and not fault.after_heal:
         yield "only a fault that begins at the moment `served` can end at it"
@@ -116,20 +83,15 @@ def _event_errors(fault: Fault) -> Iterator[str]:
         yield f"a fault cannot end at the moment `{fault.until.moment}`: use `stop`, or `role` for a failover"
     if fault.outage and isinstance(fault.at, Trigger) and fault.at.moment in ("outage", "failover"):
         yield "outages cannot overlap: start this one at the other's `return`, or remove `outage`"
-    if fault.family == "stall" and not _is_at_stall_point(fault):
-        yield (
-            'a stall needs "on": "trigger" and an `at` trigger with the moment `point`, a `type` that starts with '
-            '"stall: " and no `wait`; for random stalls, use --faults stall'
-        )
 
 
 def _option_errors(fault: Fault) -> Iterator[str]:
     """Check the durations, and the flags `outage` and `reject`."""
     if fault.lasts <= 0:
         yield '`lasts` must be a positive duration, such as "2s"'
-    if fault.outage and fault.family not in ("partition", "kill", "pause"):
+    if fault.outage and not type_of(fault.family).accepts("outage"):
         yield "only a partition, a kill or a pause can be an `outage`"
-    if fault.reject and fault.family != "partition":
+    if fault.reject and not type_of(fault.family).accepts("reject"):
         yield "`reject` only applies to partitions: remove it, or use packets.reset"
     if fault.linger and not fault.outage:
         yield "`linger` only applies to outages: add `outage` or remove `linger`"
@@ -139,31 +101,24 @@ def _option_errors(fault: Fault) -> Iterator[str]:
         yield "`by` must be later than the start of the fault, or omitted"
 
 
-def _is_at_stall_point(fault: Fault) -> bool:
-    at = fault.at
-    is_at_once = isinstance(at, Trigger) and at.moment == "point" and kind_of(at.type) == "stall" and not at.wait
-    return is_at_once and fault.on == "trigger"
-
-
-def _amount_errors(fault: Fault) -> Iterator[str]:
-    """Yield error messages for `rate`, `delay`, `jitter` and `bandwidth`."""
-    family = fault.family
-    has_optional_probability = family in ("links.hold", *REQUESTS) and fault.rate
-    if (family in WITH_PROBABILITY or has_optional_probability) and not 0 < fault.rate <= 1:
-        yield "`rate` must be above 0 and at most 1"
-    if family == "power" and fault.rate not in (0, 1):
-        yield "the `rate` of a power failure must be 1 (lose all unsynced data) or omitted"
-    if family in WITH_FRACTION and not 0 < fault.rate < 1:
+def _field_errors(fault: Fault) -> Iterator[str]:
+    """Check the fields that only some types have."""
+    fault_type = type_of(fault.family)
+    required = fault_type.required_fields
+    if fault_type.rate_is_fraction and not 0 < fault.rate < 1:
         yield "`rate` must be above 0 and below 1"
-    if fault.delay < 0 or (family in WITH_DELAY and not fault.delay):
+    has_rate = "rate" in required or (fault.rate and fault_type.accepts("rate"))
+    if has_rate and not 0 < fault.rate <= 1:
+        yield "`rate` must be above 0 and at most 1"
+    if fault.delay < 0 or ("delay" in required and not fault.delay):
         yield '`delay` must be a positive duration, such as "50ms"'
     if not 0 <= fault.jitter <= fault.delay:
         yield "`jitter` must be between 0 and `delay`"
-    if fault.bandwidth < 0 or (family == "packets.bandwidth" and not fault.bandwidth):
+    if fault.bandwidth < 0 or ("bandwidth" in required and not fault.bandwidth):
         yield "`bandwidth` must be a positive number of bytes per second"
-    for name, families in FAMILIES_BY_FIELD.items():
-        if getattr(fault, name) and family not in families:
-            yield f"a {family} has no `{name}`"
+    for name in ("rate", "delay", "jitter", "bandwidth", "type"):
+        if getattr(fault, name) and not fault_type.accepts(name):
+            yield f"a {fault.family} has no `{name}`"
 
 
 def _target_errors(fault: Fault, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
@@ -204,27 +159,3 @@ def _selector_errors(
     if unknown:
         references = ", ".join(f"{kind}:…" for kind in REFERENCE_KINDS)
         yield f"no node {unknown[0]!r}; use {', '.join(selectors)}, {references}, or {', '.join(nodes or ())}"
-
-
-def _shape_errors(fault: Fault) -> Iterator[str]:
-    if fault.family in REQUESTS:
-        if fault.shape not in ("", "requests", "replies"):
-            yield f"the `shape` of {fault.family} must be requests or replies, not {fault.shape!r}"
-    elif len(fault.ends) > 1:  # `on` has the form `A > B`.
-        if not fault.family.startswith(("partition", *LINK_FAULT_PREFIXES)):
-            yield f"a {fault.family} does not act on links; `on` must be a single selector, without >"
-        if fault.shape:
-            yield "`on` already selects the links; remove `shape`"
-    elif fault.family == "partition":
-        if fault.shape not in SHAPES:
-            problem = f"no partition shape {fault.shape!r}" if fault.shape else "a partition needs a `shape`"
-            yield f"{problem}; use one of {', '.join(SHAPES)}"
-    elif fault.family.startswith(LINK_FAULT_PREFIXES):
-        if fault.shape not in MESSAGE_SHAPES:
-            shapes = ", ".join(filter(None, MESSAGE_SHAPES))
-            yield f"unknown message shape {fault.shape!r}; use one of {shapes}, or omit it"
-    elif fault.family in CLOCKS:
-        if fault.shape not in CLOCK_SHAPES:
-            yield f"unknown clock direction {fault.shape!r}; use ahead or behind, or omit `shape`"
-    elif fault.shape:
-        yield f"a {fault.family} has no `shape`"

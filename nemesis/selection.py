@@ -3,25 +3,21 @@
 For example, `parse("kill,clock", model)` gives `kill`, `clock.drift` and `clock.jump` if the model allows all three.
 The default value, `swarm`, expands to the allowed names from which each run picks a random subset.
 
-The rules depend on these fields of the `FaultModel`, which also has a `Tolerance` for each server group:
-
-    foreign, traced   the servers are external programs; they run in simulated mode
-    sockets           the servers are simulated asyncio services
-    reliable, fifo    links never lose or duplicate messages; they keep their order
-    holds             the network can buffer traffic
-    swarm             if not empty, the names that replace the default ones
-    Tolerance.cut     the group tolerates network faults
-
-The parameter `within` is always the list of permitted names.
+`FaultModel.swarm`, if not empty, replaces these default names. faults/fault_type.py explains the model's other fields.
+The parameter `within` is always the list of permitted names, and `version` is that of the planner.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 
 from splitbrain.errors import UsageError
-from splitbrain.systems.system import FaultModel, Share, Tolerance
+from splitbrain.systems.system import FaultModel, Tolerance
 
-from .family import APPLICATION_FAULTS, FAMILIES, FILE_ERRORS, LOSSY, OPT_IN_FAULTS, STOPS, Family
+from .cluster.primitives import Primitive
+from .family import FAMILIES, Family, families_with, type_of
+from .faults.fault_type import SWARM as SWARM
+from .faults.links import CANNOT_HOLD
+from .faults.stops import max_unavailable
 from .name_hints import closest_fault
 
 KINDS: Mapping[str, str] = {
@@ -48,12 +44,10 @@ PATTERNS: Mapping[str, str] = {
 }
 """The named combinations of faults."""
 
-SWARM, NONE = "swarm", "none"
+NONE = "none"
 
 DEMANDS = ("old-messages", "patient-clients", "between-writes", "away")
 """The fault types and patterns that test stronger guarantees (planning/demands.py). Planner 1's `swarm` omits them."""
-SIMULATED = ("old-messages", "between-writes")
-"""The families and patterns that need the simulator."""
 
 PLANNER = 9
 """The planner version. Increase it when a seed's faults change, and preserve the output of earlier versions."""
@@ -85,44 +79,7 @@ def allowed(model: FaultModel) -> tuple[str, ...]:
 
 def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
     """Return whether a group tolerates this fault type on at least one node."""
-    if family == "idle":
-        return False  # Only an explicit schedule or crash-point injection uses it.
-    if family in APPLICATION_FAULTS and not (model.application and model.traced):
-        return False
-    if family == "admin":
-        return bool(model.admin)
-    if family == "clients.timeout":
-        return tolerance.cut
-    if family == "patient-clients":
-        return model.sockets or guarantees_responses(model)
-    if family == "old-messages":  # A service's datagrams can be duplicated even if its connections are reliable.
-        return tolerance.cut and (model.sockets or not (model.foreign or model.reliable or model.fifo))
-    if family == "links.hold":
-        return tolerance.cut and model.holds
-    if family in ("power", "upgrade", "corruption") and not model.foreign:
-        return False
-    if family in STOPS:
-        return limit(family, tolerance) > 0
-    if family == "stall":  # Suspends one thread, which counts as a pause.
-        return model.traced and limit("pause", tolerance) > 0
-    if family == "cpu.slow":
-        return limit("pause", tolerance) > 0
-    if family == "files.limit":
-        return not model.reliable and (tolerance.cut or model.foreign)
-    if family in FILE_ERRORS:  # No fault model covers I/O errors or a full disk.
-        return False
-    if family == "clock.drift":
-        return tolerance.drift > 0
-    if family == "clock.jump":
-        return tolerance.jump > 0
-    if family.startswith("messages.") and model.foreign:
-        return False
-    return tolerance.cut and not (model.reliable and family in LOSSY)  # The remaining network faults.
-
-
-def guarantees_responses(model: FaultModel) -> bool:
-    """Return whether every operation is guaranteed an eventual response, even one invoked during faults."""
-    return model.retries and model.liveness is not None
+    return type_of(family).is_tolerated(tolerance, model)
 
 
 def limit(family: Family, tolerance: Tolerance) -> int:
@@ -130,57 +87,46 @@ def limit(family: Family, tolerance: Tolerance) -> int:
 
     The tolerance must already be resolved for the group's size (`Tolerance.among`).
     """
-    kill = _number(tolerance.kill)
-    return {
-        "kill": kill,
-        "pause": _number(tolerance.pause),
-        "crash": min(_number(tolerance.crash), kill),
-        "disk.loss": min(_number(tolerance.lose), kill),
-        "disk.reorder": kill if tolerance.reorder or tolerance.torn else 0,
-        "disk.torn": kill if tolerance.torn else 0,
-        "power": _number(tolerance.power),
-        "upgrade": 1,
-        "deploy": int(tolerance.deploy or kill > 0),
-        "corruption": min(1, kill),
-        "members": min(_number(tolerance.members), kill),
-    }.get(family, 0)
+    return type_of(family).limit(tolerance)
 
 
-def max_unavailable(tolerance: Tolerance) -> int:
-    """Return how many of a group's servers may be unavailable while the system still guarantees to serve."""
-    return max(_number(tolerance.away), limit("crash", tolerance))
+def primitive_of(name: str) -> Primitive:
+    """Return the primitive that a mode needs for a fault type or pattern."""
+    return _PATTERN_PRIMITIVES[name] if name in PATTERNS else type_of(name).primitive
 
 
-def _number(share: Share) -> int:
-    assert isinstance(share, int), "the tolerated faults depend on the number of servers: call FaultModel.among"
-    return share
+def describe_refusal(reasons: Mapping[str, str]) -> str:
+    """Return the first non-empty reason with all names that share it, as in `idle, stall: needs …`, or ""."""
+    first = next(filter(None, reasons.values()), "")
+    names = [name for name, reason in reasons.items() if reason == first]
+    return first and f"{', '.join(names)}: {first}"
 
 
-def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> tuple[str, ...]:
+def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False, version: int = PLANNER) -> tuple[str, ...]:
     """Expand `swarm`, `none` or comma-separated names into fault types and patterns.
 
-    `swarm` is what the model allows, except OPT_IN_FAULTS and DEMANDS, and can be combined with other names. A prefix
-    such as `messages` means all `messages.*` types. Raises UsageError for an unknown name, and for a type beyond the
-    fault model unless `beyond_tolerance` is set.
+    `swarm` is the default types and patterns that the model allows, except DEMANDS, and can be combined with other
+    names. A group such as `messages` means all its types. Raises UsageError for an unknown name, and for a type beyond
+    the fault model unless `beyond_tolerance` is set.
     """
     if faults == NONE:
         return ()
     permitted = _injectable(model) if beyond_tolerance else allowed(model)
     parts = [part.strip() for part in faults.split(",")]
-    named = {name for part in parts if part != SWARM for name in _expand_name(part, model, permitted)}
+    named = {name for part in parts if part != SWARM for name in _expand_name(part, model, permitted, version)}
     requested = tuple(name for name in (*FAMILIES, *PATTERNS) if name in named)
     errors = chain(
         _unsupported_errors(requested, model), _beyond_model_errors(requested, model, permitted, beyond_tolerance)
     )
     if error := next(errors, None):
         raise UsageError(f"faults: {error}")
-    swarm = _swarm(model, permitted, beyond_tolerance) if SWARM in parts else ()
+    swarm = _swarm(model, permitted, beyond_tolerance, version) if SWARM in parts else ()
     return (*swarm, *(name for name in requested if name not in swarm))
 
 
 def families_named(name: str, model: FaultModel) -> Sequence[str]:
     """Return the fault types and patterns that one name in --faults can mean, regardless of the model's limits."""
-    families = _expand_name(name, model, within=())
+    families = _expand_name(name, model, within=(), version=PLANNER)
     return (*families, "corruption") if name == "disk" else families
 
 
@@ -191,6 +137,17 @@ def demanded(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) 
     names = (name for name in allowed(model) if name in DEMANDS and (name in model.swarm or not model.swarm))
     return tuple(name for name in names if not (beyond_tolerance and name in _GUARANTEES))
 
+
+_PATTERN_PRIMITIVES: Mapping[str, Primitive] = {
+    "moving": Primitive.CUTS,
+    "leaders": Primitive.CUTS,
+    "replies": Primitive.MESSAGES,
+    "late": Primitive.MESSAGES,
+    "kinds": Primitive.MESSAGES,
+    "late-answers": Primitive.HOLDS,
+    "between-writes": Primitive.NODE_SIMULATOR,
+    "away": Primitive.SERVERS,
+}
 
 _PORTABLE_PACKET_FAULTS = ("packets.loss", "packets.delay", "packets.reset")
 """The packet faults that both the simulator and network namespaces support."""
@@ -204,22 +161,21 @@ _GUARANTEES: Mapping[str, str] = {
 
 def _injectable(model: FaultModel) -> tuple[str, ...]:
     """Return the fault types and patterns that are available with `beyond_tolerance`."""
-    impossible = ["idle"]
-    if not model.admin:
-        impossible.append("admin")
-    if model.reliable:
-        impossible.extend(LOSSY)
-    return tuple(name for name in (*FAMILIES, *PATTERNS) if name not in impossible)
+    return (*families_with(lambda fault_type: not fault_type.refusal(model)), *PATTERNS)
 
 
-def _swarm(model: FaultModel, within: Sequence[str], beyond_tolerance: bool) -> tuple[str, ...]:
+def _group(name: str, version: int) -> tuple[Family, ...]:
+    return families_with(lambda fault_type: name in fault_type.groups and fault_type.first_planner <= version)
+
+
+def _swarm(model: FaultModel, within: Sequence[str], beyond_tolerance: bool, version: int) -> tuple[str, ...]:
     """Return the fault types and patterns from which the default faults are sampled."""
-    left_out: list[str] = [*OPT_IN_FAULTS, *DEMANDS]
+    defaults = {*_group(SWARM, version), *PATTERNS}.difference(DEMANDS)
     if not (model.leaders and model.holds):
-        left_out.append("late-answers")
+        defaults.remove("late-answers")
     if model.foreign and not beyond_tolerance:
-        left_out.append("leaders")  # For external programs it consists of outages, which they get by default anyway.
-    names = tuple(name for name in within if (name in model.swarm if model.swarm else name not in left_out))
+        defaults.remove("leaders")  # For external programs it consists of outages, which they get by default anyway.
+    names = tuple(name for name in within if name in (model.swarm or defaults))
     if not names:
         raise UsageError("faults: the system's fault model allows no faults; use --faults none")
     return names
@@ -227,24 +183,11 @@ def _swarm(model: FaultModel, within: Sequence[str], beyond_tolerance: bool) -> 
 
 def _unsupported_errors(requested: Sequence[str], model: FaultModel) -> Iterator[str]:
     """Yield an error message for the requested faults that cannot be injected, even beyond the fault model."""
-    if model.reliable and (lossy := [name for name in LOSSY if name in requested]):
-        yield (
-            f"{', '.join(lossy)}: the system's connections are reliable, like TCP, and never lose or duplicate "
-            "messages; use partition, messages.delay or messages.hold"
-        )
-    unsupported = [name for name in APPLICATION_FAULTS if name in requested]
-    if unsupported and not (model.application and model.traced):
-        yield f"{', '.join(unsupported)}: only supported for applications with --mode simulated"
-    if "idle" in requested:
-        yield "idle cannot be injected at random: add it to a fault schedule, or use `run --until-failure`"
-    if "stall" in requested and not model.traced:
-        yield "stall is only supported for external programs with --mode simulated"
-    if "upgrade" in requested:
-        yield "upgrade needs two versions: pass --upgrade OLD:NEW instead"
-    if not model.holds and (holding := [name for name in ("late-answers", "links.hold") if name in requested]):
-        yield (
-            f"{', '.join(holding)}: this network cannot hold data: use --mode real with --network namespaces or proxies"
-        )
+    reasons = {name: FAMILIES[name].refusal(model) for name in requested if name in FAMILIES}
+    if "late-answers" in requested and not model.holds:
+        reasons["late-answers"] = CANNOT_HOLD
+    if refusal := describe_refusal(reasons):
+        yield refusal
 
 
 def _beyond_model_errors(
@@ -270,23 +213,24 @@ def _beyond_model_errors(
         )
 
 
-def _expand_name(name: str, model: FaultModel, within: Sequence[str]) -> Sequence[str]:
+def _expand_name(name: str, model: FaultModel, within: Sequence[str], version: int) -> Sequence[str]:
     """Expand one name. A name in KINDS expands only to the types that are in `within`, if there are any."""
+    families: Sequence[str]
     if name == "network":
-        families = _PORTABLE_PACKET_FAULTS if model.foreign else _matching_names("messages")
+        families = _PORTABLE_PACKET_FAULTS if model.foreign else _group("messages", version)
     else:
-        families = _matching_names(name)
+        families = _matching_names(name, version)
     tolerated = [family for family in families if family in within]
     if name == "disk" and not tolerated and "corruption" in within:
         return ("corruption",)
     return tolerated if tolerated and name in KINDS else families
 
 
-def _matching_names(name: str) -> Sequence[str]:
+def _matching_names(name: str, version: int) -> Sequence[str]:
     if name == NONE:
         raise UsageError("faults: none cannot be combined with other faults: remove it, or pass it alone")
     names = (*FAMILIES, *PATTERNS)
-    matches = [known for known in names if known == name or known.startswith(f"{name}.")]
+    matches = (name,) if name in names else _group(name, version)
     if not matches:
         choices = f"swarm, none, or some of {', '.join(KINDS)}"
         suggestion = closest_fault(name, (SWARM, NONE, *KINDS, *names))

@@ -20,7 +20,7 @@ from splitbrain.bench.definition.keywords import KEYWORD_OF_FIELD
 from splitbrain.checkers.models import NAMES
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.fault import TriggerEvent
-from splitbrain.nemesis.injection.targets import MESSAGE_SHAPES
+from splitbrain.nemesis.faults.links import MESSAGE_SHAPES
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.schedule_file import load_schedule
 from splitbrain.nemesis.selection import PATTERNS

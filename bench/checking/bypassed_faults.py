@@ -11,7 +11,7 @@ serves, and a simple cache is written once.
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
-from splitbrain.nemesis.family import FILE_ERRORS, KILLS, PACKETS, STORAGE
+from splitbrain.nemesis.family import BLOCKING_LINKS, DISK_FAULTS, FILE_ERRORS, KILLS, PACKETS
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.setup_codes import DATA_OUTSIDE_DISK, SHARED_FILES, UNTRACKED_WRITES
 from splitbrain.systems.groups import defines
@@ -21,8 +21,7 @@ from ..runtimes.file_usage import FileUsage, FileUse
 from .inconclusive import InconclusiveReason
 from .run_metrics import RunMetrics
 
-DISK_FAULTS: Final = ("power", "corruption", *STORAGE, *FILE_ERRORS)
-NETWORK_FAULTS: Final = ("partition", "links.hold", *PACKETS)
+NETWORK_FAULTS: Final = (*BLOCKING_LINKS, *PACKETS)
 
 
 def bypass_reason(run: RunMetrics) -> InconclusiveReason | None:

@@ -13,14 +13,11 @@ A *term* is a span that counts as leadership (here the first two), not a Raft te
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
-from typing import Final
 
-from splitbrain.nemesis.family import STOPS
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
+from splitbrain.nemesis.family import BLOCKING_LINKS, STOPS
 from splitbrain.nemesis.fault import Effect, Unit
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 from splitbrain.reports.model.server_record import RoleSpan
-
-LINK_FAULTS: Final = ("partition", "links.hold")
 
 
 class Leaders:
@@ -69,7 +66,7 @@ class Leaders:
         if effect.family in STOPS:
             return any(leader in effect.targets for leader in leaders)
         # The grudge, as in Jepsen, lists the (source, destination) links that were cut.
-        return effect.family in LINK_FAULTS and any(self._is_cut_off(leader, set(unit.grudge)) for leader in leaders)
+        return effect.family in BLOCKING_LINKS and any(self._is_cut_off(leader, set(unit.grudge)) for leader in leaders)
 
     def _promotions(self) -> int:
         """Count how often a server of a sharded group became a primary, apart from the initial primaries."""

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from splitbrain.checkers.data_types.durability import DurableWrites, durable_writes
 from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.family import PERMANENT
 from splitbrain.support.lists import listed
 
 from ..definition.catalogue import STALE_READS, is_users
@@ -33,7 +34,7 @@ def unread_servers(run: RunMetrics) -> str:
     servers = client_servers(run.system, run.test.servers)
     summary = run.finished.summary
     unread = set(servers)
-    unread -= {node for unit in summary.units if unit.fault.family == "crash" for node in unit.nodes}
+    unread -= {node for unit in summary.units if unit.fault.family in PERMANENT for node in unit.nodes}
     unread -= {crash.node for crash in summary.crashes if crash.excuse}  # It may have stayed down.
     for read in run.final_operations:
         if read.outcome == "ok":

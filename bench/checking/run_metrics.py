@@ -12,7 +12,7 @@ from math import inf
 
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.effects import disturbing_faults
-from splitbrain.nemesis.family import KILLS
+from splitbrain.nemesis.family import KILLS, PERMANENT
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.model.run_counts import RunCounts
 from splitbrain.systems.system import Deployment, System, Tolerance
@@ -103,7 +103,7 @@ class RunMetrics:
         writes = self.writes
         # A `crash` is permanent, so it is counted separately. Otherwise the rest of the run would be "during faults".
         transient = ActiveTime(
-            (effect for effect in self.effective_faults if effect.family != "crash"), self.faults_end
+            (effect for effect in self.effective_faults if effect.family not in PERMANENT), self.faults_end
         )
         succeeded_during = transient.count_completed(succeeded)
         writes_during = transient.count_completed(writes or ())

@@ -12,7 +12,7 @@ from math import inf
 from random import Random
 from typing import Final
 
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 
 from ..definition.moves import Move
 from ..runtimes.simulated.steering import Envelope

@@ -40,7 +40,7 @@ from ..runtimes.actions import (
 from .controllers.plan_clock import NEVER
 from .fault_phase import FaultPhase
 from .patient_clients import ExtendedTimeouts
-from .phase import Phase
+from .phase import Phase, PhaseName
 from .recovery import Recovery
 
 T = TypeVar("T")
@@ -120,10 +120,10 @@ class ClientPool:
         )
         self.invoked_count += 1
         deadline = phase.deadline(thread, now)
-        if request.timeout and phase.name == "faults":
+        if request.timeout and phase.name == PhaseName.FAULTS:
             self.request_timeouts[op.operation] = length_of("timeout", request.timeout)
             deadline = now + self.request_timeouts[op.operation]
-        if request.pause and phase.name == "faults":
+        if request.pause and phase.name == PhaseName.FAULTS:
             op = with_pause(op, length_of("pause", request.pause))
             deadline += op.pause
         pending = self.open[op.operation] = OpenOperation(thread, op, deadline, phase.generator)
@@ -177,7 +177,11 @@ class ClientPool:
         self._timeout_limits[unit_id] = timeout
         self._find_next_deadline()
 
-    def remove_timeout_limit(self, unit_id: int) -> None:
+    def extend_timeout(self, unit_id: int, timeout: int) -> None:
+        self._extended_timeouts.units[unit_id] = timeout
+
+    def restore_timeout(self, unit_id: int) -> None:
+        self._extended_timeouts.units.pop(unit_id, None)
         if self._timeout_limits.pop(unit_id, None) is not None:
             self._find_next_deadline()
 

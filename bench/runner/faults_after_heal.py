@@ -20,7 +20,7 @@ from ..definition.generators import After, Each, Request, TimeLimit
 from ..definition.test import Test
 from ..definition.workload import Calls
 from .liveness import AnyClientProbes, Probes
-from .phase import Phase
+from .phase import Phase, PhaseName
 from .requests.keyed_probes import KeyedProbes
 
 ProbesByThread: TypeAlias = Mapping[int, Sequence[Callable[[], Request]]]
@@ -38,7 +38,7 @@ class Absence:
     def phases(self) -> Iterator[Phase]:
         """The wait before the fault, the fault, and the probes after it."""
         fault, probes = self.fault, self.probes
-        phase = partial(Phase, "away", deadline=probes.deadline, follows=self.trigger.follows)
+        phase = partial(Phase, PhaseName.AWAY, deadline=probes.deadline, follows=self.trigger.follows)
         yield phase(After(self.trigger.wait, Each(())))  # `Each(())` has no requests, so this only waits.
         if isinstance(probes, AnyClientProbes):
             yield phase(TimeLimit(fault.lasts, probes), away=fault, renews_sessions=lambda: probes.uses_all_clients)

@@ -14,6 +14,7 @@ from ..checking.live_check import LiveChecker
 from ..runtimes.crash import crash_of, message_with_line
 from ..runtimes.file_limit import OUT_OF_FILES, out_of_files
 from ..runtimes.runtime import Runtime
+from .phase import PhaseName
 from .prepared_run import PreparedRun
 from .runner import Runner
 
@@ -135,7 +136,7 @@ def drive(
         was_hit = any(unit.fault.in_first_start for unit in runner.summary.units)
         if runtime.now == runner.summary.started_at and not was_hit:
             raise
-        if runner.phase == "warm-up" and not (runner.summary.crashes or was_hit):
+        if runner.phase == PhaseName.WARM_UP and not (runner.summary.crashes or was_hit):
             raise ContractError(f"before any fault, {message_with_line(error)}") from None
         runner.handle(crash_of(error), runtime.now)
     return Ending()

@@ -1,6 +1,7 @@
 """One phase of a run, such as the fault phase or the final requests."""
 
 from collections.abc import Callable
+from enum import StrEnum
 
 from msgspec import Struct
 
@@ -9,10 +10,20 @@ from splitbrain.nemesis.fault import Fault
 from ..definition.generators import Generator
 
 
+class PhaseName(StrEnum):
+    WARM_UP = "warm-up"
+    FAULTS = "faults"
+    PROBES = "probes"
+    AWAY = "away"
+    FINAL = "final"
+    WRITES = "writes"
+    DONE = "done"
+
+
 class Phase(Struct, frozen=True):
     """A request generator. `deadline(thread, now)` returns the deadline of an operation that is invoked now."""
 
-    name: str
+    name: PhaseName
     generator: Generator
     deadline: Callable[[int, int], int]
     away: Fault | None = None

@@ -6,27 +6,29 @@
 """
 
 import os
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
+from functools import partial
 from pathlib import Path
 
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.family import APPLICATION_FAULTS
+from splitbrain.nemesis.cluster.primitives import Primitive
+from splitbrain.nemesis.family import STORAGE
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.planning.parameters import Parameters
 from splitbrain.nemesis.planning.planner import generate_plan, plan_with
 from splitbrain.nemesis.schedule_file import is_schedule_file, load_schedule
 from splitbrain.nemesis.schedule_validation import validate_schedule
-from splitbrain.nemesis.selection import SIMULATED, SWARM, is_swarm, parse
+from splitbrain.nemesis.selection import SWARM, is_swarm, parse, primitive_of
 from splitbrain.systems.groups import defines, reports_roles
-from splitbrain.systems.system import Deployment, FaultModel, System
+from splitbrain.systems.system import Deployment, System
 
 from ..definition import catalogue
 from ..definition.test import Test
 from ..definition.workload import Workload
-from ..runtimes.capabilities import reject_unsupported_faults, require_families, require_options, require_rejections
+from ..runtimes.capabilities import require_families, require_options, require_rejections
 from ..runtimes.kind import RuntimeKind
 from ..runtimes.network_advice import network_advice
 from ..runtimes.nodes.host import messages_of
@@ -51,7 +53,7 @@ def prepare(
     if plan is None:
         test = with_loaded_schedule(test, deployment)
         require_rejections(abilities, test.schedule)  # Not every mode has partitions that reject connections.
-        require_families(abilities, test, families(test, system, deployment, kind), network_advice)
+        families(test, system, deployment, kind)  # Raises for faults that the system or the mode cannot have.
         return PreparedRun(
             test, system, workload, deployment, _generate_plan(test, system, workload, deployment, kind), kind
         )
@@ -61,7 +63,7 @@ def prepare(
         validate_schedule(plan.faults, _node_names(test, deployment), "plan", only=plan.added)
     prepared = PreparedRun(test, system, workload, deployment, plan, kind)
     plan_kind(plan).validate(prepared)
-    require_families(abilities, test, {fault.family for fault in plan.faults}, network_advice)
+    require_families(abilities, _without_storage_faults(_families_of(plan.faults)), network_advice)
     require_rejections(abilities, plan.faults)
     return prepared
 
@@ -100,18 +102,18 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
     if kind.fault_planner is not None:  # A running cluster has its own fault types and planner.
         return kind.fault_planner.families(system, test)
     model = system.fault_model.among(deployment.groups)
-    in_schedule = {fault.family for fault in test.schedule}
-    names = in_schedule or parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
-    _require_applicable(names, test, model, kind)
-    if "stall" in in_schedule:
-        parse("stall", model, beyond_tolerance=test.beyond_tolerance)  # Raises if the fault model excludes it.
+    expand = partial(parse, model=model, beyond_tolerance=test.beyond_tolerance, version=test.planner)
+    in_schedule = _families_of(test.schedule)
+    names = in_schedule or expand(test.faults)
+    implied = expand(SWARM) if not in_schedule and is_swarm(test.faults) else ()
+    named = [name for name in names if name not in implied]
+    require_families(kind.capabilities(test), [*named, *_without_storage_faults(implied)], network_advice)
 
-    # The mode must support the types that the user named: in `swarm,power`, only `power`.
-    if in_schedule or test.faults != SWARM:
-        implied: Collection[str] = ()
-        if not in_schedule and is_swarm(test.faults):
-            implied = parse(SWARM, model, beyond_tolerance=test.beyond_tolerance)
-        reject_unsupported_faults(kind.capabilities(test), [name for name in names if name not in implied])
+    of_applications = [name for name in names if primitive_of(name) is Primitive.REQUESTS]
+    if of_applications and not (model.application and test.rules.runs_as_docker):
+        raise UsageError(f"faults: {', '.join(of_applications)}: {Primitive.REQUESTS.value}")
+    if "stall" in in_schedule:
+        expand("stall")  # Raises if the fault model excludes it.
     return names
 
 
@@ -149,20 +151,13 @@ def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
     return kind.adapt_system(system, test), workload.of(test, system.level(dict(test.options))), kind
 
 
-def _require_applicable(names: Collection[str], test: Test, model: FaultModel, kind: RuntimeKind) -> None:
-    """Raise UsageError for a fault type that applies only to another type of system."""
-    if kind.inspect is None and (simulated := [name for name in SIMULATED if name in names]):
-        named = ", ".join(simulated)
-        if kind.is_deterministic or kind.can_be_simulated:
-            raise UsageError(f"faults: {named}: applies only to Python nodes, not to external programs: remove it")
-        raise UsageError(f"faults: {named} needs the simulator: use --mode simulated, or remove it")
+def _families_of(faults: Iterable[Fault]) -> Collection[str]:
+    return dict.fromkeys(fault.family for fault in faults).keys()
 
-    is_simulated_application = model.application and model.traced and test.rules.runs_as_docker
-    if not is_simulated_application and (own := [name for name in APPLICATION_FAULTS if name in names]):
-        raise UsageError(f"faults: {', '.join(own)}: applies only to applications in simulated mode: remove it")
 
-    if not model.traced and (traced := [name for name in ("idle", "stall") if name in names]):
-        raise UsageError(f"faults: {traced[0]} applies only to external programs in simulated mode: remove it")
+def _without_storage_faults(names: Iterable[str]) -> list[str]:
+    """A mode without simulated disks turns these types into kills. It refuses them only if the user names them."""
+    return [name for name in names if name not in STORAGE]
 
 
 def _node_names(test: Test, deployment: Deployment) -> list[str]:

@@ -22,6 +22,7 @@ from typing import Final
 from splitbrain.checkers.stats import displayed_error
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.operation import Value
+from splitbrain.nemesis.family import PERMANENT
 from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.reports.model.record import Liveness
 from splitbrain.support.lists import listed
@@ -36,7 +37,7 @@ from ..definition.workload import Calls, Workload
 from .faults_after_heal import Absence, ProbesByThread, attempt_timeout, is_stranded, plan_probes
 from .liveness import AnyClientProbes, Probes
 from .patient_clients import ExtendedTimeouts
-from .phase import Phase
+from .phase import Phase, PhaseName
 from .requests.final import FinalRequests
 from .requests.final_reads import FinalReads
 from .requests.final_writes import FinalWrites
@@ -141,13 +142,13 @@ class Recovery:
         probes, *postponed_probes = self._probes
         absence_phases = [phase for absence in self._absences for phase in absence.phases()]
         if self._test.requests:
-            return [Phase("probes", After(calls.settle, probes), probes.deadline), *absence_phases]
+            return [Phase(PhaseName.PROBES, After(calls.settle, probes), probes.deadline), *absence_phases]
         if postponed_probes:  # The first probes only read, so the workload's own are still to come.
-            absence_phases.append(Phase("probes", postponed_probes[0], postponed_probes[0].deadline))
+            absence_phases.append(Phase(PhaseName.PROBES, postponed_probes[0], postponed_probes[0].deadline))
         elif calls.final and any(absence.fault.until_served for absence in self._absences):
             # The final requests have few tries, so each client first finds the servers that have come back.
             reconnects = self._probes_for_each_client(dict.fromkeys(self._threads, calls.probes[:1]))
-            absence_phases.append(Phase("away", reconnects, reconnects.deadline))
+            absence_phases.append(Phase(PhaseName.AWAY, reconnects, reconnects.deadline))
 
         # Failed final reads are retried: until the timeout if the system promises to recover, and otherwise briefly.
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
@@ -157,13 +158,13 @@ class Recovery:
         elif self._test.rules.repeats_final_reads:
             final = FinalRequests(final, is_read, timeout)
         phases = [
-            Phase("probes", probes, probes.deadline),
+            Phase(PhaseName.PROBES, probes, probes.deadline),
             *absence_phases,
-            Phase("final", After(calls.settle, final), lambda thread, now: now + timeout),
+            Phase(PhaseName.FINAL, After(calls.settle, final), lambda thread, now: now + timeout),
         ]
         if writes := self._final_writes:
             phases.append(
-                Phase("writes", writes, writes.deadline, renews_sessions=lambda: writes.probes.uses_all_clients)
+                Phase(PhaseName.WRITES, writes, writes.deadline, renews_sessions=lambda: writes.probes.uses_all_clients)
             )
         return phases
 
@@ -284,7 +285,7 @@ class Recovery:
 
     def _failed_servers(self) -> list[str]:
         """The servers that are permanently down. Unlike a kill, a `crash` fault is never followed by a restart."""
-        return [node for unit in self._units.values() if unit.fault.family == "crash" for node in unit.nodes]
+        return [node for unit in self._units.values() if unit.fault.family in PERMANENT for node in unit.nodes]
 
 
 def _only_final(calls: Calls) -> set[str]:

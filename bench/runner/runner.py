@@ -20,6 +20,7 @@ fault that lasts until a failover. An *overdue* operation has outlived its timeo
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import Journal
+from splitbrain.nemesis.family import type_of
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.model.record import Finding
 from splitbrain.systems.stores.exchange import Exchange, with_trusted_status
@@ -57,7 +58,7 @@ from .controllers.plan_clock import NEVER
 from .fault_phase import build_fault_phase
 from .incident_log import IncidentLog
 from .patient_clients import ExtendedTimeouts
-from .phase import Phase
+from .phase import Phase, PhaseName
 from .recovery import Recovery
 from .requests.read_only import reads_of
 from .requests.spare_key import with_spare_key
@@ -109,7 +110,7 @@ class Runner:
             return now + max((test.timeout, *fault_timeouts.values()))
 
         self._phases = [
-            Phase("faults", requests, deadline_under_faults),
+            Phase(PhaseName.FAULTS, requests, deadline_under_faults),
             *self._recovery.phases(workload.changes_nothing),
         ]
         """The remaining phases. The first is the current one."""
@@ -120,7 +121,7 @@ class Runner:
         self._rates_bodies = test.rules.rates_bodies
         self._warm_up = warm_up(test, system, workload, calls, self._recovery.promised, self._exchanges)
         if self._warm_up is not None:
-            self._phases.insert(0, Phase("warm-up", self._warm_up, self._warm_up.deadline))
+            self._phases.insert(0, Phase(PhaseName.WARM_UP, self._warm_up, self._warm_up.deadline))
         self.has_begun = False
         self._started_at = 0
         self._outbox: list[Action] = []
@@ -158,9 +159,8 @@ class Runner:
         return not self._phases
 
     @property
-    def phase(self) -> str:
-        """`warm-up`, `faults`, `probes`, `away`, `final`, `writes`, or `done`."""
-        return self._phases[0].name if self._phases else "done"
+    def phase(self) -> PhaseName:
+        return self._phases[0].name if self._phases else PhaseName.DONE
 
     @property
     def has_final_state(self) -> bool:
@@ -187,7 +187,7 @@ class Runner:
         """The latest time at which to call `next` again, if no event arrives earlier."""
         if not self._phases:
             return self._now
-        wake = min(self._pool.next_deadline, NEVER if self.phase == "warm-up" else self._faults.wake(self._now))
+        wake = min(self._pool.next_deadline, NEVER if self.phase == PhaseName.WARM_UP else self._faults.wake(self._now))
         if self._wait_until is not None and self._wait_until < wake:
             wake = self._wait_until
         return None if wake == NEVER else wake
@@ -202,7 +202,8 @@ class Runner:
             units=tuple(self._faults.units.values()),
             findings=tuple(self._incidents.findings),
             liveness=self._recovery.liveness(
-                has_lost_servers=bool(self._incidents.lost_hosts), is_over=self.phase in ("final", "done")
+                has_lost_servers=bool(self._incidents.lost_hosts),
+                is_over=self.phase in (PhaseName.FINAL, PhaseName.DONE),
             ),
             lost=tuple(self._incidents.lost_hosts),
             crashes=tuple(self._incidents.crashes),
@@ -227,10 +228,10 @@ class Runner:
         if self._pool.next_deadline <= now:
             self._pool.expire(now, is_healed=self._healed_at is not None)
         # With `heal_on_violation`, the first violation ends the fault phase.
-        if self._pool.live_checker is not None and self._pool.live_checker.stopped and self.phase == "faults":
+        if self._pool.live_checker is not None and self._pool.live_checker.stopped and self.phase == PhaseName.FAULTS:
             self._pool.live_checker = None
             self._stop_requests()
-        if not self._is_healing and self._healed_at is None and self.phase != "warm-up":
+        if not self._is_healing and self._healed_at is None and self.phase != PhaseName.WARM_UP:
             for action in self._faults.next(now):
                 self._outbox.append(action)
                 if isinstance(action, Undo):
@@ -264,10 +265,7 @@ class Runner:
                     self._pool.respond(event, now)
             case Injected(unit, since):
                 self._outbox += self._faults.began(unit, now)
-                if unit.fault.family == "clients.timeout":
-                    self._pool.limit_timeout(unit.fault.unit, unit.fault.client_timeout)
-                if unit.fault.family == "patient-clients":
-                    self._extended_timeouts.units[unit.fault.unit] = unit.fault.timeout
+                type_of(unit.fault.family).start_at_clients(unit.fault, self._pool)
                 self._incidents.fault_started(unit, since, now)
             case FailedOver(unit):
                 self._faults.controller.failed_over(unit, now)
@@ -277,11 +275,10 @@ class Runner:
                         self._pool.renew(thread)
             case Undone(unit, since):
                 self._faults.ended(unit, now)
-                self._pool.remove_timeout_limit(unit)
-                self._extended_timeouts.units.pop(unit, None)
+                self._pool.restore_timeout(unit)
                 family = self._faults.units[unit].fault.family
                 self._incidents.fault_stopped(unit, family, since or now)
-            case FaultsOver() if self.phase == "faults":
+            case FaultsOver() if self.phase == PhaseName.FAULTS:
                 self._stop_requests()
             case Healed() if self._healed_at is not None:  # a later heal, which ends an `away` phase
                 self._recovery.healed(now)
@@ -309,7 +306,7 @@ class Runner:
 
     def _stop_requests(self) -> None:
         """End the fault phase as soon as its open operations complete."""
-        self._phases[0] = Phase("faults", Each(()), self._phases[0].deadline)
+        self._phases[0] = Phase(PhaseName.FAULTS, Each(()), self._phases[0].deadline)
 
     def _invoke_requests(self, now: int) -> None:
         """Give requests to free threads until the generator waits. Move to the next phase when it is done."""
@@ -338,30 +335,30 @@ class Runner:
                 self._end_phase()
                 if self._is_healing:
                     return
-                if self.phase == "writes":  # Let the main loop see `has_final_state`.
+                if self.phase == PhaseName.WRITES:  # Let the main loop see `has_final_state`.
                     self._wait_until = now
                     return
 
     def _only_overdue(self) -> bool:
         """Whether all open operations of the fault phase wait for the heal."""
-        return self.phase == "faults" and self._extended_timeouts.overdue.issuperset(self._pool.open)
+        return self.phase == PhaseName.FAULTS and self._extended_timeouts.overdue.issuperset(self._pool.open)
 
     def _begin_next_phase(self) -> None:
         """Skip the phases that no longer apply, and inject the next phase's fault if it has one."""
         if self._incidents.lost_hosts or self._recovery.first_failure() is not None:
             # Liveness has failed or cannot be checked, so test it no further.
-            self._phases[:] = [phase for phase in self._phases if phase.name not in ("away", "writes")]
+            self._phases[:] = [phase for phase in self._phases if phase.name not in (PhaseName.AWAY, PhaseName.WRITES)]
         # Skip a phase that `follows` a fault which never started.
         while self._phases and self._phases[0].follows not in (None, *self._faults.units):
             del self._phases[0]
-        if self.phase == "writes" and not self._pool.call_workload(Recovery.plan_final_writes, self._recovery):
+        if self.phase == PhaseName.WRITES and not self._pool.call_workload(Recovery.plan_final_writes, self._recovery):
             del self._phases[0]
 
         if self._phases and self._phases[0].away is not None:
             self._outbox.append(Inject(self._phases[0].away))
-        if self.phase == "final":
+        if self.phase == PhaseName.FINAL:
             self._first_final = self._pool.invoked_count
-        if self.phase == "writes":
+        if self.phase == PhaseName.WRITES:
             self._first_final_write = self._pool.invoked_count
 
     def _end_phase(self) -> None:
@@ -371,14 +368,14 @@ class Runner:
             self._outbox += (Undo(ended.away.unit), Heal())
         self._begin_next_phase()
 
-        if ended.name == "warm-up" and self._warm_up is not None:
+        if ended.name == PhaseName.WARM_UP and self._warm_up is not None:
             was_disturbed = self._incidents.crashes or self._incidents.lost_hosts or self._faults.units
             # A failed warm-up is a setup error only if no crash or fault can explain it.
             if self._warm_up.problem and not was_disturbed:
                 raise warm_up_error(self._warm_up, self.summary.exchanges)
             self._warmed_at = self._now if self._warm_up.is_extra else 0
             self._faults.begin(self._now)  # The schedule's time 0 is the end of the warm-up.
-        if ended.name == "faults":
+        if ended.name == PhaseName.FAULTS:
             self._is_healing = True
             self._faults.end()
             self._recovery.begin()

@@ -1,14 +1,16 @@
 """Describes the features of a runtime, and rejects tests that need unsupported ones."""
 
 import sys
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Set
 from typing import Final
 
 from msgspec import Struct
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.family import FILE_ERRORS, PACKETS, RESOURCE_FAULTS, Family
+from splitbrain.nemesis.cluster.primitives import Primitive
+from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
+from splitbrain.nemesis.selection import describe_refusal, primitive_of
 
 from ..definition.network_names import CAPTURING, FAULTS_BY_NETWORK, NETWORKS
 from ..definition.test import Test
@@ -16,6 +18,14 @@ from ..definition.test import Test
 USE_LINUX_ADVICE: Final = "use Linux in a container, a virtual machine or WSL"
 CONTAINER_COMMAND: Final = 'docker run -it -v "$PWD:/src" -w /src python:3.12 bash'
 """The manual's command for macOS (docs/install.md)."""
+
+BASIC_PRIMITIVES: Final = frozenset({Primitive.SERVERS, Primitive.CLIENTS, Primitive.ADMIN})
+MESSAGE_PRIMITIVES: Final = frozenset({Primitive.CUTS, Primitive.HOLDS, Primitive.MESSAGES})
+"""The primitives of a mode that carries each message itself."""
+NODE_PRIMITIVES: Final = frozenset(
+    {*BASIC_PRIMITIVES, *MESSAGE_PRIMITIVES, Primitive.CLOCKS, Primitive.DISK_LOSS, Primitive.PARTIAL_WRITES}
+)
+"""The primitives of a mode that also provides the nodes' clocks and disks."""
 
 NetworkAdvice = Callable[[Collection[str], bool], str]
 """Returns advice on selecting one of the networks. The flag is true for external servers (network_advice.py)."""
@@ -39,8 +49,14 @@ class Capabilities(Struct, frozen=True, kw_only=True):
     """Whether each server has a real directory."""
     is_traced: bool = False
     """Whether the servers and their network run under the tracer."""
-    unsupported_faults: Mapping[str, str] = {}
-    """Other unsupported fault types and patterns, each with a reason and advice."""
+    primitives: Set[Primitive]
+    """Its own fault primitives. The network adds `packet_faults`."""
+    refusals: Mapping[Primitive, str] = {}
+    """Reasons and advice that replace the general ones of missing primitives."""
+
+    def supports(self, name: str) -> bool:
+        """Return whether it can inject a fault type or pattern."""
+        return primitive_of(name) in self.primitives or name in self.packet_faults
 
     @property
     def can_reset(self) -> bool:
@@ -48,13 +64,18 @@ class Capabilities(Struct, frozen=True, kw_only=True):
         return self.has_adapter and "packets.reset" in self.packet_faults
 
 
-def process_capabilities(test: Test) -> Capabilities:
+def process_capabilities(test: Test, primitives: Set[Primitive]) -> Capabilities:
     """Return the capabilities of a runtime whose servers are local or remote processes."""
     if test.world == "remote":
-        return Capabilities(name="remote mode", networks=("loopback", "nftables"), needs_linux=True)
-    carried = FAULTS_BY_NETWORK.get(test.network, ())
+        networks = ("loopback", "nftables")
+        return Capabilities(name="remote mode", networks=networks, primitives=primitives, needs_linux=True)
     return Capabilities(
-        name=f"--network {test.network}", networks=NETWORKS, packet_faults=carried, needs_linux=True, is_local=True
+        name=f"--network {test.network}",
+        networks=NETWORKS,
+        packet_faults=FAULTS_BY_NETWORK.get(test.network, ()),
+        primitives=primitives | {Primitive.PROCESS_LIMITS},
+        needs_linux=True,
+        is_local=True,
     )
 
 
@@ -99,29 +120,16 @@ def require_platform(runtime: Capabilities, test: Test) -> None:
         raise UsageError(f"running servers as processes needs Linux, but this is {sys.platform}: {advice}")
 
 
-def require_families(runtime: Capabilities, test: Test, families: Collection[str], advise: NetworkAdvice) -> None:
-    """Raise UsageError unless the runtime has the packets, processes or programs that these fault types act on."""
-    packets = [family for family in PACKETS if family in families and family not in runtime.packet_faults]
-    if packets:
-        advice = advise(networks_with(packets), runtime.has_adapter)
-        raise UsageError(f"faults: {runtime.name} does not support {', '.join(packets)}: {advice}")
-
-    processes = [family for family in RESOURCE_FAULTS if family in families]
-    if processes and not runtime.is_local:
-        raise UsageError(f"faults: {runtime.name} has no local processes: use --mode real for {', '.join(processes)}")
-    # Python nodes can hold back their own messages. For external servers, the network must hold the data.
-    if runtime.has_adapter and "links.hold" in families and "links.hold" not in runtime.packet_faults:
-        advice = advise(networks_with(["links.hold"]), runtime.has_adapter)
-        raise UsageError(f"faults: {runtime.name} does not support links.hold: {advice}")
-    if "members" in families and not (runtime.has_adapter and runtime.is_local):
-        raise UsageError(
-            "faults: members applies only to external servers that Splitbrain starts on this machine: remove it"
-        )
-    if "upgrade" in families and not test.upgrade:
-        raise UsageError("faults: upgrade needs two versions: pass --upgrade OLD:NEW")
-    disks = [family for family in (*FILE_ERRORS, "power", "corruption") if family in families]
-    if disks and not runtime.has_adapter:
-        raise UsageError(f"faults: {', '.join(disks)} applies only to external servers: use the disk.* faults instead")
+def require_families(runtime: Capabilities, names: Collection[str], advise: NetworkAdvice) -> None:
+    """Raise UsageError unless the runtime has the primitives for these fault types and patterns."""
+    missing = {name: primitive_of(name) for name in names if not runtime.supports(name)}
+    of_network = [name for name, primitive in missing.items() if primitive in (Primitive.PACKETS, Primitive.HOLDS)]
+    if of_network:
+        advice = advise(networks_with(of_network), runtime.has_adapter)
+        raise UsageError(f"faults: {runtime.name} does not support {', '.join(of_network)}: {advice}")
+    if missing:
+        reasons = {name: runtime.refusals.get(primitive, primitive.value) for name, primitive in missing.items()}
+        raise UsageError(f"faults: {describe_refusal(reasons)}")
 
 
 def require_rejections(runtime: Capabilities, faults: Collection[Fault]) -> None:
@@ -130,14 +138,4 @@ def require_rejections(runtime: Capabilities, faults: Collection[Fault]) -> None
         raise UsageError(
             "faults: `reject` needs external servers, in simulated mode or with --network namespaces or proxies: "
             "choose one of these, or remove it"
-        )
-
-
-def reject_unsupported_faults(runtime: Capabilities, names: Collection[str]) -> None:
-    """Raise UsageError for an unsupported fault type or pattern, listing all that share the first one's reason."""
-    lacking = [name for name in runtime.unsupported_faults if name in names]
-    if lacking:
-        reason = runtime.unsupported_faults[lacking[0]]
-        raise UsageError(
-            f"faults: {', '.join(name for name in lacking if runtime.unsupported_faults[name] == reason)}: {reason}"
         )

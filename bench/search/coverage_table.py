@@ -13,8 +13,8 @@ from typing import Final
 import msgspec
 
 from splitbrain.errors import RunDirectoryError
+from splitbrain.nemesis.cluster.suspension_points import STALL
 from splitbrain.nemesis.injection.point_kinds import kind_of
-from splitbrain.nemesis.injection.suspension_points import STALL
 from splitbrain.nemesis.search_tuning import MAY_REST, RESTING_RUNS
 from splitbrain.reports.formatting.text import pluralize, variant
 from splitbrain.reports.metrics.crash_points import RunCoverage

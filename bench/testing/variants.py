@@ -19,9 +19,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.nemesis.cluster.suspension_points import STALL
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.nemesis.injection.point_kinds import kind_of
-from splitbrain.nemesis.injection.suspension_points import STALL
 from splitbrain.nemesis.planning.planner import stalls_for
 from splitbrain.nemesis.search_tuning import MAX_CRASH_POINT_FAULTS
 

@@ -5,11 +5,11 @@ from collections.abc import Mapping, Sequence, Set
 
 from splitbrain.systems.system import FaultModel
 
-from ..family import FILE_ERRORS, RESOURCE_FAULTS
+from ..cluster.primitives import FaultPrimitives, ServerState
+from ..cluster.state import PRIMARY_ROLES, ClusterState
+from ..family import FILE_ERRORS, PERMANENT
 from ..fault import Unit
-from .cluster_state import PRIMARY_ROLES, ClusterState
 from .model_callbacks import bind_admin_inputs, bind_spare_check
-from .primitives import FaultPrimitives, ServerState
 
 
 class ClusterObserver:
@@ -80,11 +80,9 @@ class ClusterObserver:
             trigger=trigger_node,
             spare=bind_spare_check(self._model, self._model.spare, live),
             spare_disk=bind_spare_check(self._model, self._model.spare_disk, live),
-            crashed=nodes_by_family["crash"],
+            crashed=frozenset(name for family in PERMANENT for name in nodes_by_family[family]),
             lost=self.servers_with_data_loss,
-            drifting=nodes_by_family["clock.drift"],
-            jumped=nodes_by_family["clock.jump"],
-            hampered={family: nodes for family, nodes in nodes_by_family.items() if family in RESOURCE_FAULTS},
+            affected=nodes_by_family,
             hit=self._targets,
             sent=self._primitives.sent,
             administer=bind_admin_inputs(self._model, self._primitives.admin, live),

@@ -20,6 +20,7 @@ from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
+from ..cluster.primitives import ServerState
 from ..family import Family
 from ..fault import Fault, Trigger
 from ..plan import Aim
@@ -27,7 +28,6 @@ from ..sampling import log_uniform
 from ..search_tuning import DOWNTIME_NS, FAULT_START_WINDOW_NS, INSTANT_NS, RETRY_PROBABILITY, SYNC_STALL_RANGE_NS
 from ..selection import limit
 from .point_kinds import family_at, rank, repeated_step
-from .primitives import ServerState
 
 
 class CrashPointSelector:

@@ -9,14 +9,9 @@ from collections.abc import Container, Sequence
 from typing import Final
 
 from splitbrain.support.units import SECOND
-from splitbrain.systems.system import FaultModel
 
-from ..family import CLOCKS, FILE_ERRORS, KILLS, STOPS
-from ..fault import Effect, Unit
-from ..selection import tolerates
-from .admission import admit
-from .cluster_state import ClusterState
-from .targets import PER_BILLION
+from ..family import FILE_ERRORS, KILLS
+from ..fault import Effect
 
 DEADLINE_DETECTION_NS: Final = SECOND
 """The time within which a server notices that a time skip has expired a deadline."""
@@ -29,23 +24,6 @@ def follows_time_skip(server: str, effects: Sequence[Effect], now: int) -> bool:
     recent = [effect for effect in effects if now < (effect.started or 0) + DEADLINE_DETECTION_NS]
     last_kill_time = _last_kill_time(server, recent)
     return any(effect.family == "idle" and (effect.started or 0) >= last_kill_time for effect in recent)
-
-
-def exceeds_fault_model(unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
-    """Return whether a fault that is about to start exceeds the model in its type, size or number of servers."""
-    family = unit.fault.family
-    if family in STOPS:  # Kills and pauses.
-        _, rejection = admit(family, unit.nodes, cluster, model)
-        return bool(rejection)
-    # A network fault has no `nodes`, only links (`grudge`).
-    targets = unit.nodes or [name for link in unit.grudge for name in link if name in cluster.groups]
-    tolerances = [model.tolerance(cluster.groups[name]) for name in targets]
-    if family in CLOCKS:  # `amounts` has each node's drift in parts per billion, or its jump in nanoseconds.
-        bounds = (
-            tolerance.drift * PER_BILLION if family == "clock.drift" else tolerance.jump for tolerance in tolerances
-        )
-        return any(abs(amount) > bound for amount, bound in zip(unit.amounts, bounds, strict=True))
-    return not all(tolerates(tolerance, family, model) for tolerance in tolerances)
 
 
 def fault_explaining_exit(server: str, effects: Sequence[Effect], untolerated_ids: Container[int], now: int) -> str:

@@ -1,7 +1,7 @@
 """Starts and ends faults, on request or when a trigger fires, and records their effects.
 
-The injector works in every mode, because it acts only through the mode's `FaultPrimitives`. For example, the fault
-"kill the leader at the second election" passes through these methods:
+The injector works in every mode, because each `FaultType` acts only through the mode's `FaultPrimitives`. For example,
+the fault "kill the leader at the second election" passes through these methods:
 
 1. `arm` stores its trigger. A fault with a fixed start time begins at step 3.
 2. `fire` counts the elections that the runtime reports, until the second one.
@@ -20,28 +20,31 @@ from msgspec.structs import replace
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
+from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
+from ..cluster.primitives import FaultPrimitives, Named
+from ..cluster.server_lifecycle import ServerLifecycle
 from ..effects import new_effect
-from ..family import CLOCKS, RESOURCE_FAULTS
+from ..family import PERMANENT, type_of
 from ..fault import Effect, Fault, FaultLocation, Trigger, TriggerEvent, Unit
+from ..faults.admin import operation_number
+from ..faults.fault_type import Injection
 from ..selection import tolerates
 from .armed import ArmedFault
 from .cluster_observer import ClusterObserver
 from .crash_point_selector import CrashPointSelector
-from .expected_exits import DISK_STALL, exceeds_fault_model, fault_explaining_exit, follows_time_skip
+from .expected_exits import DISK_STALL, fault_explaining_exit, follows_time_skip
 from .interface import Listener
 from .point_kinds import Point, kind_of
 from .points import PointTracker
-from .primitives import FaultPrimitives, Named, require
-from .server_lifecycle import ServerLifecycle
 from .targets import resolve
 from .thread_suspender import ThreadSuspender
 from .trigger_matcher import TriggerMatcher
 
-ADMIN = "admin"
-"""The name of the node that runs administrative operations."""
+BUSY_POLL_INTERVAL_NS = 100 * MILLISECOND
+"""How often the injector retries ending a fault that is still busy, such as a deploy during the shutdown."""
 
 _FAILOVER_TRIGGER = Trigger(moment="role", node="primaries")
 """Watches for a new leader during an outage. It is compared by identity, and neither starts nor ends a fault."""
@@ -91,7 +94,8 @@ class FaultInjector:
         self._may_exceed_model = beyond_tolerance
         self._units_exceeding_model: set[int] = set()
         self._matcher = TriggerMatcher(primitives, self.effects, self._targets)
-        self._lifecycle = ServerLifecycle(primitives, groups, self._model, seed, self.effects)
+        self._lifecycle = ServerLifecycle(primitives, self.effects)
+        self._injection = Injection(primitives, self._lifecycle, groups, self._model, seed)
         self._observer = ClusterObserver(
             primitives,
             groups=groups,
@@ -116,7 +120,7 @@ class FaultInjector:
             random = stream(self._seed, "nemesis", str(fault.unit))
             cluster = self._observer.observe(trigger)
             unit = resolve(fault, cluster, self._model, random, beyond_tolerance=self._may_exceed_model)
-            if self._may_exceed_model and exceeds_fault_model(unit, cluster, self._model):
+            if self._may_exceed_model and type_of(unit.fault.family).exceeds_model(unit, cluster, self._model):
                 self._units_exceeding_model.add(fault.unit)
             if location and trigger in unit.nodes:
                 unit = replace(unit, place=location)
@@ -130,7 +134,10 @@ class FaultInjector:
         effect = self.effects[fault.unit] = new_effect(unit, self._time.now)
         self._active[fault.unit] = unit
         self._targets[fault.unit] = unit.chosen
-        self._apply(unit, effect)
+        fault_type = type_of(fault.family)
+        fault_type.start(unit, effect, self._injection)
+        if fault_type.loses_durable_data:
+            self._observer.servers_with_data_loss |= set(unit.nodes)
         if fault.until is not None and not fault.until_served:  # The runner decides when clients are served.
             self._add_trigger(ArmedFault(fault, fault.until, ends=True))
         if unit.deposes:  # An outage that has hit a leader.
@@ -259,8 +266,8 @@ class FaultInjector:
             trigger = armed.trigger
             if trigger.moment != event or not self._matcher.matches(trigger, type_, node.name):
                 continue
-            # A rolling upgrade takes the next server down only while all servers serve.
-            if armed.fault.family == "upgrade" and not armed.ends and not self._observer.are_all_serving():
+            needs_all_servers = type_of(armed.fault.family).waits_for_all_servers and not armed.ends
+            if needs_all_servers and not self._observer.are_all_serving():
                 continue
             armed.match_count += 1
             if armed.match_count == trigger.n:
@@ -284,8 +291,7 @@ class FaultInjector:
 
     def record_admin_outcome(self, op: Invocation, outcome: Outcome, output: Value, error: str | None) -> None:
         """Record the outcome of an administrative operation."""
-        unit_id = -1 - op.operation  # See `_invoke_admin_operation`.
-        effect = self.effects[unit_id]
+        effect = self.effects[operation_number(op.operation)]
         effect.count = int(outcome == "ok")
         effect.detail += f": {' '.join(filter(None, (outcome, error)))}"
 
@@ -364,79 +370,23 @@ class FaultInjector:
         else:
             self.inject(armed.fault, node)
 
-    # Starting and ending units
-
-    def _apply(self, unit: Unit, effect: Effect) -> None:
-        """Apply a unit to its nodes and links."""
-        fault, links = unit.fault, self._primitives.links
-        if fault.family == "idle":  # A time skip of length `delay`.
-            require(self._primitives.simulator, fault.family).skip(unit.nodes, fault.delay)
-        elif fault.family in CLOCKS:
-            self._skew_clocks(unit)
-        elif fault.family in RESOURCE_FAULTS:
-            for name in unit.nodes:
-                require(self._primitives.resources, fault.family).restrict(name, fault, effect)
-        elif fault.family == "admin" and unit.input is not None:
-            self._time.call(0, self._invoke_admin_operation, unit)
-        elif fault.family != "stall":  # For a stall, `ThreadSuspender` has already suspended the thread.
-            # Does nothing for a network fault, which has links (`grudge`) but no `nodes`.
-            self._lifecycle.stop(unit, effect)
-        if fault.family in ("disk.loss", "corruption"):
-            self._observer.servers_with_data_loss |= set(unit.nodes)
-        for src, dst in unit.grudge:
-            if fault.family == "partition" and not fault.reject:
-                links.cut(src, dst, effect)
-            else:
-                links.disturb(src, dst, fault, effect)
-
     def _end(self, unit_id: int) -> bool:
-        """Disarm or end a unit. Return False if it was not active, or is permanent."""
+        """Disarm or end a unit. Return False if it was not active, is permanent, or will end later."""
+        unit = self._active.get(unit_id)
+        if unit is not None and type_of(unit.fault.family).is_busy(unit, self._injection):
+            self._time.call(BUSY_POLL_INTERVAL_NS, self.undo, unit_id)
+            return False
         if self.armed:
             self._set_armed([armed for armed in self.armed if armed.fault.unit != unit_id])
         self._deferred_units.discard(unit_id)
-        unit = self._active.get(unit_id)
-        if unit is None or (unit.fault.family == "crash" and unit.nodes):
+        if unit is None or (unit.fault.family in PERMANENT and unit.nodes):
             return False
+
         del self._active[unit_id]
-        self.effects[unit_id].stopped = self._time.now
-        for src, dst in unit.grudge:
-            self._primitives.links.restore(src, dst, unit_id)
-        if unit.amounts:  # Only clock faults have amounts.
-            self._skew_clocks(unit, undo=True)
-        if unit.operation:
-            self._abandon_admin_operation(unit_id)
+        effect = self.effects[unit_id]
+        effect.stopped = self._time.now
         if self._suspender:
             self._suspender.ended(unit_id)
-        if self._lifecycle.losing_power:  # A power failure that ends before its delayed kill must still kill.
-            self._lifecycle.cut_power(unit)
-        for name in unit.nodes:
-            if unit.fault.family in RESOURCE_FAULTS:
-                require(self._primitives.resources, unit.fault.family).lift_restriction(name, unit_id)
-            else:
-                self._lifecycle.release(name, unit_id)
+        type_of(effect.family).end(unit, effect, self._injection)
         self._fire_dependent_triggers("stop", unit_id)
         return True
-
-    def _skew_clocks(self, unit: Unit, *, undo: bool = False) -> None:
-        """Apply or undo a clock fault. Undoing reverses a jump, but keeps the offset that a drift has accumulated."""
-        clocks = require(self._primitives.clocks, unit.fault.family)
-        for name, amount in zip(unit.nodes, unit.amounts, strict=False):
-            if unit.fault.family == "clock.drift":
-                clocks.drift(name, 0 if undo else amount)
-            else:
-                clocks.jump(name, -amount if undo else amount)
-
-    def _invoke_admin_operation(self, unit: Unit) -> None:
-        """Invoke the unit's operation under the number `-1 - unit_id`, unless the unit has already ended."""
-        unit_id, now = unit.fault.unit, self._time.now
-        if unit_id in self._active:
-            # A negative number cannot collide with a client's operation.
-            op = Invocation(operation=-1 - unit_id, process=0, f=unit.operation, input=unit.input, time=now, node=ADMIN)
-            require(self._primitives.admin, "admin").invoke(op)
-
-    def _abandon_admin_operation(self, unit_id: int) -> None:
-        """If the operation is still open, mark its outcome as unknown: it may take effect later, or never."""
-        admin = self._primitives.admin
-        if admin is not None and admin.open == -1 - unit_id:
-            self.effects[unit_id].detail += ": info"
-            admin.discard()

@@ -11,7 +11,7 @@ from typing import Any
 from splitbrain.histories.operation import Value
 from splitbrain.systems.system import FaultModel
 
-from .primitives import Admin, ServerState
+from ..cluster.primitives import Admin, ServerState
 
 
 def bind_spare_check(

@@ -15,9 +15,9 @@ afterwards. `sent` is always the time at which a packet was sent.
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
+from ..cluster.primitives import ServerState
 from ..scene import Ending
 from ..search_tuning import REACTION_TIME_NS
-from .primitives import ServerState
 
 
 class _Reaction(NamedTuple):

@@ -9,10 +9,10 @@ A new kind needs a `stops_at_fault_point` call in the tracer, a module with a `N
 from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple, Protocol
 
+from ..cluster.suspension_points import STALL
 from ..family import Family
 from ..plan import Aim
 from . import file_points
-from .suspension_points import STALL
 
 
 class Point(Protocol):

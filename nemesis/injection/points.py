@@ -7,11 +7,11 @@ precede a file system call, and `STALL` sites are where one thread can be suspen
 
 from collections import Counter
 
+from ..cluster.suspension_points import STALL
 from ..fault import Trigger, TriggerEvent
 from .armed import ArmedFault
 from .crash_point_selector import CrashPointSelector
 from .point_kinds import FILE, Point, kind_of
-from .suspension_points import STALL
 
 
 class PointTracker:

@@ -25,9 +25,9 @@ from typing import NamedTuple
 from splitbrain.systems.random_streams import stream
 
 from .. import search_tuning
+from ..cluster.suspension_points import NEVER, SuspensionPoint
 from ..plan import Stalls
 from ..sampling import log_uniform
-from .suspension_points import NEVER, SuspensionPoint
 
 
 class StallSample(NamedTuple):

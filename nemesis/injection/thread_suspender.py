@@ -26,14 +26,14 @@ from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
 from .. import search_tuning
+from ..cluster.primitives import FaultPrimitives
+from ..cluster.suspension_points import NEVER, STALL, SuspensionDecision, SuspensionPoint, describe_concurrent_activity
 from ..family import Family
 from ..fault import Fault, Trigger
 from ..plan import Plan
 from ..selection import limit
 from .file_points import DESTRUCTIVE_CALLS
 from .point_kinds import Point, kind_of
-from .primitives import FaultPrimitives
-from .suspension_points import NEVER, STALL, SuspensionDecision, SuspensionPoint, describe_concurrent_activity
 from .suspension_sampling import StallSampler
 
 if TYPE_CHECKING:

@@ -6,10 +6,10 @@ fault 3 has started, when a server that it did not hit becomes the leader.
 
 from collections.abc import Mapping
 
+from ..cluster.primitives import FaultPrimitives
+from ..cluster.state import PRIMARY_ROLES
 from ..fault import Effect, Trigger
 from ..selectors import reference_in
-from .cluster_state import PRIMARY_ROLES
-from .primitives import FaultPrimitives
 
 
 class TriggerMatcher:

@@ -26,7 +26,7 @@ from msgspec.structs import replace
 
 from splitbrain.support.units import MILLISECOND
 
-from ..family import Family
+from ..family import KILLS, STOPS, Family
 from ..fault import Fault, Trigger, TriggerEvent
 from ..sampling import log_uniform, weighted
 from ..selection import limit
@@ -134,7 +134,7 @@ def _chained(outages: Sequence[Fault], context: _Context) -> list[Fault]:
     for previous, outage in pairwise(outages):
         # Leave some outages unchained, and all that follow a kill or pause of an external program. It counts as down
         # until it serves again, so no other server could be stopped at its return.
-        if random.random() >= CHAINED_SHARE or (model.foreign and previous.family != "partition"):
+        if random.random() >= CHAINED_SHARE or (model.foreign and previous.family in STOPS):
             chain.append(outage)
             continue
         wait = 0 if random.random() < IMMEDIATE_SHARE else context.sample_duration(WAIT_RANGES["return"])
@@ -165,7 +165,7 @@ def _short_faults(outage: Fault, context: _Context) -> Iterator[Fault]:
             unit=0,
             family=family,
             at=context.sample_trigger(moment, outage),
-            lasts=context.sample_duration(ABSENCE_RANGE if family in ("pause", "partition") else RESTART_RANGE),
+            lasts=context.sample_duration(RESTART_RANGE if family in KILLS else ABSENCE_RANGE),
             on=f"{selector}:{outage.unit}" if selector in ("unit", "others") else selector,
             shape=random.choice(SHAPES) if family == "partition" else "",
         )
@@ -175,9 +175,9 @@ def _can_hit(family: Family, selector: str, outage: Fault, context: _Context) ->
     """Return whether the run uses this fault type, and it could have an effect during the outage."""
     if family not in context.names:
         return False
-    if family == "partition":
+    if family not in STOPS:
         return selector in ("follower", "leader")
-    stopped = 0 if outage.family == "partition" else 1  # The servers that the outage itself has stopped.
+    stopped = 1 if outage.family in STOPS else 0  # The servers that the outage itself has stopped.
     return any(limit(family, tolerance) > stopped for tolerance in context.target.model.groups.values())
 
 

@@ -18,8 +18,9 @@ from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.system import FaultModel
 
 from ..fault import Fault, Trigger
+from ..faults.clients import guarantees_responses
 from ..sampling import log_uniform
-from ..selection import guarantees_responses, limit
+from ..selection import limit
 
 SHARES: Mapping[str, float] = {"between-writes": 1 / 2, "old-messages": 1 / 3, "patient-clients": 1 / 2, "away": 1}
 """The share of default (`swarm`) runs that include each demand."""

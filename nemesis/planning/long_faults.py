@@ -14,7 +14,7 @@ from typing import Final
 from splitbrain.support.units import SECOND
 from splitbrain.systems.random_streams import stream
 
-from ..family import Family
+from ..family import STOPS, Family
 from ..fault import Fault
 from ..plan import Outline, Plan
 from ..sampling import log_uniform, weighted
@@ -71,7 +71,7 @@ def _families(test: Parameters, group: str, names: Collection[str]) -> dict[Fami
     cuttable = {name for name in test.groups.values() if model.tolerance(name).cut}
 
     def is_allowed(family: Family) -> bool:
-        return cuttable > {group} if family == "partition" else limit(family, model.tolerance(group)) > 0
+        return limit(family, model.tolerance(group)) > 0 if family in STOPS else cuttable > {group}
 
     return {family: weight for family, weight in FAMILY_WEIGHTS.items() if family in names and is_allowed(family)}
 
@@ -79,5 +79,5 @@ def _families(test: Parameters, group: str, names: Collection[str]) -> dict[Fami
 def _targets(test: Parameters, group: str, family: Family, random: Random) -> str:
     """Select one server of the group, or as many as the fault model allows."""
     servers = [name for name in test.names if test.groups[name] == group]
-    most = len(servers) if family == "partition" else limit(family, test.model.among(test.groups).tolerance(group))
+    most = limit(family, test.model.among(test.groups).tolerance(group)) if family in STOPS else len(servers)
     return ",".join(sorted(random.sample(servers, random.choice((1, min(most, len(servers)))))))

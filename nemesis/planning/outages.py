@@ -23,7 +23,7 @@ from msgspec.structs import replace
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.system import FaultModel
 
-from ..family import Family
+from ..family import STOPS, Family
 from ..fault import Fault
 from ..sampling import log_uniform, weighted
 from ..selection import allowed
@@ -120,7 +120,7 @@ def outages(
         return ()
 
     if model.foreign and target.roles:  # One outage per type. Default runs get a kill or a pause, but not both.
-        stops = [family for family in families if family != "partition"]
+        stops = [family for family in families if family in STOPS]
         left_out = random.choice(stops) if swarm and len(stops) > 1 else None
         chosen = [family for family in families if family != left_out]
     else:

@@ -49,3 +49,16 @@ class Parameters:
     """If the test is one long operation, such as a test suite: its fault-free duration, or 0 if it fails even then."""
     sudden_ends: float = 0
     """The share of an application's runs that may go from the faults straight to the checks."""
+
+
+@dataclass(frozen=True)
+class ScheduleContext:
+    """The inputs for generating one schedule; see `schedule.plan`. `first` is the id of its first fault."""
+
+    model: FaultModel
+    groups: Mapping[str, str]
+    messages: Sequence[str]
+    duration: int
+    beyond_tolerance: bool
+    version: int
+    first: int = 0

@@ -17,7 +17,7 @@ from random import Random
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.system import FaultModel
 
-from ..family import Family
+from ..family import Family, type_of
 from ..fault import Fault, Trigger, TriggerEvent
 from ..sampling import log_uniform
 from ..selection import PLANNER, limit
@@ -135,7 +135,7 @@ def replies(context: PatternContext) -> list[Fault]:
     random = context.random
     family: Family = "messages.delay" if context.model.reliable or random.random() < 0.5 else "messages.loss"
     rate = round(log_uniform(random, *RATE_RANGE), 4)
-    delay = int(log_uniform(random, *LONG_DELAY_NS)) if family == "messages.delay" else 0
+    delay = int(log_uniform(random, *LONG_DELAY_NS)) if "delay" in type_of(family).required_fields else 0
     faults: list[Fault] = []
     at = context.start
     while at < context.end:
@@ -204,7 +204,7 @@ def kinds(context: PatternContext) -> list[Fault]:
                 on=random.choice(["all", "all", "primaries", "one"]),
                 type=random.choice(message_classes),
                 rate=round(rate, 4),
-                delay=int(mean_duration) if family in ("messages.delay", "messages.duplicate") else 0,
+                delay=int(mean_duration) if type_of(family).accepts("delay") else 0,
             )
         )
         at += lasts * random.uniform(0.2, 1.2)

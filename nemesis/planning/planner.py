@@ -20,11 +20,12 @@ from msgspec import structs
 
 from splitbrain.systems.random_streams import derive, stream
 
-from ..family import APPLICATION_FAULTS
+from ..cluster.primitives import Primitive
+from ..family import REQUESTS
 from ..fault import ANY_CLASS, Fault
 from ..plan import Outline, Plan, Stalls
 from ..search_tuning import MAX_STALL_NS, MAX_TIMEOUT_SHARE, MIN_STALL_NS
-from ..selection import NONE, SIMULATED, SWARM, allowed, demanded, is_swarm, parse
+from ..selection import NONE, SWARM, allowed, demanded, is_swarm, parse, primitive_of
 from .application_faults import everyday_plan, is_everyday, named_faults
 from .combinations import with_combined_faults
 from .connection_errors import with_connection_errors
@@ -66,7 +67,7 @@ def _application_plan(test: Parameters) -> Plan:
         return _standard_plan(replace(test, model=replace(test.model, holds=test.reports_roles)))
     names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
     # Request faults and deploys have their own generator. The standard plan covers the other names.
-    others = [name for name in test.faults.split(",") if name.strip() not in ("requests", *APPLICATION_FAULTS)]
+    others = [name for name in test.faults.split(",") if name.strip() not in ("requests", *REQUESTS, "deploy")]
     plan = _standard_plan(replace(test, faults=",".join(others) or NONE))
     everyday = named_faults(test, allowed(model) if is_swarm(test.faults) else names, _next_unit(plan.faults))
     return structs.replace(plan, faults=plan.faults + everyday)
@@ -163,7 +164,7 @@ def _demanded(test: Parameters) -> Collection[str]:
     if is_swarm(test.faults) and test.version == 1:
         return ()
     names = demanded(test.faults, test.model.among(test.groups), beyond_tolerance=test.beyond_tolerance)
-    return [name for name in names if name not in SIMULATED or test.is_inspected]  # `is_inspected`: simulated nodes.
+    return [name for name in names if test.is_inspected or primitive_of(name) is not Primitive.NODE_SIMULATOR]
 
 
 def _outages(test: Parameters, outline: Outline, names: Sequence[str], target: Target, first: int) -> tuple[Fault, ...]:

@@ -30,7 +30,7 @@ from msgspec.structs import replace
 
 from splitbrain.support.units import MILLISECOND, SECOND
 
-from ..family import Family
+from ..family import STOPS, Family
 from ..fault import Fault, Trigger, TriggerEvent
 from ..plan import Traffic
 from ..sampling import log_uniform, weighted
@@ -173,7 +173,7 @@ class _PlanBuilder:
         return max(limit("kill", tolerance) for tolerance in groups) if "kill" in self.names else 0
 
     def may_kill_during(self, outage: Fault) -> bool:
-        already_down = 0 if outage.family == "partition" else 1
+        already_down = 1 if outage.family in STOPS else 0
         return self.max_down > already_down
 
     @property
@@ -224,7 +224,7 @@ def _partial_takeover(plan: _PlanBuilder) -> None:
 def _laggard(plan: _PlanBuilder) -> None:
     """A follower misses writes, and begins an election that it cannot finish. It may restart in that state."""
     outage = plan.outage(FOLLOWER_OUTAGES, "follower", plan.length(TIMERS))
-    if outage.family == "partition" and plan.max_down and plan.chance(2 / 3):
+    if outage.family not in STOPS and plan.max_down and plan.chance(2 / 3):
         plan.kill(f"unit:{outage.unit}", plan.late_in(outage))
     if not plan.target.model.failover and plan.may_kill_during(outage) and plan.chance(2 / 3):
         # Without a leader each server leads its own requests, and relies on what the others have promised.

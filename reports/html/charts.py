@@ -14,8 +14,8 @@ from math import ceil, floor, log10
 from typing import Final, TypeVar
 
 from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 from splitbrain.nemesis.display import format_fault_detail
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 
 from ..formatting.fault_spans import active, describe_span, spans
 from ..formatting.text import duration, truncate_text

@@ -15,7 +15,7 @@ from markupsafe import Markup
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.labels import NO_LABELS, Labels
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 from splitbrain.support.units import MILLISECOND
 
 from ..formatting.fault_spans import Span, active

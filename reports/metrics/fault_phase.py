@@ -10,6 +10,7 @@ from math import ceil
 from typing import Final
 
 from splitbrain.histories.history import History
+from splitbrain.nemesis.family import PERMANENT, UNDISTURBING
 from splitbrain.nemesis.fault import Effect
 
 from ..formatting.text import duration
@@ -59,7 +60,7 @@ def fault_phase_end(history: History, healed_at: int) -> int:
 def count_by_slice(history: History, effects: Iterable[Effect], healed_at: int | None) -> SliceCounts | None:
     """Count the operations in each slice. Return None if no fault began, or if fault injection never ended."""
     # `patient-clients` only extends the clients' timeouts, from the start of the run.
-    disturbing = (effect for effect in effects if effect.family != "patient-clients")
+    disturbing = (effect for effect in effects if effect.family not in UNDISTURBING)
     first = min((effect.started for effect in disturbing if effect.started is not None), default=None)
     if first is None or healed_at is None or first >= healed_at:
         return None
@@ -82,7 +83,7 @@ def fault_activity(effects: Iterable[Effect], last: int, first: int = 0) -> tupl
     """
     # The fault type `crash` stops a server for good.
     temporary = [
-        effect for effect in effects if effect.targets and effect.family != "crash" and effect.started is not None
+        effect for effect in effects if effect.targets and effect.family not in PERMANENT and effect.started is not None
     ]
     spans = sorted((effect.started or 0, last if effect.stopped is None else effect.stopped) for effect in temporary)
     active = 0

@@ -12,7 +12,7 @@ from typing import Final
 
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation, Value
-from splitbrain.nemesis.family import KILLS
+from splitbrain.nemesis.family import WITHHOLDING
 
 from ..events.values import encode, words_in
 from ..formatting.implied_values import refused
@@ -26,7 +26,6 @@ from ..model.violation import HANDOUT
 
 MAX_OTHERS: Final = 6
 MAX_EXPECTED_WRITES: Final = 2
-_BLOCKING: Final = frozenset({"partition", "messages.loss", "messages.hold", "links.hold", "old-messages", *KILLS})
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,7 +57,7 @@ class Focus:
 
 def focus_of(run: CheckedRun) -> Focus:
     """Return the focus of a run, which must have failed."""
-    blocking = frozenset(effect.unit for effect in run.record.effects if effect.count and effect.family in _BLOCKING)
+    blocking = frozenset(effect.unit for effect in run.record.effects if effect.count and effect.family in WITHHOLDING)
     first_violation = min((finding.time for finding in run.record.findings), default=None)
     return replace(_of_failure(run), first_violation=first_violation, blocking_faults=blocking)
 

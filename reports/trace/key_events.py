@@ -19,7 +19,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 
 from ..events.schema import (
     CONTEXT,

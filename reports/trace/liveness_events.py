@@ -12,7 +12,7 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 
 from ..events.applied_commands import applying_line
 from ..events.row_context import RowContext

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import UNSET
 
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 
 from ..events.schema import Ownership, Trace
 from ..events.state import states, value_at

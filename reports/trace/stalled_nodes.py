@@ -10,7 +10,7 @@ and `$raw` the text of any other value.
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 
 from ..events.conditions import conditions_of
 from ..events.row_context import RowContext

@@ -9,7 +9,7 @@ from collections import deque
 from textwrap import shorten
 from typing import Final
 
-from splitbrain.nemesis.injection.request_kinds import InFlightMessage
+from splitbrain.nemesis.cluster.request_kinds import InFlightMessage
 
 from .accesses import accesses_of
 from .protocols.conversation import Conversation

@@ -6,7 +6,7 @@ import pytest
 
 CODE = """
 from random import Random
-from splitbrain.nemesis.injection.cluster_state import ClusterState
+from splitbrain.nemesis.cluster.state import ClusterState
 from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.nemesis.planning.schedule import plan
 from splitbrain.systems.system import FaultModel, Tolerance

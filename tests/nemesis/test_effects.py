@@ -2,8 +2,9 @@ import random
 
 import pytest
 
-from splitbrain.nemesis.effects import describe_cut, describe_effect, describe_targets, new_effect, none_had_effect
+from splitbrain.nemesis.effects import describe_effect, describe_targets, new_effect, none_had_effect
 from splitbrain.nemesis.fault import Effect, Fault, Unit
+from splitbrain.nemesis.faults.links import describe_cut
 from splitbrain.nemesis.partitions import SHAPES, Nodes
 
 KILL = Fault(unit=4, family="kill", at=0, lasts=1)

@@ -6,8 +6,8 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from splitbrain.compat import stored_text
+from splitbrain.nemesis.cluster.suspension_points import STALL
 from splitbrain.nemesis.injection.point_kinds import kind_of
-from splitbrain.nemesis.injection.suspension_points import STALL
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost

@@ -13,10 +13,10 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import TypeVar
 
 from splitbrain.checkers.models.stale_or_lost import LOST, STALE
-from splitbrain.nemesis.family import FAMILIES, Family
+from splitbrain.nemesis.family import Family, type_of
 from splitbrain.reports.formatting.labels import group_name
 from splitbrain.reports.model.origin import CRASH, LIVENESS, Origin
 
@@ -25,9 +25,6 @@ from .explanation import Explanation, explanation_of
 from .signature import FailureSignature
 from .statuses import Status
 from .tally import ConfigurationKey, SignatureBucket, Tally
-
-NETWORK: Final = {"partition", "pause", "messages", "old-messages", "packets", "links", "cpu", "clients"}
-"""The name prefixes of fault types that only drop, delay or duplicate messages."""
 
 T = TypeVar("T")
 RunLocator = Callable[[ResultRow], Path | None]
@@ -216,8 +213,8 @@ def _show_same_anomaly(one: Part, other: Part) -> bool:
 def _fault_kinds(families: Iterable[Family]) -> set[str]:
     """Return the fault kinds, excluding network faults: messages are also delayed without any fault."""
     # All types that kill a server count as one kind. For the others, drop the subtype after the dot.
-    kinds = {"kill" if FAMILIES[family].kills else family.partition(".")[0] for family in families}
-    return kinds - NETWORK
+    types = (fault_type for fault_type in map(type_of, families) if not fault_type.resembles_network)
+    return {"kill" if fault_type.kills else fault_type.name.partition(".")[0] for fault_type in types}
 
 
 def _sum(counters: Iterable[Counter[T]]) -> Counter[T]:

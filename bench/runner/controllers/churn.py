@@ -19,9 +19,9 @@ from collections.abc import Callable, Generator, Mapping, Sequence
 from itertools import cycle, islice
 
 from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.fault import Unit
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.scene import DepartureFault, Scene

@@ -16,8 +16,8 @@ Moves are coroutines (stepped.py): `yield Until(time, condition)` waits for whic
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 from splitbrain.nemesis.fault import Unit
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.plan import Aim, Move
 from splitbrain.nemesis.search_tuning import (

@@ -54,7 +54,6 @@ class ApplicationRuntime(AdapterRuntime):
         self._traced_servers = {
             name: server for name, server in self._servers.items() if isinstance(server, TracedServer)
         }
-        self._interceptor = Interceptor(self._backend.simulator, config.deployment.groups)
         self._connect_injector(faults)
         self._first_start = FirstStartKiller(
             faults,
@@ -102,10 +101,12 @@ class ApplicationRuntime(AdapterRuntime):
     def _is_aborted(self, event: Completed) -> bool:
         return event.is_aborted if self._reports_aborts else ABORTED_ERROR_TEXT in (event.error or "")
 
+    def _request_primitive(self) -> Interceptor:
+        self._interceptor = Interceptor(self._backend.simulator, self._backend.config.deployment.groups)
+        return self._interceptor
+
     def _connect_injector(self, faults: Sequence[Fault]) -> None:
-        """Let the injector and the interceptor call each other, and intercept the traffic if a fault needs that."""
-        self._injector.requests = self._interceptor
-        self._injector.is_shutting_down = lambda name: self._traced_servers[name].is_shutting_down
+        """Let the interceptor call the injector, and intercept the traffic if a fault needs that."""
         self._interceptor.on_caught = partial(self._call_on_main_loop, self._injector.on_request_caught)
         self._interceptor.on_finished = partial(self._call_on_main_loop, self._injector.undo)
         if any(fault.family in REQUESTS or fault.in_first_start for fault in faults):  # Decoding costs time.

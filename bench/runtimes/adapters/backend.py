@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.cluster.primitives import Simulator
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
-from splitbrain.nemesis.injection.primitives import Simulator
 from splitbrain.systems.database import Site, programs_of
 
 from ..activity import Activity

@@ -1,9 +1,10 @@
-"""Fault primitives (nemesis/injection/primitives.py) for an adapter's servers, clocks, files and network."""
+"""Fault primitives (nemesis/cluster/primitives.py) for an adapter's servers, clocks, files and network."""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from random import Random
 
+from splitbrain.nemesis.cluster.primitives import UnhandledFaultError
 from splitbrain.nemesis.family import FILE_ERRORS, Family
 from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.nemesis.loss import Loss
@@ -49,6 +50,9 @@ class DatabaseSupervisor(Supervisor[Server]):
             super().kill(name, family)
         self._recorder.role(name, "")
 
+    def is_shutting_down(self, name: str) -> bool:
+        return self.states[name].is_shutting_down
+
     def close(self) -> None:
         self.members.close()
         super().close()
@@ -70,8 +74,10 @@ class DatabaseSupervisor(Supervisor[Server]):
         self._disk_faults[name, fault.unit] = effect, disk.count
         if fault.family == "files.errors":
             disk.set(syncs="fail", rate=fault.rate)
-        else:
+        elif fault.family == "files.full":
             disk.set(writes="full", rate=fault.rate)
+        else:
+            raise UnhandledFaultError(fault.family)
 
     def lift_restriction(self, name: str, unit: int) -> None:
         disk = self.states[name].disk

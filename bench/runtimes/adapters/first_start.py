@@ -10,8 +10,8 @@ A database that is only initializing its files is never killed, because the offi
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 
+from splitbrain.nemesis.cluster.request_kinds import InFlightMessage
 from splitbrain.nemesis.fault import Fault, Trigger, Unit
-from splitbrain.nemesis.injection.request_kinds import InFlightMessage
 
 from ..tracer.interceptor import Call
 from .application_contract import JOB_FILE

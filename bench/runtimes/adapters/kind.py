@@ -7,7 +7,6 @@ partitions, and `--faults partition` raises a UsageError that names a suitable n
 The *swarm* is the set of fault types that a run may use if `--faults` names none.
 """
 
-from collections.abc import Collection
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from typing import Final
@@ -15,9 +14,10 @@ from typing import Final
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.family import CLOCKS, FAMILIES, FILE_ERRORS, RESOURCE_FAULTS, STORAGE
+from splitbrain.nemesis.cluster.primitives import Primitive
+from splitbrain.nemesis.family import CLOCKS, STORAGE
 from splitbrain.nemesis.partitions import SHAPES
-from splitbrain.nemesis.planning.schedule import SHAPE_WEIGHTS
+from splitbrain.nemesis.planning.episodes import SHAPE_WEIGHTS
 from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import NONE, SWARM, is_swarm, parse
 from splitbrain.systems.database import programs_of, supports_membership_changes
@@ -25,7 +25,7 @@ from splitbrain.systems.system import FaultModel, System
 
 from ...definition.network_names import FAULTS_BY_NETWORK, NETWORKS
 from ...definition.test import Test
-from ..capabilities import Capabilities, networks_with, process_capabilities
+from ..capabilities import BASIC_PRIMITIVES, Capabilities, networks_with, process_capabilities
 from ..kind import RuntimeConfig, RuntimeKind
 from ..network_advice import network_advice
 from ..provenance import Provenance, provenance
@@ -37,18 +37,9 @@ from ..tracer.tracer import VERSION, is_supported
 from .programs import chosen_programs, find, versions
 
 PARTITION_FAULTS: Final = ("partition", "moving")
-MESSAGE_FAULTS: Final = (*(family for family in FAMILIES if family.startswith("messages.")), "replies", "late", "kinds")
-UNSUPPORTED_FAULTS: Final[dict[str, str]] = {
-    **dict.fromkeys(
-        MESSAGE_FAULTS, "Splitbrain cannot see the messages of an external server; use packets.* or links.hold"
-    ),
-    **dict.fromkeys(STORAGE, "not supported for external servers in this mode; use power or corruption"),
-}
-NOT_SIMULATED: Final[dict[str, str]] = dict.fromkeys(
-    (family for family in RESOURCE_FAULTS if family not in FILE_ERRORS),
-    "not supported in simulated mode; use --mode real",
+SIMULATOR_PRIMITIVES: Final = frozenset(
+    {Primitive.CUTS, Primitive.HOLDS, Primitive.PARTIAL_WRITES, Primitive.TRACER, Primitive.REQUESTS}
 )
-ONLY_SIMULATED: Final = ("disk.reorder", "disk.torn")
 
 
 def _with_adapter(system: System, test: Test) -> System:
@@ -92,24 +83,24 @@ def _adapt_to_simulator(system: System, test: Test) -> System:
         system = replace(system, database=legacy_adapter())
     # The simulator can buffer a link's data (`holds`), and time a kill by a write or a sync (`traced`).
     model = replace(system.fault_model, holds=True, traced=True)
-    return replace(system, fault_model=_with_swarm(model, test, UNSUPPORTED_FAULTS))
+    return replace(system, fault_model=_with_swarm(model, test, _simulated_capabilities(test)))
 
 
-def _with_swarm(model: FaultModel, test: Test, unsupported: Collection[str]) -> FaultModel:
+def _with_swarm(model: FaultModel, test: Test, runtime: Capabilities) -> FaultModel:
     """Set the default faults of a `--beyond-tolerance` test, which may use faults that the system need not survive.
 
-    These exclude the `unsupported` types, and clock faults, which must be requested by name.
+    These exclude the types that the runtime lacks, and clock and disk faults, which must be requested by name.
     """
     if not test.beyond_tolerance:
         return model
-    families = parse(SWARM, model, beyond_tolerance=True)
-    return replace(model, swarm=tuple(name for name in families if name not in (*unsupported, *CLOCKS)))
+    families = filter(runtime.supports, parse(SWARM, model, beyond_tolerance=True, version=test.planner))
+    return replace(model, swarm=tuple(name for name in families if name not in (*STORAGE, *CLOCKS)))
 
 
 def _local_fault_model(model: FaultModel, test: Test) -> FaultModel:
     """The fault model on this machine."""
     model = replace(model, holds="links.hold" in FAULTS_BY_NETWORK[test.network])
-    model = _with_swarm(model, test, _capabilities(test).unsupported_faults)
+    model = _with_swarm(model, test, _capabilities(test))
     if "partition" in FAULTS_BY_NETWORK[test.network]:
         return model
 
@@ -157,16 +148,32 @@ def _names_fault_types(test: Test) -> bool:
     return test.faults != NONE and not is_swarm(test.faults) and not test.schedule and not is_schedule_file(test.faults)
 
 
+def _server_primitives(test: Test) -> set[Primitive]:
+    """Return the primitives that do not depend on the network or the simulator."""
+    primitives = {*BASIC_PRIMITIVES}
+    if test.world != "remote":
+        primitives |= {Primitive.CLOCKS, Primitive.FILES, Primitive.MEMBERS}
+    if test.upgrade:
+        primitives.add(Primitive.UPGRADES)
+    return primitives
+
+
 def _capabilities(test: Test) -> Capabilities:
+    primitives = _server_primitives(test)
+    refusals = {}
+    if "links.hold" in FAULTS_BY_NETWORK.get(test.network, ()):
+        primitives.add(Primitive.HOLDS)
+    # On loopback, the model's `cut=False` excludes partitions, but `--beyond-tolerance` ignores that.
+    if test.network == "loopback" and test.beyond_tolerance:
+        refusals[Primitive.CUTS] = f"this {_partition_advice()}"
+    else:
+        primitives.add(Primitive.CUTS)
+
     capabilities = msgspec.structs.replace(
-        process_capabilities(test), has_adapter=True, has_directories=True, unsupported_faults=UNSUPPORTED_FAULTS
+        process_capabilities(test, primitives), has_adapter=True, has_directories=True, refusals=refusals
     )
     if test.world == "remote" and test.network == "proxies":
         return msgspec.structs.replace(capabilities, networks=("proxies",), packet_faults=FAULTS_BY_NETWORK["proxies"])
-    # Loopback cannot partition. `--beyond-tolerance` ignores the model's `cut=False`, so exclude partitions here too.
-    if test.network == "loopback" and test.beyond_tolerance:
-        cuts = dict.fromkeys((*PARTITION_FAULTS, "leaders"), f"this {_partition_advice()}")
-        return msgspec.structs.replace(capabilities, unsupported_faults=UNSUPPORTED_FAULTS | cuts)
     return capabilities
 
 
@@ -179,8 +186,8 @@ def _simulated_capabilities(test: Test) -> Capabilities:
         has_adapter=True,
         has_directories=True,
         is_traced=True,
-        unsupported_faults={name: why for name, why in UNSUPPORTED_FAULTS.items() if name not in ONLY_SIMULATED}
-        | NOT_SIMULATED,
+        primitives=_server_primitives(test) | SIMULATOR_PRIMITIVES,
+        refusals={Primitive.PROCESS_LIMITS: "not supported in simulated mode; use --mode real"},
     )
 
 

@@ -18,10 +18,10 @@ from types import TracebackType
 from urllib.parse import quote
 
 from splitbrain.errors import BenchError, UsageError
+from splitbrain.nemesis.cluster.primitives import FaultPrimitives, Requests
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
-from splitbrain.nemesis.injection.primitives import FaultPrimitives
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 from splitbrain.reports.model.origin import Origin, may_excuse
 from splitbrain.reports.model.record import Finding
@@ -156,6 +156,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             power=supervisor,
             writes=backend,
             simulator=backend.simulator,
+            requests=self._request_primitive(),
+            shutdowns=supervisor,
             separates_file_errors=test.rules.separates_file_errors,
         )
         self._injector = injector(
@@ -378,6 +380,10 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             for client in self._clients:
                 client.close()
             self._supervisor.close()
+
+    def _request_primitive(self) -> Requests | None:
+        """Create the primitive for request faults. Only applications have one."""
+        return None
 
     def _new_server(self, site: Site, upgrade_binaries: Mapping[str, str]) -> Server:
         log = (self._logs or self._workspace.path) / f"{quote(site.name, safe='')}.log"

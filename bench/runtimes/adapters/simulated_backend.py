@@ -21,10 +21,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.cluster.primitives import Named
 from splitbrain.nemesis.fault import TriggerEvent
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
-from splitbrain.nemesis.injection.primitives import Named
 from splitbrain.reports.model.server_record import LogLine
 from splitbrain.reports.traffic.transfer import Transfer
 from splitbrain.support.units import SECOND

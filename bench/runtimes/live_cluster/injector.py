@@ -23,9 +23,9 @@ from typing import Final
 import msgspec
 
 from splitbrain.errors import UsageError
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES, ClusterState
 from splitbrain.nemesis.effects import new_effect
 from splitbrain.nemesis.fault import Effect, Fault, Trigger, TriggerEvent, Unit
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES, ClusterState
 from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.reports.model.record import Grade
 from splitbrain.support.units import SECOND

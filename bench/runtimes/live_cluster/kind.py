@@ -14,7 +14,7 @@ from splitbrain.systems.mode_names import RUNNING
 from splitbrain.systems.system import System
 
 from ...definition.test import Test
-from ..capabilities import Capabilities
+from ..capabilities import BASIC_PRIMITIVES, Capabilities
 from ..kind import CustomFaultPlanner, RuntimeConfig, RuntimeKind
 from ..provenance import provenance
 from ..runtime import Runtime
@@ -46,7 +46,9 @@ def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
 KIND: Final = RuntimeKind(
     adapt_system=_adapt_system,
     # The keys of `VERBS` are all fault types that a cluster can have. `families_of` checks the specific cluster.
-    capabilities=lambda test: Capabilities(name="a running cluster", packet_faults=tuple(VERBS)),
+    capabilities=lambda test: Capabilities(
+        name="a running cluster", primitives=BASIC_PRIMITIVES, packet_faults=tuple(VERBS)
+    ),
     provenance=lambda system, test: provenance(system.deploy.__module__, {}),
     open=_open,
     fault_planner=CustomFaultPlanner(

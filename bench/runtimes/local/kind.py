@@ -3,10 +3,20 @@
 from contextlib import AbstractContextManager
 from typing import Final
 
-from ..capabilities import process_capabilities
+from msgspec.structs import replace
+
+from splitbrain.nemesis.cluster.primitives import Primitive
+
+from ...definition.test import Test
+from ..capabilities import NODE_PRIMITIVES, Capabilities, process_capabilities
 from ..kind import RuntimeConfig, RuntimeKind
 from ..provenance import provenance
 from ..runtime import Runtime
+
+
+def _capabilities(test: Test) -> Capabilities:
+    refusals = {Primitive.NODE_SIMULATOR: "needs the simulator: use --mode simulated, or remove it"}
+    return replace(process_capabilities(test, NODE_PRIMITIVES), refusals=refusals)
 
 
 def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
@@ -29,7 +39,7 @@ def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
 KIND: Final = RuntimeKind(
     # `processes` is an equivalent system that consists of programs, if there is one.
     adapt_system=lambda system, test: system.processes or system,
-    capabilities=process_capabilities,
+    capabilities=_capabilities,
     provenance=lambda system, test: provenance(system.deploy.__module__, {}),
     open=_open,
 )

@@ -23,8 +23,8 @@ from typing import Any, NamedTuple, Protocol
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 from splitbrain.nemesis.fault import Effect, Fault, TriggerEvent
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 from splitbrain.support.units import SECOND
 from splitbrain.systems.codec import Codec
 from splitbrain.systems.node import ClientNode, Message

@@ -18,8 +18,9 @@ from types import FrameType, TracebackType
 from typing import Any
 
 from splitbrain.errors import ContractError, UsageError
-from splitbrain.nemesis.injection.injector import ADMIN, FaultInjector
-from splitbrain.nemesis.injection.primitives import FaultPrimitives
+from splitbrain.nemesis.cluster.primitives import FaultPrimitives
+from splitbrain.nemesis.faults.admin import ADMIN
+from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.reports.model.record import Finding
 from splitbrain.reports.model.server_record import ServerRecord, role_spans
 from splitbrain.support.interrupts import INTERRUPTS

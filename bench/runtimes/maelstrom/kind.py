@@ -1,7 +1,6 @@
 """Describes the two runtimes for Maelstrom programs: real and simulated.
 
-A Maelstrom program exchanges JSON messages on standard input and output. Each `NO_` table maps unsupported fault types
-to the explanation that the user sees.
+A Maelstrom program exchanges JSON messages on standard input and output.
 """
 
 from contextlib import AbstractContextManager
@@ -11,11 +10,11 @@ from typing import Final
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.family import CLOCKS, FILE_ERRORS, STORAGE
+from splitbrain.nemesis.cluster.primitives import Primitive
 from splitbrain.systems.system import System
 
 from ...definition.test import Test
-from ..capabilities import Capabilities, process_capabilities
+from ..capabilities import BASIC_PRIMITIVES, MESSAGE_PRIMITIVES, NODE_PRIMITIVES, Capabilities, process_capabilities
 from ..kind import RuntimeConfig, RuntimeKind
 from ..provenance import Provenance, provenance
 from ..runtime import Runtime
@@ -24,18 +23,14 @@ from ..tracer.self_test import isolation_note
 from ..tracer.tracer import VERSION, is_supported
 from .command import command_of, fingerprint
 
-NO_CLOCKS: Final[dict[str, str]] = dict.fromkeys(
-    CLOCKS, "Splitbrain cannot set the clock of a Maelstrom program in real mode; use --mode simulated, or pause"
-)
-NO_DAMAGE: Final[dict[str, str]] = dict.fromkeys(
-    (*STORAGE, *FILE_ERRORS, "power"),
+REAL_MODE_REFUSALS: Final = dict.fromkeys(
+    (Primitive.DISK_LOSS, Primitive.PARTIAL_WRITES, Primitive.FILES),
     "Splitbrain cannot corrupt the files of a Maelstrom program in real mode; use kill with --mode simulated",
 )
-NO_POWER: Final[dict[str, str]] = dict.fromkeys(
-    (*FILE_ERRORS, "power"),
-    "supported only for servers with an adapter; killing a simulated Maelstrom program already loses its unsynced "
-    "writes",
-)
+SIMULATED_MODE_REFUSALS: Final = {
+    Primitive.FILES: "supported only for servers with an adapter; killing a simulated Maelstrom program already loses "
+    "its unsynced writes"
+}
 LEADERLESS: Final = ("echo", "unique_ids", "broadcast", "g_set", "g_counter", "pn_counter")
 """The workloads that each node must serve independently, so there is no failover to wait for."""
 
@@ -59,12 +54,20 @@ def _adapt_to_simulator(system: System, test: Test) -> System:
 
 def _capabilities(test: Test) -> Capabilities:
     return msgspec.structs.replace(
-        process_capabilities(test), has_directories=True, unsupported_faults=NO_CLOCKS | NO_DAMAGE
+        process_capabilities(test, BASIC_PRIMITIVES | MESSAGE_PRIMITIVES),
+        has_directories=True,
+        refusals=REAL_MODE_REFUSALS,
     )
 
 
 def _simulated_capabilities(test: Test) -> Capabilities:
-    return Capabilities(name="simulated mode", needs_linux=True, has_directories=True, unsupported_faults=NO_POWER)
+    return Capabilities(
+        name="simulated mode",
+        needs_linux=True,
+        has_directories=True,
+        primitives=NODE_PRIMITIVES | {Primitive.TRACER},
+        refusals=SIMULATED_MODE_REFUSALS,
+    )
 
 
 def _simulated_provenance(system: System, test: Test) -> Provenance:

@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import Final
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.injection.primitives import FaultPrimitives
+from splitbrain.nemesis.cluster.primitives import FaultPrimitives
 from splitbrain.support.interrupts import INTERRUPTS
 
 from ..assertions.collector import Collector

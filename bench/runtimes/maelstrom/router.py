@@ -20,9 +20,9 @@ import msgspec
 
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.cluster.primitives import Time
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
-from splitbrain.nemesis.injection.primitives import Time
 
 from ..actions import Crashed, PacketArrived, RuntimeEventQueue
 from ..activity import Activity

@@ -7,9 +7,9 @@ from types import TracebackType
 from typing import Self
 
 from splitbrain.errors import ContractError
+from splitbrain.nemesis.cluster.primitives import FaultPrimitives, Time
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
-from splitbrain.nemesis.injection.primitives import FaultPrimitives, Time
 from splitbrain.reports.model.record import Finding
 from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.support.units import SECOND

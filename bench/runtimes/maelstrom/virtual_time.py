@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
-from splitbrain.nemesis.injection.primitives import FaultPrimitives
+from splitbrain.nemesis.cluster.primitives import FaultPrimitives
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.units import SECOND
 

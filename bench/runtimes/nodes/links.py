@@ -20,6 +20,7 @@ from typing import Any
 
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.affected_message import AffectedMessage
+from splitbrain.nemesis.cluster.primitives import UnhandledFaultError
 from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.systems.codec import check_message, tag
 from splitbrain.systems.node import Message
@@ -200,10 +201,10 @@ class Link:
                 return "hold"
             if fault.family == "messages.delay":
                 extra_delay += int(delay_fraction * fault.delay)
+            elif fault.family == "messages.duplicate":
+                duplicate_delays.append(int(delay_fraction * (fault.delay or MAX_DUPLICATE_DELAY_NS)))
             else:
-                duplicate_delays.append(
-                    int(delay_fraction * (fault.delay or MAX_DUPLICATE_DELAY_NS))
-                )  # messages.duplicate
+                raise UnhandledFaultError(fault.family)
         return [extra_delay, *duplicate_delays]
 
 

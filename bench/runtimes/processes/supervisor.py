@@ -4,9 +4,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Generic, Protocol, TypeVar
 
+from splitbrain.nemesis.cluster.primitives import ServerState, UnhandledFaultError
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Effect, Fault
-from splitbrain.nemesis.injection.primitives import ServerState
 from splitbrain.support.units import MILLISECOND
 
 from .throttling import CpuThrottle, FileLimit
@@ -75,9 +75,11 @@ class Supervisor(Generic[S]):
         resource_fault = self._resource_faults[name][fault.unit] = _ResourceFault(fault, effect)
         if fault.family == "cpu.slow":
             self._start_throttling(name)
-        else:
+        elif fault.family == "files.limit":
             resource_fault.limit = FileLimit(self.states[name].processes)
             effect.count += resource_fault.limit.count
+        else:
+            raise UnhandledFaultError(fault.family)
 
     def lift_restriction(self, name: str, unit: int) -> None:
         resource_fault = self._resource_faults[name].pop(unit)

@@ -3,13 +3,16 @@
 from dataclasses import replace
 from typing import Final
 
+from splitbrain.nemesis.cluster.primitives import Primitive
 from splitbrain.systems.system import System
 
 from ...definition.test import Test
-from ..capabilities import Capabilities
+from ..capabilities import NODE_PRIMITIVES, Capabilities
 from ..kind import RuntimeConfig, RuntimeKind
 from ..provenance import KERNEL_VERSION, Provenance, provenance
 from .runtime import Simulation
+
+PRIMITIVES: Final = NODE_PRIMITIVES | {Primitive.NODE_SIMULATOR}
 
 
 def _fit(system: System, test: Test) -> System:
@@ -41,7 +44,7 @@ def _open(config: RuntimeConfig) -> Simulation:
 
 KIND: Final = RuntimeKind(
     adapt_system=_fit,
-    capabilities=lambda test: Capabilities(name="simulated mode"),
+    capabilities=lambda test: Capabilities(name="simulated mode", primitives=PRIMITIVES),
     provenance=_provenance,
     open=_open,
     is_deterministic=True,

@@ -14,10 +14,11 @@ from math import inf
 from typing import Any, Self
 
 from splitbrain.errors import ContractError
+from splitbrain.nemesis.cluster.primitives import FaultPrimitives
 from splitbrain.nemesis.fault import Trigger, Unit
-from splitbrain.nemesis.injection.injector import ADMIN, FaultInjector
+from splitbrain.nemesis.faults.admin import ADMIN
+from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
-from splitbrain.nemesis.injection.primitives import FaultPrimitives
 from splitbrain.reports.events.schema import FinalState
 from splitbrain.reports.model.record import Finding
 from splitbrain.reports.model.server_record import role_spans

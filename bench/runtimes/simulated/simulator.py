@@ -41,7 +41,7 @@ _POWER_FAILURE_KEY = -2
 class Simulator(Loop):
     """Applies operations and faults to simulated nodes between events.
 
-    It implements the fault primitives `Time`, `Servers`, `Links` and `Clocks` (nemesis/injection/primitives.py).
+    It implements the fault primitives `Time`, `Servers`, `Links` and `Clocks` (nemesis/cluster/primitives.py).
     """
 
     loses_unsent = False

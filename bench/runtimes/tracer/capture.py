@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from splitbrain.nemesis.injection.primitives import Time
+from splitbrain.nemesis.cluster.primitives import Time
 from splitbrain.support.units import SECOND
 
 from ..processes.networks.pcap import Capture

@@ -16,8 +16,9 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Final, NamedTuple
 
+from splitbrain.nemesis.cluster.primitives import UnhandledFaultError
+from splitbrain.nemesis.cluster.request_kinds import InFlightMessage, RequestKinds
 from splitbrain.nemesis.fault import Effect, Fault
-from splitbrain.nemesis.injection.request_kinds import InFlightMessage, RequestKinds
 from splitbrain.reports.traffic.kinds import KindReader
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.random_streams import stream
@@ -135,6 +136,8 @@ class Interceptor:
         if active.fault.family == "requests.loss":
             self._finish(active)
             return False
+        if active.fault.family != "requests.delay":
+            raise UnhandledFaultError(active.fault.family)
 
         active.held[end] = wire
         wire.hold(end)

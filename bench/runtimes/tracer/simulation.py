@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from splitbrain.compat.flags import CompatFlags
 from splitbrain.errors import OverloadError, UsageError
+from splitbrain.nemesis.cluster.primitives import Named
+from splitbrain.nemesis.cluster.suspension_points import STALL, SuspensionDecision, SuspensionPoint
 from splitbrain.nemesis.fault import TriggerEvent
 from splitbrain.nemesis.injection.point_kinds import Point
-from splitbrain.nemesis.injection.primitives import Named
-from splitbrain.nemesis.injection.suspension_points import STALL, SuspensionDecision, SuspensionPoint
 from splitbrain.support.units import SECOND
 from splitbrain.systems.random_streams import derive
 

@@ -24,8 +24,8 @@ from msgspec.structs import replace
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.cluster.suspension_points import NEVER, STALL
 from splitbrain.nemesis.fault import Effect
-from splitbrain.nemesis.injection.suspension_points import NEVER, STALL
 from splitbrain.reports.metrics.suspension import kills_during
 from splitbrain.reports.model.failure import Failure, failure_of
 

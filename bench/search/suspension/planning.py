@@ -9,8 +9,8 @@ from typing import Any
 from msgspec.structs import replace
 
 from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.cluster.suspension_points import STALL
 from splitbrain.nemesis.family import Family
-from splitbrain.nemesis.injection.suspension_points import STALL
 from splitbrain.nemesis.plan import Outline, Plan
 from splitbrain.nemesis.planning.planner import stalls_for
 from splitbrain.nemesis.selection import is_swarm, parse

@@ -4,7 +4,7 @@ from collections.abc import Collection
 
 from msgspec.structs import replace
 
-from splitbrain.nemesis.injection.suspension_points import STALL
+from splitbrain.nemesis.cluster.suspension_points import STALL
 from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.model.failure import failure_of
 

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 from splitbrain.nemesis.family import STOPS
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 
 from ...events.row_context import RowContext
 from ...events.rows import Row, rows_of

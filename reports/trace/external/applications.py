@@ -13,7 +13,7 @@ from statistics import median_low
 from typing import Final
 
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.family import KILLS
+from splitbrain.nemesis.family import BLOCKING, KILLS
 
 from ...events.schema import CONTEXT, IMPORTANT, RELEVANT, Field, KeyEventReason
 from ...formatting.fault_spans import active
@@ -27,7 +27,7 @@ from ...traffic.formatting import request_text
 from ...traffic.selection import Selection
 from . import refs
 from .builder import Highlights
-from .faults import BLOCKING, InjectedFault
+from .faults import InjectedFault
 from .observed import ExternalTimeline
 from .refs import Selected
 

@@ -25,8 +25,6 @@ from ...formatting.text import duration
 from ..history_events import fault_text
 from .refs import Ref
 
-BLOCKING: Final = (*STOPS, "partition", "links.hold", "messages.hold", "stall")
-"""Under these faults a node cannot act or cannot be reached, so later events depend on their ends."""
 MAX_LOSSES: Final = 20
 
 

@@ -19,14 +19,14 @@ from typing import Final
 from splitbrain.checkers.linearizability.counterexample.other_keys import ANOTHER_KEY, write_to_another_key
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.family import KILLS
+from splitbrain.nemesis.family import BLOCKING, KILLS
 
 from ...events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, KeyEventReason
 from ...formatting.fault_spans import active
 from ...model.record import Crash, Finding
 from ..focus import expected_writes
 from . import refs
-from .faults import BLOCKING, InjectedFault
+from .faults import InjectedFault
 from .logs import recovery_error
 from .observed import ExternalTimeline
 from .refs import Ref, Selected

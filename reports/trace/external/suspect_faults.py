@@ -12,15 +12,15 @@ from collections.abc import Collection, Sequence
 from typing import Final
 
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.family import KILLS, STOPS
-from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
+from splitbrain.nemesis.family import BLOCKING, KILLS, STOPS
 from splitbrain.support.units import SECOND
 
 from ...events.schema import IMPORTANT, RELEVANT, KeyEventReason
 from ...formatting.fault_spans import active
 from ...model.server_record import RoleSpan
 from . import refs
-from .faults import BLOCKING, InjectedFault
+from .faults import InjectedFault
 from .observed import ExternalTimeline
 from .refs import Selected
 

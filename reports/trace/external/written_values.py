@@ -15,7 +15,7 @@ from pathlib import PurePosixPath
 from typing import Final, NamedTuple
 
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.family import KILLS
+from splitbrain.nemesis.family import BLOCKING, KILLS
 
 from ...events.schema import CONTEXT, IMPORTANT, RELEVANT, Field, KeyEventReason
 from ...formatting.fault_spans import active
@@ -27,7 +27,7 @@ from ...traffic.value_flow import Sighting, ValueTracker
 from ...traffic.value_locations import ValueLocations
 from . import refs
 from .elections import last_election
-from .faults import BLOCKING, InjectedFault, loss_text
+from .faults import InjectedFault, loss_text
 from .observed import ExternalTimeline
 from .refs import Selected
 

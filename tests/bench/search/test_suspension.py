@@ -17,8 +17,8 @@ from traced import needs_tracer, require
 from splitbrain import Fault, Outline, Plan, Stalls, Test, Trigger, UsageError, run
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.search.suspension.localization import localize_race
+from splitbrain.nemesis.cluster.suspension_points import SuspensionPoint
 from splitbrain.nemesis.fault import FaultLocation
-from splitbrain.nemesis.injection.suspension_points import SuspensionPoint
 from splitbrain.nemesis.injection.suspension_sampling import StallSampler
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 from splitbrain.reports.trace.storage import read_trace

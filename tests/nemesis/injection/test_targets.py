@@ -5,9 +5,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from splitbrain.nemesis.cluster.state import ClusterState
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.fault import Fault, Unit
-from splitbrain.nemesis.injection.cluster_state import ClusterState
 from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.systems.system import FaultModel, Tolerance

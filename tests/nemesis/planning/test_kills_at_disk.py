@@ -9,7 +9,8 @@ import pytest
 
 from splitbrain.bench.definition import catalogue
 from splitbrain.nemesis.fault import Trigger
-from splitbrain.nemesis.planning.schedule import DISK_EVENT_WEIGHTS, plan
+from splitbrain.nemesis.planning.placement import DISK_EVENT_WEIGHTS
+from splitbrain.nemesis.planning.schedule import plan
 from splitbrain.support.units import SECOND
 
 MODEL = catalogue.system("maelstrom_restarts").fault_model

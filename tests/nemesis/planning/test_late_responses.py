@@ -12,8 +12,8 @@ from splitbrain import Test, run
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.runner.preparation import plan_of, prepare
 from splitbrain.errors import UsageError
+from splitbrain.nemesis.cluster.state import ClusterState
 from splitbrain.nemesis.fault import Fault
-from splitbrain.nemesis.injection.cluster_state import ClusterState
 from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.nemesis.planning.schedule import plan
 from splitbrain.nemesis.schedule_validation import validate_schedule

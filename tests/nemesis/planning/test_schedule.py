@@ -8,16 +8,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from splitbrain.errors import UsageError
+from splitbrain.nemesis.cluster.state import ClusterState
 from splitbrain.nemesis.effects import new_effect, none_had_effect
-from splitbrain.nemesis.family import BASIC_FAULTS, FAMILIES, OPT_IN_FAULTS
+from splitbrain.nemesis.family import FAMILIES, type_of
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
-from splitbrain.nemesis.injection.cluster_state import ClusterState
 from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.nemesis.partitions import SHAPES
-from splitbrain.nemesis.planning.schedule import LONGER, OVERTIME, SCHEDULE_LENGTH_NS, plan
+from splitbrain.nemesis.planning.schedule import BASIC_FAULTS, LONGER, OVERTIME, SCHEDULE_LENGTH_NS, plan
 from splitbrain.nemesis.sampling import log_uniform
-from splitbrain.nemesis.schedule_validation import FAMILIES_BY_FIELD
-from splitbrain.nemesis.selection import DEMANDS, allowed, limit, parse
+from splitbrain.nemesis.selection import allowed, limit, parse
 from splitbrain.systems.system import FaultModel, Tolerance, everyone, minority, one_or_minority
 
 MILLISECOND, SECOND = 1_000_000, 1_000_000_000
@@ -180,13 +179,11 @@ def test_parameters_belong_to_their_families(seed: int) -> None:
         if fault.family == "links.hold":  # of all connections, with or without a pace
             assert (fault.rate, fault.delay, fault.jitter, len(fault.ends)) == (0, 0, 0, 2)
             continue
-        assert (0 < fault.rate <= 1) == (
-            fault.family.startswith("messages.") or fault.family in FAMILIES_BY_FIELD["rate"]
-        )
-        assert (fault.delay > 0) == (fault.family in FAMILIES_BY_FIELD["delay"])
-        assert (fault.bandwidth > 0) == (fault.family in FAMILIES_BY_FIELD["bandwidth"])
+        assert (0 < fault.rate <= 1) == (fault.family.startswith("messages.") or type_of(fault.family).accepts("rate"))
+        assert (fault.delay > 0) == (type_of(fault.family).accepts("delay"))
+        assert (fault.bandwidth > 0) == (type_of(fault.family).accepts("bandwidth"))
         assert 0 <= fault.jitter <= fault.delay
-        assert fault.jitter == 0 or fault.family in FAMILIES_BY_FIELD["jitter"]
+        assert fault.jitter == 0 or type_of(fault.family).accepts("jitter")
 
 
 def test_shapes_that_need_more_servers_are_not_drawn() -> None:
@@ -246,7 +243,9 @@ def test_beyond_tolerance_draws_every_family() -> None:
             beyond_tolerance=True,
         )
     }
-    assert drawn == set(FAMILIES) - {"admin", *OPT_IN_FAULTS, *DEMANDS}, "nobody can say what to administer"
+    assert drawn == {name for name in FAMILIES if "swarm" in type_of(name).groups} - {"admin"}, (
+        "nobody can say what to administer"
+    )
 
 
 def test_a_prefix_names_all_its_families() -> None:

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from splitbrain import Fault
-from splitbrain.nemesis.injection.request_kinds import InFlightMessage, RequestKinds
+from splitbrain.nemesis.cluster.request_kinds import InFlightMessage, RequestKinds
 from splitbrain.reports.traffic.conflicts import has_changed
 from splitbrain.reports.traffic.exchanges import Exchange
 from splitbrain.reports.traffic.kinds import KindReader

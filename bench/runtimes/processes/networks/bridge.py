@@ -6,6 +6,7 @@ unshare --net python -m splitbrain.bench.runtimes.processes.networks.bridge FILE
 import socket
 from collections.abc import Sequence
 
+from splitbrain.nemesis.cluster.primitives import UnhandledFaultError
 from splitbrain.nemesis.fault import Fault
 
 from .helper_process import create_network, serve_command
@@ -89,6 +90,8 @@ def packet_selector(fault: Fault) -> str:
         # The kernel lets a second's worth pass at once, and `burst` comes on top of it.
         limit = f"limit rate over {fault.bandwidth} bytes/second burst {_MAX_FRAME_BYTES} bytes"
         return f"update @meters {{ ip saddr . ip daddr {limit} }}"
+    if fault.family != "packets.loss":
+        raise UnhandledFaultError(fault.family)
     threshold = max(1, round(fault.rate * _RATE_RESOLUTION))
     if threshold == _RATE_RESOLUTION:
         return ""  # All packets. nft rejects a comparison with a value that `numgen` cannot produce.

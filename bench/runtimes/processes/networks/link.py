@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from random import Random
 from typing import Final, Protocol
 
+from splitbrain.nemesis.cluster.primitives import UnhandledFaultError
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import SECOND
 
@@ -70,8 +71,10 @@ class Link:
             self.cut(fault.unit)
         elif fault.family == "links.hold":
             self.valve.hold(fault, random)
-        else:
+        elif fault.family in ("packets.bandwidth", "packets.delay", "packets.loss", "packets.reset"):
             self._rules[fault.unit] = Rule(fault, random)
+        else:
+            raise UnhandledFaultError(fault.family)
 
     def restore(self, unit: int, now: int) -> None:
         """End the fault with this id."""

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from random import Random
 from typing import Final
 
+from splitbrain.nemesis.cluster.primitives import UnhandledFaultError
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import SECOND
 
@@ -133,8 +134,10 @@ class PacketLink:
                     frame = as_reset(frame)
                 elif fault.family == "packets.duplicate":
                     copies += 1
+                elif fault.family == "packets.reorder":
+                    reorder_delay = max(reorder_delay, int(random.uniform(0.5, 1) * fault.delay))
                 else:
-                    reorder_delay = max(reorder_delay, int(random.uniform(0.5, 1) * fault.delay))  # packets.reorder
+                    raise UnhandledFaultError(fault.family)
 
         due = max(due, self._latest)
         if not reorder_delay:

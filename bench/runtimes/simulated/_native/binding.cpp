@@ -248,11 +248,16 @@ private:
             if (equals_ascii(family, "messages.loss")) return Ref::to(names->drop);
             if (equals_ascii(family, "messages.hold")) return hold_message(fault_id);
             const double delay = as_double(get_attr(fault, names->delay));
-            if (equals_ascii(family, "messages.delay"))
+            if (equals_ascii(family, "messages.delay")) {
                 extra_delay = Ref(PyNumber_Add(extra_delay, Ref(PyLong_FromDouble(uniform_draw(1) * delay))));
-            else
+            } else if (equals_ascii(family, "messages.duplicate")) {
                 append(extra_delays,
                        Ref(PyLong_FromDouble(uniform_draw(1) * (delay ? delay : default_duplicate_delay_ns))));
+            } else {
+                PyErr_Format(PyExc_NotImplementedError, "this mode does not implement the fault type %S",
+                             static_cast<PyObject*>(family));
+                throw PythonError{};
+            }
         }
         if (PyList_Insert(extra_delays, 0, extra_delay) < 0) throw PythonError{};
         return extra_delays;

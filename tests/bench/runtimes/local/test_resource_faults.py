@@ -111,6 +111,6 @@ def test_a_connection_that_a_limited_server_cannot_accept_is_made_later(world: L
 def test_resource_faults_are_rejected_for_simulated_nodes(tmp_path: Path, faults: str) -> None:
     test = Test(system="primary_backup", workload="kv", seed=1, faults=faults)
     name = faults.partition(",")[0]
-    with pytest.raises(UsageError, match=f"use --mode real for {name}"):
+    with pytest.raises(UsageError, match=f"{name}: .* use --mode real"):
         run(test, tmp_path / "run")
     assert not (tmp_path / "run").exists()

@@ -14,7 +14,7 @@ from typing import NamedTuple
 import pytest
 from traced import PROGRAMS, Host, needs_tracer, require
 
-from splitbrain.nemesis.injection.suspension_points import SuspensionDecision, SuspensionPoint
+from splitbrain.nemesis.cluster.suspension_points import SuspensionDecision, SuspensionPoint
 from splitbrain.support.units import MILLISECOND
 
 pytestmark = [needs_tracer, pytest.mark.slow]

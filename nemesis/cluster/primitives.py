@@ -3,21 +3,52 @@
 Nodes are identified by name. Times are nanoseconds.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
+from enum import Enum, unique
 from random import Random
 from typing import Any, Protocol, TypeVar
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.event import Invocation
 
-from ..family import Family
-from ..fault import Effect, Fault
+from ..fault import Effect, Family, Fault
 from ..loss import Loss
+from .request_kinds import RequestKinds
 from .suspension_points import SuspensionDecision, SuspensionPoint
 
 P = TypeVar("P")
+
+
+@unique
+class Primitive(Enum):
+    """An ability that a fault type needs, and that a mode declares. Its value explains a refusal to the user."""
+
+    SERVERS = "needs servers that can be killed and paused: remove it"
+    CLIENTS = "needs Splitbrain's clients: remove it"
+    CUTS = "needs a network that supports partitions"
+    HOLDS = "needs a network that can hold data"
+    PACKETS = "needs a network that carries packets"
+    MESSAGES = "Splitbrain cannot see the messages of an external server; use packets.* or links.hold"
+    CLOCKS = "Splitbrain cannot set the servers' clocks in this mode; use --mode simulated, or pause"
+    DISK_LOSS = "not supported for external servers in this mode; use power or corruption"
+    PARTIAL_WRITES = "not supported for external servers in this mode; use power or corruption, or --mode simulated"
+    FILES = "applies only to external servers: use the disk.* faults instead"
+    PROCESS_LIMITS = "this mode has no local processes: use --mode real"
+    ADMIN = "applies only to systems with administrative operations: remove it"
+    MEMBERS = "applies only to external servers that Splitbrain starts on this machine: remove it"
+    UPGRADES = "needs two versions: pass --upgrade OLD:NEW"
+    REQUESTS = "applies only to applications in simulated mode: remove it"
+    TRACER = "applies only to external programs in simulated mode: remove it"
+    NODE_SIMULATOR = "applies only to Python nodes, not to external programs: remove it"
+
+
+class UnhandledFaultError(NotImplementedError):
+    """A primitive received a fault type that it does not implement, so a declaration in faults/ is wrong."""
+
+    def __str__(self) -> str:
+        return f"this mode does not implement the fault type {self.args[0]}"
 
 
 class Named(Protocol):
@@ -146,6 +177,28 @@ class Admin(Protocol):
     def discard(self) -> None: ...
 
 
+class Requests(Protocol):
+    """Faults on single requests. A link is a (caller, called server) pair."""
+
+    kinds: RequestKinds
+
+    def begin(self, fault: Fault, links: Collection[tuple[str, str]], effect: Effect) -> None: ...
+    def end(self, unit: int) -> None: ...
+
+
+class Shutdowns(Protocol):
+    def is_shutting_down(self, name: str) -> bool:
+        """Return whether a server has received its stop signal, and still runs in its grace period."""
+
+
+class ClientTimeouts(Protocol):
+    """The runner provides this primitive in every mode."""
+
+    def limit_timeout(self, unit_id: int, timeout: int) -> None: ...
+    def extend_timeout(self, unit_id: int, timeout: int) -> None:
+        """Let clients wait for this long, or indefinitely with 0."""
+
+
 @dataclass(frozen=True)
 class FaultPrimitives:
     """The fault primitives of one mode. Unsupported ones are None."""
@@ -160,6 +213,8 @@ class FaultPrimitives:
     writes: Writes | None = None
     simulator: Simulator | None = None
     admin: Admin | None = None
+    requests: Requests | None = None
+    shutdowns: Shutdowns | None = None
     sent: Callable[[], Mapping[str, int]] = dict
     """Returns the number of messages sent so far, by class name."""
     separates_file_errors: bool = True

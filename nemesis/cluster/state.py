@@ -25,10 +25,8 @@ class ClusterState:
         spare_disk: Like `spare`, for the node's disk.
         crashed: The servers that have failed permanently.
         lost: The servers whose disk was lost or corrupted in this run.
-        drifting: The servers with an active `clock.drift` fault.
-        jumped: The servers with an active `clock.jump` fault.
         hit: The targets of each earlier fault, by id.
-        hampered: By resource fault type, the servers that have this fault or one that excludes it.
+        affected: By fault type, the servers that now have this fault or one that excludes it.
         administer: Generates an administrative operation's input, or returns None if there is nothing to do. It is None
             if the admin client is busy or does not exist.
         starting: The servers in `up` that do not serve yet.
@@ -44,10 +42,8 @@ class ClusterState:
     spare_disk: Callable[[frozenset[str], str], bool] | None = None
     crashed: frozenset[str] = frozenset()
     lost: frozenset[str] = frozenset()
-    drifting: frozenset[str] = frozenset()
-    jumped: frozenset[str] = frozenset()
     hit: Mapping[int, tuple[str, ...]] = field(default_factory=dict)
-    hampered: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    affected: Mapping[str, frozenset[str]] = field(default_factory=dict)
     administer: Callable[[str, Random], Value] | None = None
     starting: frozenset[str] = frozenset()
     sent: Callable[[], Mapping[str, int]] = dict

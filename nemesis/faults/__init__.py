@@ -1,0 +1,1 @@
+"""The fault types, with a module for each category. Start at fault_type.py."""

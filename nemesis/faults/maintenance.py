@@ -1,0 +1,65 @@
+"""Faults in which an operator takes a server down: a deploy, an upgrade or a membership change."""
+
+from typing import Final
+
+from splitbrain.systems.system import FaultModel, Tolerance
+
+from ..cluster.primitives import Primitive, require
+from ..fault import Unit
+from .fault_type import Injection, server_count
+from .stops import Termination
+
+
+class Deploy(Termination):
+    name = "deploy"
+    summary = (
+        "rolling deploy: each replica gets SIGTERM and its grace period, then restarts (simulated applications only)"
+    )
+    count_labels = ("node deployed", "nodes deployed")
+    primitive = Primitive.REQUESTS
+    has_separate_limit = True
+
+    def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:
+        return not self.refusal(model) and super().is_tolerated(tolerance, model)
+
+    def limit(self, tolerance: Tolerance) -> int:
+        return int(tolerance.deploy or super().limit(tolerance) > 0)
+
+    def refusal(self, model: FaultModel) -> str:
+        return "" if model.application and model.traced else "only supported for applications with --mode simulated"
+
+    def is_busy(self, unit: Unit, run: Injection) -> bool:
+        """Wait for the shutdown, so that a short deploy does not become a kill."""
+        return any(map(require(run.primitives.shutdowns, self.name).is_shutting_down, unit.nodes))
+
+
+class Upgrade(Termination):
+    name = "upgrade"
+    summary = "rolling upgrade: servers restart one by one with a new version (external programs only; use --upgrade)"
+    count_labels = ("node upgraded", "nodes upgraded")
+    primitive = Primitive.UPGRADES
+    has_separate_limit = True
+    waits_for_all_servers = True
+
+    def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:
+        return model.foreign
+
+    def limit(self, tolerance: Tolerance) -> int:
+        return 1
+
+    def refusal(self, model: FaultModel) -> str:
+        return "needs two versions: pass --upgrade OLD:NEW instead"
+
+
+class MembershipChange(Termination):
+    name = "members"
+    summary = "a server is removed from the cluster and later re-added without its data (external programs only)"
+    count_labels = ("member removed and added", "members removed and added")
+    primitive = Primitive.MEMBERS
+    has_separate_limit = True
+
+    def limit(self, tolerance: Tolerance) -> int:
+        return min(server_count(tolerance.members), super().limit(tolerance))
+
+
+TYPES: Final = (Deploy(), Upgrade(), MembershipChange())
