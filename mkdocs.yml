@@ -51,6 +51,7 @@ nav:
       - Maelstrom programs: how-to/maelstrom.md
       - Databases: how-to/databases.md
       - Running clusters: how-to/your-cluster.md
+      - Your own faults: how-to/own-faults.md
       - Workloads and models: how-to/workloads.md
   - Reference:
       - reference/commands.md

@@ -40,6 +40,11 @@ def none_had_effect(faults: Sequence[Fault], effects: Iterable[Effect]) -> bool:
     return bool(counted) and not any(effect.count or effect.moot for effect in effects if effect.unit not in others)
 
 
+def coverage_name(effect: Effect) -> str:
+    """Return the name under which reports count a fault, such as `kill` or `admin.compact`."""
+    return type_of(effect.family).coverage_name(effect)
+
+
 def describe_targets(unit: Unit) -> str:
     """Describe a fault's targets, as in `s1 | s2 s3 (halves)`."""
     return type_of(unit.fault.family).describe(unit)

@@ -307,7 +307,7 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     place: FaultLocation | None = None
     losses: tuple[Loss, ...] = ()
     kind: str = ""
-    """The request type that the fault targeted."""
+    """The request type that the fault targeted, or the administrative operation that it called on a server."""
 
     @property
     def done(self) -> str:

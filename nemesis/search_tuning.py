@@ -56,7 +56,9 @@ MAX_CRASH_POINT_FAULTS: Final = 16
 """The maximum crash-point faults per run. More would save server starts, but delay the verdict and localization."""
 SMALL_RUNS, LARGE_RUNS = 2, 1 / 2
 """After this many runs, this share uses large values. They cost more, but reach compactions and file rotation."""
-MOVE_ORDER: Final[tuple[Move, ...]] = ("depose", "idle", "burst", "restart", "lag", "blackout", "depend")
+MOVE_ORDER: Final[tuple[Move, ...]] = ("admin", "depose", "idle", "burst", "restart", "lag", "blackout", "depend")
+FINAL_MOVE: Final = "deploy"
+"""It runs once, after all others, because a graceful shutdown syncs the files that they should find unsynced."""
 EXPENSIVE_MOVES: Final = ("blackout", "depend")
 """The expensive moves that reveal few new crash points. The first run of a search usually skips them."""
 MAY_REST: Final = ("partition", "power")
@@ -287,6 +289,10 @@ TIME_SKIP_NS: Final = 30 * 3600 * SECOND
 """The length of a time skip: more than a day, so that daily timers expire too."""
 BURST_OPERATIONS: Final = 100
 """The number of successful operations in a burst. With large values, they fill a file of most servers."""
+MAINTENANCE_REPEATS: Final = 3
+"""How often a move calls each administrative operation, or shuts a server down."""
+RUSH_REQUESTS: Final = (6, 24)
+"""The range for the number of unpaced requests that overlap such a fault. More would overwrite a lost write."""
 
 # Executing a run with stalls (injection/thread_suspender.py, bench/runner/requests/suspension.py).
 # injection/suspension_sampling.py defines rests, phases and open points.

@@ -175,7 +175,10 @@ def _swarm(model: FaultModel, within: Sequence[str], beyond_tolerance: bool, ver
         defaults.remove("late-answers")
     if model.foreign and not beyond_tolerance:
         defaults.remove("leaders")  # For external programs it consists of outages, which they get by default anyway.
-    names = tuple(name for name in within if name in (model.swarm or defaults))
+    if model.application and model.traced:
+        defaults.discard("deploy")  # planning/application_faults.py adds rolling deploys instead.
+    too_new = families_with(lambda fault_type: fault_type.first_planner_for(model) > version)
+    names = tuple(name for name in within if name in (model.swarm or defaults) and name not in too_new)
     if not names:
         raise UsageError("faults: the system's fault model allows no faults; use --faults none")
     return names
@@ -215,6 +218,9 @@ def _beyond_model_errors(
 
 def _expand_name(name: str, model: FaultModel, within: Sequence[str], version: int) -> Sequence[str]:
     """Expand one name. A name in KINDS expands only to the types that are in `within`, if there are any."""
+    operation = name.removeprefix("admin.")
+    if operation in model.admin and not (name in (*FAMILIES, *PATTERNS, *KINDS) or _group(name, version)):
+        raise UsageError(f'faults: {name} is an operation: pass admin, or a schedule with "type": "{operation}"')
     families: Sequence[str]
     if name == "network":
         families = _PORTABLE_PACKET_FAULTS if model.foreign else _group("messages", version)

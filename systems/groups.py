@@ -11,7 +11,7 @@ from .database import Adapter, Group, Site
 
 def group_of(database: Adapter, site: Site) -> Group:
     """Return the server's group, or a default group if none is declared."""
-    return database.groups.get(site.group, Group())
+    return database.groups.get(site.group) or Group(stop_signal=database._stop_signal)
 
 
 def adapter_of(database: Adapter, site: Site) -> tuple[Adapter, Site]:

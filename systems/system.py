@@ -78,7 +78,7 @@ class Tolerance:
         members: Number of servers that may be removed from the cluster at the same time.
         zeros: Whether a simulated power failure may leave zeros at the end of a file instead of an unsynced append, as
             ext4 does. Turn it off for a server that would then need manual repair.
-        deploy: Whether the servers of a simulated application may be shut down in turn. `kill` implies this.
+        deploy: Whether external servers may be shut down gracefully, one at a time. `kill` implies this.
         watchdog: Whether an external server may exit by design while the fault `power` blocks its sync. If this is
             None, such an exit is inconclusive in a crash-point search, and a crash in any other run.
         expiry: Whether a lease, deadline or TTL of an external server expires by design. A failure that skipped time

@@ -11,7 +11,7 @@ from functools import cached_property
 from math import inf
 
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.effects import disturbing_faults
+from splitbrain.nemesis.effects import coverage_name, disturbing_faults
 from splitbrain.nemesis.family import KILLS, PERMANENT
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.model.run_counts import RunCounts
@@ -122,7 +122,7 @@ class RunMetrics:
                 if effect.family in KILLS and effect.stopped is not None
             ),
             # The number of faults of each type.
-            episodes=dict(sorted(Counter(str(effect.family) for effect in self.effective_faults).items())),
+            episodes=dict(sorted(Counter(map(coverage_name, self.effective_faults)).items())),
         )
 
 

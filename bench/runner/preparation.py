@@ -14,7 +14,7 @@ import msgspec
 
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.cluster.primitives import Primitive
-from splitbrain.nemesis.family import STORAGE
+from splitbrain.nemesis.family import OPERATIONS, STORAGE
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.planning.parameters import Parameters
@@ -112,6 +112,8 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
     of_applications = [name for name in names if primitive_of(name) is Primitive.REQUESTS]
     if of_applications and not (model.application and test.rules.runs_as_docker):
         raise UsageError(f"faults: {', '.join(of_applications)}: {Primitive.REQUESTS.value}")
+    if model.foreign and model.admin:
+        _require_declared_operations(test.schedule, model.admin)
     if "stall" in in_schedule:
         expand("stall")  # Raises if the fault model excludes it.
     return names
@@ -149,6 +151,12 @@ def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
         catalogue.require_option(system, test.workload, name, value)
     kind = kind_of(system, test)
     return kind.adapt_system(system, test), workload.of(test, system.level(dict(test.options))), kind
+
+
+def _require_declared_operations(schedule: Iterable[Fault], declared: Collection[str]) -> None:
+    for fault in schedule:
+        if fault.family in OPERATIONS and fault.type not in ("", *declared):
+            raise UsageError(f"fault {fault.unit}: no operation {fault.type!r}: choose from {', '.join(declared)}")
 
 
 def _families_of(faults: Iterable[Fault]) -> Collection[str]:

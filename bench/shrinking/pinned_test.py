@@ -136,7 +136,7 @@ def _timed_requests(
 def _with_recorded_timing(fault: Fault, effect: Effect, result: RunResult, healed_at: int) -> Fault:
     """Delay the fault as the warm-up or an outage did in the run. An outage becomes a timed fault."""
     started_at = result.record.started_at
-    if fault.family in REQUESTS:  # Name the kind of request that it hit, or it could choose another in a smaller test.
+    if fault.family in REQUESTS or effect.kind:  # Name its request or operation, or a smaller test may choose another.
         fault = replace(fault, type=effect.kind)
     if fault.outage or fault.in_outage:
         start = (effect.started or 0) - started_at

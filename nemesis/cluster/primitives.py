@@ -38,6 +38,7 @@ class Primitive(Enum):
     PROCESS_LIMITS = "this mode has no local processes: use --mode real"
     ADMIN = "applies only to systems with administrative operations: remove it"
     MEMBERS = "applies only to external servers that Splitbrain starts on this machine: remove it"
+    SHUTDOWNS = "applies only to external servers with an adapter: use kill"
     UPGRADES = "needs two versions: pass --upgrade OLD:NEW"
     REQUESTS = "applies only to applications in simulated mode: remove it"
     TRACER = "applies only to external programs in simulated mode: remove it"
@@ -167,7 +168,7 @@ class Simulator(Protocol):
 
 
 class Admin(Protocol):
-    """The client that executes administrative operations."""
+    """The client that executes the administrative operations of Python nodes."""
 
     @property
     def open(self) -> int | None:
@@ -175,6 +176,21 @@ class Admin(Protocol):
 
     def invoke(self, op: Invocation) -> None: ...
     def discard(self) -> None: ...
+
+
+class ServerAdmin(Protocol):
+    """Calls the administrative operations of external servers."""
+
+    @property
+    def default_targets(self) -> Collection[str]:
+        """The servers among which selectors such as `one` choose."""
+
+    def begin(self, operation: str, name: str, effect: Effect) -> None:
+        """Call an operation on a server in the background, and add its outcome to the effect."""
+
+    def is_pending(self, unit: int) -> bool: ...
+    def end(self, unit: int) -> None:
+        """Start the undo steps of this fault, if it has any."""
 
 
 class Requests(Protocol):
@@ -213,6 +229,7 @@ class FaultPrimitives:
     writes: Writes | None = None
     simulator: Simulator | None = None
     admin: Admin | None = None
+    server_admin: ServerAdmin | None = None
     requests: Requests | None = None
     shutdowns: Shutdowns | None = None
     sent: Callable[[], Mapping[str, int]] = dict

@@ -1,6 +1,6 @@
 """A snapshot of the cluster, from which a fault's targets are selected."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from random import Random
 
@@ -29,6 +29,7 @@ class ClusterState:
         affected: By fault type, the servers that now have this fault or one that excludes it.
         administer: Generates an administrative operation's input, or returns None if there is nothing to do. It is None
             if the admin client is busy or does not exist.
+        admin_targets: The external servers among which an administrative operation's selector chooses.
         starting: The servers in `up` that do not serve yet.
     """
 
@@ -45,6 +46,7 @@ class ClusterState:
     hit: Mapping[int, tuple[str, ...]] = field(default_factory=dict)
     affected: Mapping[str, frozenset[str]] = field(default_factory=dict)
     administer: Callable[[str, Random], Value] | None = None
+    admin_targets: Collection[str] = ()
     starting: frozenset[str] = frozenset()
     sent: Callable[[], Mapping[str, int]] = dict
     """Returns the number of messages sent so far, by class, if the mode can observe them."""

@@ -1,4 +1,8 @@
-"""The system's own administrative operations."""
+"""The system's own administrative operations.
+
+For Python nodes, an operation has an `input`, and the `admin` node sends it. For external servers, it has target
+`nodes`, and the adapter calls it on each (systems/admin.py).
+"""
 
 from typing import Final
 
@@ -6,6 +10,7 @@ from splitbrain.histories.event import Invocation
 from splitbrain.systems.system import FaultModel, Tolerance
 
 from ..cluster.primitives import Primitive, require
+from ..cluster.target_selection import select
 from ..fault import Effect, Fault, Unit
 from .fault_type import SWARM, FaultType, Injection, Targeting
 
@@ -15,11 +20,14 @@ ADMIN: Final = "admin"
 
 class AdminOperation(FaultType):
     name = "admin"
-    summary = "the system's own administrative operations, such as adding a server"
+    summary = "the system's own administrative operations, such as a compaction or a leadership transfer"
     count_labels = ("operation completed", "operations completed")
     primitive = Primitive.ADMIN
     groups = (SWARM,)
     optional_fields = ("type",)
+
+    def first_planner_for(self, model: FaultModel) -> int:
+        return 9 if model.foreign else 1
 
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:
         return bool(model.admin)
@@ -32,6 +40,8 @@ class AdminOperation(FaultType):
         operation = fault.type or targeting.random.choice(sorted(operations) or [""])
         if operation not in operations:
             return Unit(fault=fault, operation=operation, downgraded=f"the system has no operation {operation!r}")
+        if targeting.model.foreign:
+            return _on_servers(fault, operation, targeting)
         if administer is None:
             return Unit(fault=fault, operation=operation, downgraded="the operation before was not done")
         argument = administer(operation, targeting.random)
@@ -39,21 +49,37 @@ class AdminOperation(FaultType):
         return Unit(fault=fault, operation=operation, input=argument, downgraded=downgraded)
 
     def describe(self, unit: Unit) -> str:
+        if unit.nodes and unit.input is None:
+            return f"{unit.operation} on {' '.join(unit.nodes)}"
         if unit.input is None:
             return super().describe(unit)
         arguments = unit.input if isinstance(unit.input, tuple) else (unit.input,)
         return f"{unit.operation} {' '.join(map(str, arguments))}"
 
+    def initial_count(self, unit: Unit) -> int:
+        return 0  # Only a confirmed operation counts.
+
     def start(self, unit: Unit, effect: Effect, run: Injection) -> None:
         if unit.input is not None:
             run.primitives.time.call(0, self._invoke, unit, effect, run)
+        if run.model.foreign:
+            effect.kind = unit.operation
+        for name in unit.nodes:
+            require(run.primitives.server_admin, self.name).begin(unit.operation, name, effect)
+
+    def is_busy(self, unit: Unit, run: Injection) -> bool:
+        return bool(unit.nodes) and require(run.primitives.server_admin, self.name).is_pending(unit.fault.unit)
 
     def end(self, unit: Unit, effect: Effect, run: Injection) -> None:
-        """If the operation is still open, mark its outcome as unknown: it may take effect later, or never."""
+        if unit.nodes:
+            require(run.primitives.server_admin, self.name).end(effect.unit)
         admin = run.primitives.admin
         if admin is not None and admin.open == operation_number(effect.unit):
-            effect.detail += ": info"
+            effect.detail += ": info"  # It may take effect later, or never.
             admin.discard()
+
+    def coverage_name(self, effect: Effect) -> str:
+        return f"{self.name}.{effect.kind}" if effect.kind else self.name
 
     def _invoke(self, unit: Unit, effect: Effect, run: Injection) -> None:
         if effect.stopped is None:
@@ -68,3 +94,12 @@ TYPES: Final = (AdminOperation(),)
 def operation_number(fault_id: int) -> int:
     """Return a number that no client's operation has. The function is its own inverse."""
     return -1 - fault_id
+
+
+def _on_servers(fault: Fault, operation: str, targeting: Targeting) -> Unit:
+    cluster = targeting.cluster
+    serving = cluster.up - cluster.paused - cluster.starting
+    candidates = sorted(serving.intersection(cluster.admin_targets))
+    nodes = tuple(sorted(serving.intersection(select(fault.on, candidates, cluster, targeting.random))))
+    downgraded = "" if nodes else "its server is not serving"
+    return Unit(fault=fault, operation=operation, nodes=nodes, chosen=nodes, downgraded=downgraded)

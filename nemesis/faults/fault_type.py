@@ -101,6 +101,9 @@ class FaultType(ABC):
     resembles_network = False
     """Whether other nodes see only lost, delayed or duplicated messages."""
 
+    def first_planner_for(self, model: FaultModel) -> int:
+        return self.first_planner
+
     # Tolerance
 
     @abstractmethod
@@ -161,6 +164,10 @@ class FaultType(ABC):
 
     def end(self, unit: Unit, effect: Effect, run: Injection) -> None:  # noqa: B027
         """Undo the fault."""
+
+    def coverage_name(self, effect: Effect) -> str:
+        """Return the name under which reports count this fault."""
+        return self.name
 
 
 def server_count(share: Share) -> int:

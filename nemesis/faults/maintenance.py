@@ -6,27 +6,27 @@ from splitbrain.systems.system import FaultModel, Tolerance
 
 from ..cluster.primitives import Primitive, require
 from ..fault import Unit
-from .fault_type import Injection, server_count
+from .fault_type import SWARM, Injection, server_count
 from .stops import Termination
 
 
 class Deploy(Termination):
     name = "deploy"
-    summary = (
-        "rolling deploy: each replica gets SIGTERM and its grace period, then restarts (simulated applications only)"
-    )
+    summary = "graceful restart: a server gets SIGTERM and its grace period, then restarts (external servers only)"
     count_labels = ("node deployed", "nodes deployed")
-    primitive = Primitive.REQUESTS
+    primitive = Primitive.SHUTDOWNS
+    groups = (SWARM,)
+    first_planner = 9
     has_separate_limit = True
 
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:
-        return not self.refusal(model) and super().is_tolerated(tolerance, model)
+        return model.foreign and super().is_tolerated(tolerance, model)
 
     def limit(self, tolerance: Tolerance) -> int:
         return int(tolerance.deploy or super().limit(tolerance) > 0)
 
     def refusal(self, model: FaultModel) -> str:
-        return "" if model.application and model.traced else "only supported for applications with --mode simulated"
+        return "" if model.foreign else self.primitive.value
 
     def is_busy(self, unit: Unit, run: Injection) -> bool:
         """Wait for the shutdown, so that a short deploy does not become a kill."""

@@ -69,6 +69,7 @@ class ClusterObserver:
                 if unit.fault.family in FILE_ERRORS and self._primitives.separates_file_errors:
                     for family in FILE_ERRORS:
                         nodes_by_family[family] |= {*unit.nodes}
+        server_admin = self._primitives.server_admin
         return ClusterState(
             groups=self._groups,
             clients=self._clients,
@@ -86,6 +87,7 @@ class ClusterObserver:
             hit=self._targets,
             sent=self._primitives.sent,
             administer=bind_admin_inputs(self._model, self._primitives.admin, live),
+            admin_targets=server_admin.default_targets if server_admin else (),
         )
 
     def are_all_serving(self) -> bool:

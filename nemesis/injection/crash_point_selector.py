@@ -112,6 +112,8 @@ class CrashPointSelector:
         """Allow only one stopped server at a time. It may be stopped once more while it recovers."""
         if self.is_done or now < self._busy_until or (self.is_stalled and server != self.last_server):
             return False
+        if not self.servers[server].up:  # It is shutting down.
+            return False
         others = (state for name, state in self.servers.items() if name != server)
         if self.servers[server].start_attempts > 1:  # It counts the starts since the server last served.
             return False

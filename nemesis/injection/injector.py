@@ -180,6 +180,10 @@ class FaultInjector:
             self._end(unit_id)
         self._lifecycle.restart_all_exited()
 
+    def is_busy(self) -> bool:
+        """Return whether a fault cannot end yet. If so, `heal` must be called again later."""
+        return any(type_of(unit.fault.family).is_busy(unit, self._injection) for unit in self._active.values())
+
     def exited(self, name: str, *, may_be_watchdog: bool = False) -> str:
         """Handle a server that exited without being killed. Return the fault family that explains the exit, or "".
 

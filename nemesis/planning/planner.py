@@ -32,6 +32,7 @@ from .connection_errors import with_connection_errors
 from .demands import demands
 from .leader_partitions import leader_partitions, redelivery
 from .long_faults import long_faults
+from .maintenance import with_maintenance
 from .outages import OUTAGE_LIMIT_FACTOR, QUICK_FAILOVER_NS, Target, outages, slow_outages
 from .outline import outline_of
 from .parameters import Parameters
@@ -44,8 +45,8 @@ def generate_plan(test: Parameters) -> Plan:
     """Generate a test's plan. Raise UsageError if its faults are unknown or beyond the fault model."""
     is_application = test.model.application and test.model.traced  # Interdependent services, in simulated mode.
     if is_application and test.version >= 5 and not test.schedule:
-        return _application_plan(test)
-    return with_connection_errors(_standard_plan(test), test)
+        return with_maintenance(_application_plan(test), test)
+    return with_maintenance(with_connection_errors(_standard_plan(test), test), test)
 
 
 def plan_with(faults: tuple[Fault, ...], test: Parameters) -> Plan:

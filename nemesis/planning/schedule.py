@@ -89,6 +89,9 @@ def plan(
     model = model.among(groups)
     names = parse(faults, model, beyond_tolerance=beyond_tolerance, version=version)
     names = tuple(name for name in names if name not in (*DEMANDS, "stall"))  # planner.py adds these.
+    if model.foreign:  # maintenance.py adds these.
+        planned_separately = ("admin", "deploy") if is_swarm(faults) else ("admin",)
+        names = tuple(name for name in names if name not in planned_separately)
     if not is_swarm(faults) and model.foreign and version > 1:
         # For external programs, this pattern consists of outages (outages.py).
         names = tuple(name for name in names if name != "leaders")

@@ -7,6 +7,7 @@ from typing import Final, TypeVar
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.nemesis.display import format_fault_detail
+from splitbrain.nemesis.effects import coverage_name
 from splitbrain.nemesis.fault import NO_TARGET, REJECTING_SUFFIX, Effect
 
 from .labels import fault_name
@@ -69,7 +70,7 @@ def active(faults: Iterable[S], first: int, last: int) -> tuple[S, ...]:
 
 def fault_label(effect: Effect) -> str:
     """Name a fault in a list without targets, as in `kill` or `partition (rejecting)`."""
-    name = fault_name(effect.family)
+    name = fault_name(coverage_name(effect))
     return name + REJECTING_SUFFIX if effect.detail.endswith(REJECTING_SUFFIX) else name
 
 

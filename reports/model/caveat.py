@@ -3,8 +3,10 @@
 from msgspec import Struct
 
 
-class Caveat(Struct, frozen=True):
+class Caveat(Struct, frozen=True, omit_defaults=True):
     """A limit of a pass. `code` is stable, and docs/reference/results.md lists its values. `text` may be reworded."""
 
     code: str
     text: str
+    fault: str = ""
+    """The untested fault, by its name in `RunCounts.episodes`, if the caveat is about one."""

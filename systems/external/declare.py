@@ -9,6 +9,7 @@ from types import MappingProxyType
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, Duration, seconds_of
 
+from ..admin import operations_of
 from ..database import SERVER, Adapter, Check, Group, Site, supports_membership_changes
 from ..groups import defines, is_application
 from ..node import ClientNode, Node
@@ -47,7 +48,7 @@ def external(
     """Declare a server with an adapter as a system under test.
 
     The servers are named n1, n2, and so on, or after their groups. `external` raises UsageError if the adapter's
-    `groups`, `checks`, `refused` or `unknown` are malformed.
+    `groups`, `admin`, `checks`, `refused` or `unknown` are malformed.
 
     Args:
         name: The name of the system in reports.
@@ -141,6 +142,7 @@ def _require_valid_adapter(database: Adapter) -> None:
     class_name = type(database).__name__
     _require_exception_classes(f"{class_name}.refused", database.refused)
     _require_exception_classes(f"{class_name}.unknown", database.unknown)
+    operations_of(database)  # Raises for a malformed `admin`.
     _require_groups(f"{class_name}.groups", database)
     _require_checks(f"{class_name}.checks", database.checks() if callable(database.checks) else None)
 

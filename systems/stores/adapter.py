@@ -20,12 +20,14 @@ from functools import partial
 from pathlib import Path
 from typing import Final, TypeAlias, TypeGuard
 
-from ..database import Adapter, Site
+from ..admin import steps_of
+from ..database import Adapter, AdminStep, Site
 from ..groups import group_of
-from .channels import Channel, ClassChannel, CommandChannel, TcpChannel
+from .channels import Channel, ClassChannel, CommandChannel, ProtocolChannel, TcpChannel
 from .client import StoreClient
 from .command import Command, shell_operator_in, split_command
 from .fields import Fields, FieldSettings
+from .http import Http
 from .process import Process
 from .process_channel import ProcessChannel
 from .protocol import Arguments, Kind, StoreProtocol, TcpProtocol, Template
@@ -52,7 +54,9 @@ class StoreAdapter(Adapter):
     join: Text
     writes_to: str  # The server or group that gets all writes, or "" if any server may get them.
     after_start: Callable[[Site], object] | None  # The `set_up` argument of `store`.
+    admin: Mapping[str, AdminStep | tuple[AdminStep, AdminStep]]
 
+    _has_own_requests = True
     # Stops `Adapter.ready` from opening a test connection to servers without clients. A backup may mistake it for the
     # primary's connection, and Splitbrain detects a listening port without one.
     _probes_internal_ports = False
@@ -139,6 +143,18 @@ class StoreAdapterWithRoles(StoreAdapter):
             return "leader" if channel.call("status", Arguments()) else "follower"
 
 
+def send_admin_request(database: Adapter, site: Site, request: str) -> None:
+    """Send a request in a store's protocol, or else over HTTP. Raises Refused or Unknown unless it is confirmed."""
+    if isinstance(database, StoreAdapter):
+        channel = database._channel(site)
+    else:
+        plain_http = Http(read="GET /{key}", write="PUT /{key} {value}")  # These two are required, but never sent.
+        channel = TcpChannel(plain_http, FieldSettings(Path(), "{endpoint}", ",", {}), site, site)
+    assert isinstance(channel, ProtocolChannel)
+    with closing(channel):
+        channel.administer(request)
+
+
 def shell_syntax_warning(database: Adapter) -> str:
     """Return a warning if one of a store's command templates seems to expect a shell, or ""."""
     if not isinstance(database, StoreAdapter):
@@ -182,10 +198,11 @@ def clears_environment(database: Adapter) -> bool:
 
 
 def _uses_only_its_client(database: Adapter) -> TypeGuard[StoreAdapter]:
-    """Whether this is a store without a `set_up` function or a supported database among its servers."""
+    """Whether this is a store without `set_up` or `admin` functions, or a supported database among its servers."""
     if not isinstance(database, StoreAdapter):
         return False
-    return database.after_start is None and not any(group.database for group in database.groups.values())
+    has_functions = database.after_start is not None or any(map(callable, steps_of(database)))
+    return not has_functions and not any(group.database for group in database.groups.values())
 
 
 def _client_commands(database: StoreAdapter) -> list[Template]:

@@ -13,7 +13,8 @@ from typing import Final
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, Duration
 
-from ..database import SERVER, Adapter, Group, Program, Site
+from ..admin import steps_of
+from ..database import SERVER, Adapter, AdminStep, Group, Program, Site
 from ..external.declare import MINORITY, deploy, external
 from ..system import NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
@@ -49,6 +50,7 @@ def store(
     bootstrap: Text = "",
     join: Text = "",
     set_up: Callable[[Site], object] | None = None,
+    admin: Mapping[str, AdminStep | tuple[AdminStep, AdminStep]] = {},
     groups: Mapping[str, Group] = {},
     localhost_ports: Sequence[int] | Mapping[str, Sequence[int]] = (),
     writes_to: str = "",
@@ -83,6 +85,8 @@ def store(
         join: Extra arguments for the first start of the other servers, which then start one by one.
         set_up: A function that is called with the first server's `Site` once all servers listen. It is called again
             if it raises OSError, Refused or Unknown.
+        admin: Administrative operations to inject as faults, by name. Each is a request such as `"POST /compact"`, a
+            function of the server's `Site`, or a pair of these whose second step undoes the first.
         groups: The kinds of servers, in the order in which they start.
         localhost_ports: For servers that reach each other at `localhost`: the first server's ports, to which each
             further server adds 1, or each server's ports by its name. Without `port`, the first is for clients.
@@ -99,7 +103,8 @@ def store(
         mode: As for `external`.
     """
     source = Path(sys._getframe(1).f_globals.get("__file__", "store.py")).resolve()  # The caller's file.
-    for argument, value in {"fields": fields, "env": env, "files": files, "groups": groups, "options": options}.items():
+    mappings = {"fields": fields, "env": env, "files": files, "admin": admin, "groups": groups, "options": options}
+    for argument, value in mappings.items():
         if not isinstance(value, Mapping):
             raise UsageError(f"store(): {argument} is {value!r:.80}: pass a dictionary")
     kinds = _request_kinds(client)
@@ -115,6 +120,7 @@ def store(
         join=join,
         writes_to=writes_to,
         after_start=set_up,
+        admin=admin,
     )
     _require_valid_templates(adapter, options, groups)
     _require_port(port, groups, bool(localhost_ports))
@@ -229,6 +235,11 @@ def _require_valid_templates(adapter: StoreAdapter, options: Iterable[str], grou
         require_known_fields(f"files[{name!r}]", text, server_fields)
         if Path(name).is_absolute() or ".." in Path(name).parts:
             raise UsageError(f"store(): the file {name} is outside the server's directory: pass a relative path")
+    for request in (step for step in steps_of(adapter) if isinstance(step, str)):
+        if not isinstance(adapter.client, StoreProtocol):
+            raise UsageError(f"store(): a client class cannot send {request!r:.80}: pass a function in `admin`")
+        adapter.client.require_valid_request(request)
+        require_known_fields("admin", request, server_fields)
     if isinstance(adapter.client, Process):
         require_known_fields("the client's command", adapter.client.command, (*server_fields, "client"))
         split_command(adapter.client.command, settings.here)

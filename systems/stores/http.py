@@ -27,7 +27,10 @@ class Http(TcpProtocol):
         super().__post_init__()
         for template in self.templates.values():
             if isinstance(template, str):
-                _parts(template)
+                self.require_valid_request(template)
+
+    def require_valid_request(self, request: str) -> None:
+        _parts(request)
 
     def codec(self, endpoint: str, fill: Callable[[str], str]) -> Codec:
         closing = {} if self.keep_alive else {"Connection": "close"}

@@ -122,6 +122,9 @@ class StoreProtocol:
     def templates(self) -> dict[Kind, Template]:
         return {kind: getattr(self, kind) for kind in KINDS if getattr(self, kind) is not None}
 
+    def require_valid_request(self, request: str) -> None:
+        """Raise UsageError if the protocol cannot send this request."""
+
     def is_rejection(self, response: Response, names_other_server: Callable[[], object]) -> bool:
         """Whether the request has certainly had no effect, so that another server may get it."""
         return self._matches_outside_value(self.not_leader, response)

@@ -52,7 +52,7 @@ class CaveatCounts:
         self._passed[row.system] += 1
         self._faults[test_index].add(row)
         for caveat in row.caveats:
-            key = _Key(row.system, caveat.code, test_index)
+            key = _Key(row.system, caveat.code, test_index, caveat.fault)
             example = (row.seed, caveat.text)
             self._counts[key] += 1
             self._examples[key] = min(example, self._examples.get(key, example))
@@ -66,6 +66,8 @@ class CaveatCounts:
         return self._totals(key for key in self._counts if not self._is_covered(key))
 
     def _is_covered(self, key: "_Key") -> bool:
+        if key.fault:
+            return key.fault in self._faults[key.test_index].names
         if key.code == "no-failover":
             return key.system in self._failed_over
         return key.code == "fault-never-fired" and self._faults[key.test_index].have_all_fired
@@ -73,9 +75,9 @@ class CaveatCounts:
     def _totals(self, keys: "Iterable[_Key]") -> list[CaveatCount]:
         groups = defaultdict(list)
         for key in sorted(keys):
-            groups[key.system, key.code].append(key)
+            groups[key.system, key.code, key.fault].append(key)
         totals = []
-        for (system, code), group in groups.items():
+        for (system, code, _), group in groups.items():
             seed, text = min(self._examples[key] for key in group)
             count = sum(self._counts[key] for key in group)
             totals.append(CaveatCount(system, code, count, self._passed[system], seed, text))
@@ -86,6 +88,7 @@ class _Key(NamedTuple):
     system: str
     code: str
     test_index: int
+    fault: str
 
 
 @dataclass

@@ -14,6 +14,7 @@ Moves are coroutines (stepped.py): `yield Until(time, condition)` waits for whic
 """
 
 from collections.abc import Callable, Iterator, Mapping
+from itertools import product
 from typing import Final
 
 from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
@@ -23,15 +24,19 @@ from splitbrain.nemesis.plan import Aim, Move
 from splitbrain.nemesis.search_tuning import (
     BURST_OPERATIONS,
     DOWNTIME_NS,
+    FINAL_MOVE,
     INSTANT_NS,
+    MAINTENANCE_REPEATS,
     MAX_MOVE_ROUNDS,
     MIN_FAULTS_PER_ROUND,
     RECOVERY_TIMEOUT_NS,
     REJOIN_NS,
+    RUSH_REQUESTS,
     STUCK_AFTER_NS,
     TIME_SKIP_NS,
 )
 from splitbrain.support.units import SECOND
+from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
 from ...definition.test import Test
@@ -63,6 +68,10 @@ class CrashPointController(SteppedController):
         self._power_fails_at = NEVER
         """The end of the current disk stall."""
         self._may_idle = True
+        self._operations = sorted(model.admin)
+        self._random = stream(test.seed, "nemesis", "maintenance")
+        self._under_load: int | None = None
+        """The active fault that writes should overlap."""
 
     def begin(self, now: int) -> None:
         super().begin(now)
@@ -79,7 +88,7 @@ class CrashPointController(SteppedController):
 
     def began(self, unit: Unit, now: int) -> bool:
         self._disturbed_at = now
-        if unit.nodes:
+        if unit.nodes and unit.fault.unit != self._under_load:
             self._requests.read_all()
             if unit.fault.family == "power" and unit.fault.disk_stall > INSTANT_NS:
                 self._power_fails_at = now + unit.fault.disk_stall
@@ -87,6 +96,9 @@ class CrashPointController(SteppedController):
 
     def ended(self, unit: int, now: int) -> None:
         self._disturbed_at = now
+        if unit == self._under_load:
+            self._under_load = None
+            self._requests.read_all()
 
     def crashed(self, ignore_reason: str) -> None:
         """Stop skipping time if a skip made a server exit. That server has a deadline, and would exit every time."""
@@ -110,13 +122,16 @@ class CrashPointController(SteppedController):
         A final restart shows damage that a server notices only when it reads its files again.
         """
         selector = self.selector
+        repeated = [move for move in self._aim.moves if move != FINAL_MOVE]
         for _ in range(MAX_MOVE_ROUNDS if self._aim.most else 1):
             faults_before = len(selector.faults)
-            yield from (move for move in self._aim.moves if not (selector.faults and selector.is_done))
+            yield from (move for move in repeated if not (selector.faults and selector.is_done))
             if len(selector.faults) - faults_before < MIN_FAULTS_PER_ROUND:
                 selector.level += 1  # Also admit crash points that were tried more often, or are less promising.
         if selector.faults and "restart" in self._aim.moves:
             yield "restart"
+        if FINAL_MOVE in self._aim.moves:
+            yield FINAL_MOVE
 
     def _await_recovery(self) -> Steps:
         """Wait at least a second after the last fault, and then until the system has recovered or time runs out."""
@@ -245,6 +260,36 @@ class CrashPointController(SteppedController):
         self._outbox.append(Undo(second_partition))
         yield from self._sleep(SECOND)
 
+    def _administer(self) -> Steps:
+        """Call each operation in turn on the leader and on any server. A restart then shows damage to its files."""
+        stops = [None, self._aim.at_changes, self._aim.at_syncs]
+        for turn, operation in product(range(MAINTENANCE_REPEATS), self._operations):
+            on = "one" if turn % 2 else "primaries"
+            fault_id = self._inject(family="admin", type=operation, on=on, lasts=DOWNTIME_NS)
+            yield from self._overlap_with_requests(fault_id)
+            if stop := stops[turn % len(stops)]:
+                disk_stall = INSTANT_NS if stop == "power" else 0
+                self._inject(family=stop, on=f"unit:{fault_id}", delay=disk_stall, lasts=DOWNTIME_NS)
+                yield from self._sleep(2 * DOWNTIME_NS)
+            yield from self._await_recovery()
+            if not self._has_recovered():
+                return
+
+    def _deploy(self) -> Steps:
+        """Shut the leader down under load, several times, so that it also finds the files of an earlier shutdown."""
+        self.selector.is_held = True
+        for _ in range(MAINTENANCE_REPEATS):
+            yield from self._overlap_with_requests(self._inject(family="deploy", on="primaries", lasts=DOWNTIME_NS))
+            yield from self._await_recovery()
+            if not self._has_recovered():
+                return
+
+    def _overlap_with_requests(self, fault_id: int) -> Steps:
+        """Send requests as a fault starts, and wait for its end. Clients then read all keys."""
+        self._under_load = fault_id
+        self._requests.rush = self._random.randint(*RUSH_REQUESTS)
+        yield Until(self._now + self._max_wait, lambda: self._under_load is None)
+
     @property
     def _server_names(self) -> list[str]:
         return list(self.selector.servers)
@@ -272,6 +317,8 @@ class CrashPointController(SteppedController):
 
 
 _MOVES: Final[Mapping[Move, Callable[[CrashPointController], Steps]]] = {
+    "admin": CrashPointController._administer,
+    "deploy": CrashPointController._deploy,
     "depose": CrashPointController._depose,
     "idle": CrashPointController._idle,
     "wait": CrashPointController._wait,

@@ -16,6 +16,8 @@ class CrashPointRequests:
 
     def __init__(self, workload: Generator, reads: Sequence[Request], pace: int, random: Random) -> None:
         self.is_burst = False
+        self.rush = 0
+        """The number of next requests to send without any pause."""
         self.successes = 0
         self._reads_first = _ReadsFirst(workload, reads)
         self._slow = Stagger(pace, random, self._reads_first)  # `pace` is the mean time between requests.
@@ -36,6 +38,10 @@ class CrashPointRequests:
         self._reads_first.begin()
 
     def next(self, context: Context) -> Step:
+        if self.rush:
+            step = self._reads_first.next(context)
+            self.rush -= isinstance(step, Request)
+            return step
         return (self._fast if self.is_burst else self._slow).next(context)
 
     def update(self, update: Update) -> None:

@@ -156,9 +156,7 @@ class ApplicationRuntime(AdapterRuntime):
         # If the application has never served, only a control run can show whether the kills are the cause.
         if self._first_start.kills and not self._has_successful_operation:
             self._needs_start_control = True
-        self._injector.heal()  # Leaves a terminating server alone. `super()._heal()` calls this again to restart it.
-        while any(server.is_shutting_down for server in self._traced_servers.values()):
-            self._clock.sleep(POLL_INTERVAL_SECONDS)
+        self._await_busy_faults()
         super()._heal()
 
     def _run_checks(self, checks: Sequence[Check]) -> tuple[Finding, ...]:

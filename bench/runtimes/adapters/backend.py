@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from splitbrain.histories.event import Invocation
-from splitbrain.nemesis.cluster.primitives import Simulator
+from splitbrain.nemesis.cluster.primitives import Simulator, Time
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.systems.database import Site, programs_of
@@ -45,6 +45,8 @@ class Backend(ABC):
     """The address of each server."""
     idle_poll_seconds = POLL_INTERVAL_SECONDS
     """Seconds between polls of a server's role while no fault is waiting for a role."""
+    process_timers: Time | None = None
+    """Timers that also fire while the main loop sleeps, if the backend has any."""
     reuses_workers = False
     """Whether a client's worker may be reused after a timeout."""
 

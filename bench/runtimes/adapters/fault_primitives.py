@@ -19,6 +19,7 @@ from ..tracer.disk import TracedDisk
 from .corruption import corrupt, stored_files
 from .members import MembershipChanges
 from .server import Server
+from .shutdowns import GracefulShutdowns
 
 
 class DatabaseSupervisor(Supervisor[Server]):
@@ -28,11 +29,17 @@ class DatabaseSupervisor(Supervisor[Server]):
     """
 
     def __init__(
-        self, servers: Mapping[str, Server], recorder: Recorder, caller: Callable[[str], Caller], clock: RunClock
+        self,
+        servers: Mapping[str, Server],
+        recorder: Recorder,
+        caller: Callable[[str], Caller],
+        clock: RunClock,
+        shutdowns: GracefulShutdowns,
     ) -> None:
         super().__init__(servers)
         self.members = MembershipChanges(servers, caller, self.start, clock)
         self._recorder = recorder
+        self._shutdowns = shutdowns
         self._disk_faults: dict[tuple[str, int], tuple[Effect, int]] = {}
         """By (server, fault id): the disk fault's effect, and the disk's count of failed calls when the fault began."""
         self._initial_files: dict[str, Mapping[Path, int]] = {}
@@ -41,17 +48,18 @@ class DatabaseSupervisor(Supervisor[Server]):
     def start(self, name: str) -> None:
         if name not in self._initial_files:
             self._initial_files[name] = stored_files(self._directory(name))
+        self._shutdowns.conclude(name)
         super().start(name)
 
     def kill(self, name: str, family: Family) -> None:
         if family == "members":
             self.members.remove(name)
+        elif family == "deploy":
+            self._stop_throttling(name)
+            self._shutdowns.begin(name)
         else:
             super().kill(name, family)
         self._recorder.role(name, "")
-
-    def is_shutting_down(self, name: str) -> bool:
-        return self.states[name].is_shutting_down
 
     def close(self) -> None:
         self.members.close()

@@ -62,7 +62,7 @@ class LinkRequest(msgspec.Struct, frozen=True):
 
 
 class HostResponse(msgspec.Struct, frozen=True, kw_only=True):
-    """`results` is the request's return value. `exit_code` is set if the server crashed, and `log` is its new output.
+    """`results` is the request's return value. `exit_code` is set if the server exited, and `log` is its new output.
 
     `counts` holds the proxies' counts by fault id. `assertions` holds the next chunks of the server's assertion files,
     and `has_more` is true if more chunks are queued.
@@ -98,7 +98,7 @@ def main() -> None:
                 for request in requests:
                     response = _handle_request(server, network, msgspec.json.decode(request, type=LinkRequest | str))
                     response = msgspec.structs.replace(
-                        response, exit_code=server.crash_exit_code, log=log.read(MAX_LOG_CHUNK_BYTES)
+                        response, exit_code=server.exit_code, log=log.read(MAX_LOG_CHUNK_BYTES)
                     )
                     server.read_assertions()
                     respond(_with_assertions(response, chunks))

@@ -20,6 +20,7 @@ from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.planning.episodes import SHAPE_WEIGHTS
 from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import NONE, SWARM, is_swarm, parse
+from splitbrain.systems.admin import operations_of
 from splitbrain.systems.database import programs_of, supports_membership_changes
 from splitbrain.systems.system import FaultModel, System
 
@@ -43,11 +44,13 @@ SIMULATOR_PRIMITIVES: Final = frozenset(
 
 
 def _with_adapter(system: System, test: Test) -> System:
-    """The system with the adapter for the test's workload."""
-    if test.workload not in system.adapters:
+    """The system with the adapter for the test's workload, and with that adapter's administrative operations."""
+    adapter = system.adapters.get(test.workload, system.database)
+    if adapter is None:
         return system
-    adapter, model = system.adapters[test.workload], system.fault_model
-    if not supports_membership_changes(adapter):
+    # Unlike the operations of Python nodes, these have no input to generate.
+    model = replace(system.fault_model, admin=dict.fromkeys(operations_of(adapter), lambda servers, random: None))
+    if test.workload in system.adapters and not supports_membership_changes(adapter):
         model = replace(model, groups={name: replace(tolerance, members=0) for name, tolerance in model.groups.items()})
     return replace(system, database=adapter, fault_model=model)
 
@@ -113,9 +116,9 @@ def _local_fault_model(model: FaultModel, test: Test) -> FaultModel:
 
 
 def _remote_fault_model(model: FaultModel, test: Test) -> FaultModel:
-    """The fault model on remote hosts: kills and pauses, and the faults between servers that the network has."""
+    """The fault model on remote hosts: stops, operations, and the faults between servers that the network has."""
     has_proxies = test.network == "proxies"
-    swarm = ["kill", "pause"]
+    swarm = ["kill", "pause", "admin", "deploy"]
     only_by_name = []
     if test.network in ("nftables", "proxies"):
         swarm += PARTITION_FAULTS
@@ -150,7 +153,7 @@ def _names_fault_types(test: Test) -> bool:
 
 def _server_primitives(test: Test) -> set[Primitive]:
     """Return the primitives that do not depend on the network or the simulator."""
-    primitives = {*BASIC_PRIMITIVES}
+    primitives = {*BASIC_PRIMITIVES, Primitive.SHUTDOWNS}
     if test.world != "remote":
         primitives |= {Primitive.CLOCKS, Primitive.FILES, Primitive.MEMBERS}
     if test.upgrade:

@@ -2,7 +2,6 @@
 
 import os
 import shutil
-import signal
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -61,7 +60,7 @@ class LocalServer(Server):
         self.site.directory.mkdir()
 
     def start_processes(self) -> None:
-        if self._pids:  # After an upgrade: the old version's shutdown period is over.
+        if self._pids:  # After an upgrade or a deploy: the shutdown period is over.
             self.end_processes()
         prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
         self.commands = commands_of(self.database, self.site)
@@ -73,12 +72,12 @@ class LocalServer(Server):
         for pid in self._pids:
             self._register_pid(pid)
 
-    def shut_down_processes(self) -> None:
+    def shut_down_processes(self, signal: int) -> None:
         running = {process.pid for process in self.processes()}
         # Signal the commands' own processes. If these have exited, as when they start a daemon, signal all.
         for pid in running.intersection(self._pids) or running:
             with suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGTERM)
+                os.kill(pid, signal)
 
     def end_processes(self) -> None:
         self._processes.kill()

@@ -91,6 +91,9 @@ class RemoteServer(Server):
     def end_processes(self) -> None:
         self.request("kill")
 
+    def send_stop_signal(self) -> None:
+        self.request("send_stop_signal")
+
     def pause_processes(self) -> None:
         self.request("pause")
 

@@ -57,6 +57,7 @@ from ..processes.timers import Timers
 from ..processes.workspace import Workspace, clean, start_time_of
 from ..runtime import RuntimeRecord, StoppedProcess
 from .adapter_errors import calling
+from .admin_calls import AdminCalls
 from .backend import CLIENTS, Backend
 from .diagnostics import ServerDiagnostics
 from .fault_primitives import DatabaseSupervisor, PacketLinks
@@ -67,6 +68,7 @@ from .named_faults import requested_families
 from .restarts import Restarts
 from .served_requests import ServedRequests
 from .server import POLL_INTERVAL_SECONDS, Server
+from .shutdowns import GracefulShutdowns
 from .sites import sites_of
 from .startup import ClusterStartup
 
@@ -143,9 +145,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._round_trips = RoundTrips(self._names)  # Detects quorum reads that were impossibly fast.
 
         # Set up fault injection.
-        self._supervisor = supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock)
-        self._restarts = Restarts(self._servers.values(), supervisor.start, clock, self._report_bug_signal)
         self._timers = timers = Timers(clock)
+        self._admin = AdminCalls(backend, self._servers)
+        self._shutdowns = GracefulShutdowns(self._servers, backend.process_timers or timers, self._report_bug_signal)
+        supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock, self._shutdowns)
+        self._supervisor = supervisor
+        self._restarts = Restarts(self._servers.values(), supervisor.start, clock, self._report_bug_signal)
         links = PacketLinks(backend.network, self._round_trips, clock)
         primitives = FaultPrimitives(
             timers,
@@ -157,7 +162,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             writes=backend,
             simulator=backend.simulator,
             requests=self._request_primitive(),
-            shutdowns=supervisor,
+            shutdowns=self._shutdowns,
+            server_admin=self._admin,
             separates_file_errors=test.rules.separates_file_errors,
         )
         self._injector = injector(
@@ -264,6 +270,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _heal(self) -> None:
         """End all faults. Reassign the clients of servers that stay down, unless the test is beyond tolerance."""
         self._poll_servers()
+        self._await_busy_faults()
         super()._heal()
         self._healing = self._is_healed = True
         self._served.contacts = {}
@@ -271,6 +278,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             server.reset_readiness()
         if not self._beyond_tolerance:
             self._move_stranded_clients()
+
+    def _await_busy_faults(self) -> None:
+        """End all faults that can end now, and wait for the shutdowns and operations of the others."""
+        self._injector.heal()
+        while self._injector.is_busy():
+            self._clock.sleep(POLL_INTERVAL_SECONDS)
 
     def _move_stranded_clients(self) -> None:
         up = [name for name in self._sites if self._servers[name].up]
@@ -283,6 +296,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         if self._healing and not self._events:
             self._backend.await_network()
             self._startup.wait_until_ready(is_healing=True)
+            self._admin.undo_all()
             self._healing = False
             self._count_packets()
             self._events.append(Healed())
@@ -308,6 +322,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             inconclusive_reason=self._final_checks.inconclusive_reason,
             remark=f"checks passed: {', '.join(checked.passed)}" if checked.passed else "",
             warnings=self._warnings(),
+            caveats=tuple(self._admin.caveats(self._injector.effects.values())),
             read_contacts=self._served.contacts or {},
             spans=self._recorder.spans,
             moments=self._injector.points.observed_triggers,
@@ -327,6 +342,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             *self._recorder.warnings,
             *self._supervisor.members.notes,
             *self._restarts.warnings(),
+            *self._shutdowns.warnings.values(),
             *self._notes,
             *filter(None, optional),
         )
@@ -379,6 +395,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         with self._stack:
             for client in self._clients:
                 client.close()
+            self._admin.close()
             self._supervisor.close()
 
     def _request_primitive(self) -> Requests | None:
@@ -439,6 +456,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _poll_servers(self) -> None:
         """Report servers that exited unexpectedly, or whose hosts are unreachable."""
+        self._admin.raise_error()
         self._supervisor.members.advance()
         self._restarts.advance()
         self._backend.read_assertions()
@@ -455,7 +473,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
                 self._report_crash(name, f"{name} exited unexpectedly", origin, details, may_be_watchdog)
 
     def _report_bug_signal(self, server: Server, code: int) -> None:
-        """A restart policy declares that a server may exit, but not with a signal such as SIGSEGV."""
+        """A server may exit in a deploy or under a restart policy, but not with a signal such as SIGSEGV."""
         origin = origin_of_exit(code, server.log, server.log_start_offset)
         if origin.is_bug_signal and not self._injector.is_damaged(server.name):
             sentence = f"{server.name} exited unexpectedly"

@@ -90,6 +90,7 @@ class SimulatedBackend(Backend):
         self.directory = WORKSPACE
         self._simulation = Simulation(workspace.path, config.test.seed, config.test.date, config.test.rules)
         self.clock = SimulatedClock(self._simulation)
+        self.process_timers = self._simulation.timers
         self._capture = PacketCapture(config.capture, self._simulation.timers) if config.capture else None
         self._machines: dict[str, Machine] = {}
         """The machine that runs the programs of each node. All clients are workers."""

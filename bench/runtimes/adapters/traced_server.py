@@ -14,7 +14,6 @@ from typing import Final, TypeVar
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.loss import Loss
-from splitbrain.support.units import length_of
 from splitbrain.systems.database import Adapter, Site
 from splitbrain.systems.stores.adapter import is_sans_io
 
@@ -75,7 +74,6 @@ class TracedServer(Server):
         self.counts_udp_ports = True  # False in replays of earlier releases.
         self._has_zeros = False
         """Whether the last power failure left zeros at the end of a file."""
-        self._grace_deadline = 0
         self._directory = directory
         self._simulation = simulation
         self._relay = relay
@@ -96,17 +94,7 @@ class TracedServer(Server):
         if family in ("power", "disk.torn", "disk.reorder"):  # The last two cut power without blocking syncs.
             self.machine.kill()
             self._relay.cut_power(self.name)
-        if family == "deploy":
-            self._shut_down()
-        else:
-            super().kill(family)
-
-    @property
-    def is_shutting_down(self) -> bool:
-        """Whether a deployment has signaled the server to stop, and it is still running in its grace period."""
-        return (
-            not self.up and self.machine.up and self.exit_code is None and self._simulation.now < self._grace_deadline
-        )
+        super().kill(family)
 
     def start_processes(self) -> None:
         self._relay.restore_power(self.name)
@@ -119,8 +107,8 @@ class TracedServer(Server):
             )
         self.machine.wake()
 
-    def shut_down_processes(self) -> None:
-        self.machine.terminate()
+    def shut_down_processes(self, signal: int) -> None:
+        self.machine.terminate(signal)
 
     def end_processes(self) -> None:
         self.machine.kill()
@@ -177,23 +165,6 @@ class TracedServer(Server):
 
     def _other_sockets(self) -> OtherSockets:
         return self._simulation.tracer.other_sockets(self.machine.number)
-
-    def _shut_down(self) -> None:
-        """Act like `docker stop`: resume the server, send its stop signal, and kill it after the grace period."""
-        life = self.start_count
-        grace = length_of("grace", self.group.grace)
-
-        def end() -> None:
-            if self.start_count == life:  # Otherwise it has already been restarted.
-                self.end_processes()
-
-        if self.blocked:
-            self.resume()
-        self.up = self.ready = False
-        self.role = ""
-        self._grace_deadline = self._simulation.now + grace
-        self.machine.terminate(self.group.stop_signal)
-        self._simulation.timers.call(grace, end)
 
     def _call(self, function: Callable[[Adapter, Site], T]) -> T:
         with closing(self._caller()) as call:

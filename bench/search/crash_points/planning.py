@@ -14,6 +14,7 @@ from splitbrain.nemesis.injection.point_kinds import FILE, KINDS
 from splitbrain.nemesis.plan import Aim, Move, Outline, Plan
 from splitbrain.nemesis.search_tuning import (
     EXPENSIVE_MOVES,
+    FINAL_MOVE,
     LARGE_RUNS,
     MAX_CRASH_POINT_FAULTS,
     MAY_REST,
@@ -33,6 +34,8 @@ from ..coverage_table import CoverageTable
 from ..risky_settings import LARGE_VALUES
 
 FAULTS_OF_MOVE: Final[dict[Move, tuple[str, ...]]] = {
+    "admin": ("admin",),
+    "deploy": ("deploy",),
     "depose": ("partition",),
     "idle": ("idle",),
     "restart": ("kill",),
@@ -68,7 +71,7 @@ def first_aim(test: Test) -> Aim | None:
         return None
     system, workload = resolve(test)
     model = system.fault_model.among(deploy(system, test).groups)
-    fault_types = {*parse(test.faults, model)}
+    fault_types = {*parse(test.faults, model, version=test.planner)}
     if is_swarm(test.faults):  # the default selection
         fault_types |= {"power", "kill"}.intersection(allowed(model))
         # "idle" skips more than a day, so it needs a workload whose data is known not to expire.
@@ -79,7 +82,7 @@ def first_aim(test: Test) -> Aim | None:
     # For a Maelstrom program, a kill replaces a power failure: it loses unsynced writes too.
     if system.database is None:
         power, fault_types = kill, fault_types - {"power"}
-    moves = tuple(move for move in MOVE_ORDER if fault_types.issuperset(FAULTS_OF_MOVE.get(move, ())))
+    moves = tuple(move for move in (*MOVE_ORDER, FINAL_MOVE) if fault_types.issuperset(FAULTS_OF_MOVE.get(move, ())))
     offers_large_values = "large" in catalogue.options(system, test.workload).get(large_values.OPTION, ())
     may_enlarge = offers_large_values and large_values.OPTION not in dict(test.options)
     # Types of points other than file operations. The one without a `namer` is for thread suspension.
@@ -102,7 +105,9 @@ def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable) ->
         avoided = avoided.difference(MAY_REST)
     moves = [move for move in initial_aim.moves if avoided.isdisjoint(FAULTS_OF_MOVE.get(move, ()))]
     if table.runs:
-        stream(test.seed, "nemesis", "moves").shuffle(moves)
+        repeated = [move for move in moves if move != FINAL_MOVE]
+        stream(test.seed, "nemesis", "moves").shuffle(repeated)
+        moves[: len(repeated)] = repeated
         # The second run starts with the blackout, the only move that finds a missing sync. Otherwise it could use up
         # its faults before that move.
         if table.runs == 1:

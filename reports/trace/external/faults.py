@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from splitbrain.histories.history import History
-from splitbrain.nemesis.family import KILLS, STOPS
+from splitbrain.nemesis.family import KILLS, OPERATIONS, STOPS
 from splitbrain.nemesis.fault import NO_TARGET, Effect, FaultLocation
 from splitbrain.nemesis.loss import Loss
 
@@ -55,7 +55,9 @@ class InjectedFault(Span):
 
     @property
     def ref(self) -> Ref:
-        return Ref(self.start, "server fault" if self.family in (*STOPS, "stall") else "network fault", self)
+        return Ref(
+            self.start, "server fault" if self.family in (*STOPS, *OPERATIONS, "stall") else "network fault", self
+        )
 
 
 class FaultEnd(NamedTuple):
@@ -84,8 +86,9 @@ def injected_faults(
             fault = replace(
                 fault, location=effect.place, is_localized=effect.unit in localized_ids, losses=effect.losses
             )
-            with_damage = replace(fault, detail=effect.detail)  # The history is written before the damage is known.
-            fault = with_damage if with_damage.harms_files else fault
+            # The history is written before the damage or an operation's outcome is known.
+            with_outcome = replace(fault, detail=effect.detail)
+            fault = with_outcome if with_outcome.harms_files or fault.family in OPERATIONS else fault
         faults.append(fault)
     return sorted((fault for fault in faults if not _is_preempted(fault, faults)), key=lambda fault: fault.start)
 

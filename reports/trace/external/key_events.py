@@ -19,7 +19,7 @@ from typing import Final
 from splitbrain.checkers.linearizability.counterexample.other_keys import ANOTHER_KEY, write_to_another_key
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.family import BLOCKING, KILLS
+from splitbrain.nemesis.family import BLOCKING, KILLS, OPERATIONS
 
 from ...events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, KeyEventReason
 from ...formatting.fault_spans import active
@@ -169,6 +169,8 @@ def _before_crash(observed: ExternalTimeline, crash: Crash) -> Selected:
     faults = [fault for fault in active(observed.faults, 0, crash.time) if server in fault.targets]
     kills = [fault for fault in faults if fault.family in KILLS]
     yield from _last_faults(kills)
+    for fault in [fault for fault in faults if fault.family in OPERATIONS][-1:]:
+        yield fault.ref, KeyEventReason("last administrative operation", IMPORTANT)
     if kills:
         yield from _calls_around(observed, kills[-1], server)
     output = [line for line in observed.logs if line.server == server and line.time <= crash.time]

@@ -13,7 +13,7 @@ from typing import Final
 
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
-from splitbrain.nemesis.family import BLOCKING, KILLS, STOPS
+from splitbrain.nemesis.family import BLOCKING, KILLS, OPERATIONS, STOPS
 from splitbrain.support.units import SECOND
 
 from ...events.schema import IMPORTANT, RELEVANT, KeyEventReason
@@ -36,6 +36,9 @@ def faults_and_failovers(
     failovers = _failovers(observed, [observed.server_of(op) for op in operations], *_extent(operations))
     for index, fault in enumerate(_suspects(observed, operations, failovers, involved)):
         yield fault.ref, KeyEventReason("fault near the counterexample", RELEVANT if index else IMPORTANT)
+    failed_at = _extent(operations)[1]
+    for fault in [fault for fault in observed.effective_faults(failed_at) if fault.family in OPERATIONS][-1:]:
+        yield fault.ref, KeyEventReason("last administrative operation", IMPORTANT)
     for leader in failovers:
         yield refs.role(leader), KeyEventReason("leader change", IMPORTANT)
         for fault in _deposing(observed, leader):

@@ -6,17 +6,37 @@ from contextlib import ExitStack, closing
 from types import MappingProxyType
 from typing import Any
 
-from ...database import Adapter, Connection, Program, Site
+from ...database import Adapter, Connection, Program, Refused, Site
 from ..kept_connections import query_on_cached_connection
 from .connection import CLIENT_PORT, Gateway
 
 PEER_PORT = 2380
 
 
+def defragment(site: Site) -> None:
+    with closing(Gateway(site)) as gateway:
+        gateway.ask("maintenance/defragment", {})
+
+
+def move_leader(site: Site) -> None:
+    """Transfer the leadership from this server to the next member."""
+    with closing(Gateway(site)) as gateway:
+        status = gateway.status()
+        own_id = status["header"]["member_id"]
+        if status.get("leader") != own_id:
+            raise Refused("not the leader")
+        others = sorted({*gateway.members().values()} - {own_id})
+        if not others:
+            raise Refused("no other member")
+        successor = next((member for member in others if member > own_id), others[0])
+        gateway.ask("maintenance/transfer-leadership", {"targetID": successor})
+
+
 class Etcd(Adapter):
     """The adapter for an etcd cluster."""
 
     ports = (CLIENT_PORT, PEER_PORT)
+    admin = {"defragment": defragment, "move_leader": move_leader}
     programs = MappingProxyType(
         {
             "etcd": Program(

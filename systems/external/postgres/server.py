@@ -1,6 +1,8 @@
 """Starts a PostgreSQL server and reads its state."""
 
 from collections.abc import Sequence
+from functools import partial
+from signal import SIGINT
 
 from splitbrain.errors import UsageError
 
@@ -37,6 +39,8 @@ class Postgres(Adapter):
 
     ports = (PORT,)
     programs = {name: program(name) for name in ("postgres", "initdb")}
+    admin = {command: partial(query, statements=command) for command in ("checkpoint", "vacuum")}
+    _stop_signal = SIGINT  # After SIGTERM, it would wait for all clients to disconnect.
 
     def prepare(self, site: Site) -> None:
         if len(site.addresses) > 1:

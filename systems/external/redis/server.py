@@ -43,11 +43,17 @@ sentinel parallel-syncs {name} 1
 """
 
 
+def rewrite_log(site: Site) -> None:
+    with closing(open_driver(site, PORT)) as driver:
+        driver.bgrewriteaof()
+
+
 class Redis(Adapter):
     """The adapter for Redis with Sentinel. The first server is the initial primary."""
 
     ports = (PORT, SENTINEL_PORT)
     unknown = (RedisError,)  # These driver errors leave an outcome unknown. During startup they cause a retry.
+    admin = {"rewrite_log": rewrite_log}
     programs = MappingProxyType(
         {
             "redis-server": Program(

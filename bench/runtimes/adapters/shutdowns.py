@@ -1,0 +1,55 @@
+"""Shuts servers down for the fault `deploy`, as `docker stop` does: a stop signal, a grace period, and then a kill."""
+
+from collections.abc import Callable, Mapping
+
+from splitbrain.nemesis.cluster.primitives import Time
+from splitbrain.reports.formatting.text import duration
+from splitbrain.reports.model.origin import SHELL_SIGNAL_OFFSET
+from splitbrain.support.units import length_of
+
+from ..crash import describe_exit_code
+from .server import Server
+
+
+class GracefulShutdowns:
+    """The `Shutdowns` primitive. `on_error_exit` gets each server that fails while it shuts down, and its exit code."""
+
+    def __init__(self, servers: Mapping[str, Server], time: Time, on_error_exit: Callable[[Server, int], None]) -> None:
+        self.warnings: dict[str, str] = {}
+        """The latest unclean shutdown of each server."""
+        self._servers = servers
+        self._time = time
+        self._on_error_exit = on_error_exit
+        self._deadlines: dict[str, int] = {}
+
+    def begin(self, name: str) -> None:
+        server = self._servers[name]
+        grace = length_of("grace", server.group.grace)
+        if server.blocked:
+            server.resume()
+        server.up = server.ready = False
+        server.role = ""
+        self._deadlines[name] = self._time.now + grace
+        server.send_stop_signal()
+        self._time.call(grace, self._end_grace_period, server, server.start_count)
+
+    def is_shutting_down(self, name: str) -> bool:
+        return self._time.now < self._deadlines.get(name, 0) and self._servers[name].exit_code is None
+
+    def conclude(self, name: str) -> None:
+        """Record how a shutdown has ended, if there was one. Call this before the server's processes are replaced."""
+        if self._deadlines.pop(name, None) is None:
+            return
+        server = self._servers[name]
+        code, signal = server.exit_code, server.group.stop_signal
+        if code is None:
+            grace = duration(length_of("grace", server.group.grace))
+            self.warnings[name] = f"deploy: {name} still ran {grace} after its stop signal, and was killed"
+        elif code not in (0, -signal, SHELL_SIGNAL_OFFSET + signal):
+            self.warnings[name] = f"deploy: {name} shut down {describe_exit_code(code)}; see its log"
+            self._on_error_exit(server, code)
+
+    def _end_grace_period(self, server: Server, start_count: int) -> None:
+        if server.start_count == start_count:  # Otherwise it has already been restarted.
+            self.conclude(server.name)
+            server.end_processes()
