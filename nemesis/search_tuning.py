@@ -289,10 +289,10 @@ TIME_SKIP_NS: Final = 30 * 3600 * SECOND
 """The length of a time skip: more than a day, so that daily timers expire too."""
 BURST_OPERATIONS: Final = 100
 """The number of successful operations in a burst. With large values, they fill a file of most servers."""
-MAINTENANCE_REPEATS: Final = 3
-"""How often a move calls each administrative operation, or shuts a server down."""
+FINAL_DEPLOYS: Final = 3
+"""The number of graceful restarts at the end of a run."""
 RUSH_REQUESTS: Final = (6, 24)
-"""The range for the number of unpaced requests that overlap such a fault. More would overwrite a lost write."""
+"""The range for the number of unpaced requests that overlap a deploy or an operation. More would hide a lost write."""
 
 # Executing a run with stalls (injection/thread_suspender.py, bench/runner/requests/suspension.py).
 # injection/suspension_sampling.py defines rests, phases and open points.

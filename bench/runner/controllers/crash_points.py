@@ -13,6 +13,7 @@ Moves are coroutines (stepped.py): `yield Until(time, condition)` waits for whic
 `test.rules` are false only in replays of earlier releases.
 """
 
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from itertools import product
 from typing import Final
@@ -24,9 +25,9 @@ from splitbrain.nemesis.plan import Aim, Move
 from splitbrain.nemesis.search_tuning import (
     BURST_OPERATIONS,
     DOWNTIME_NS,
+    FINAL_DEPLOYS,
     FINAL_MOVE,
     INSTANT_NS,
-    MAINTENANCE_REPEATS,
     MAX_MOVE_ROUNDS,
     MIN_FAULTS_PER_ROUND,
     RECOVERY_TIMEOUT_NS,
@@ -261,24 +262,31 @@ class CrashPointController(SteppedController):
         yield from self._sleep(SECOND)
 
     def _administer(self) -> Steps:
-        """Call each operation in turn on the leader and on any server. A restart then shows damage to its files."""
-        stops = [None, self._aim.at_changes, self._aim.at_syncs]
-        for turn, operation in product(range(MAINTENANCE_REPEATS), self._operations):
-            on = "one" if turn % 2 else "primaries"
+        """Call each operation in turn on the leader and on any server. A restart then shows damage to its files.
+
+        A call that a crash point interrupts is repeated, so that it gets one step further each time.
+        """
+        stops = (self._aim.at_changes, self._aim.at_syncs, self._aim.at_changes)
+        targets = ("primaries", "primaries", "one")
+        calls = deque(product(zip(targets, stops, strict=True), self._operations))
+        while calls and self._has_recovered():
+            (on, stop), operation = calls[0]
+            crash_point_faults = len(self.selector.faults)
             fault_id = self._inject(family="admin", type=operation, on=on, lasts=DOWNTIME_NS)
             yield from self._overlap_with_requests(fault_id)
-            if stop := stops[turn % len(stops)]:
-                disk_stall = INSTANT_NS if stop == "power" else 0
-                self._inject(family=stop, on=f"unit:{fault_id}", delay=disk_stall, lasts=DOWNTIME_NS)
-                yield from self._sleep(2 * DOWNTIME_NS)
+            if len(self.selector.faults) == crash_point_faults:
+                calls.popleft()
+                if stop:
+                    disk_stall = INSTANT_NS if stop == "power" else 0
+                    self._inject(family=stop, on=f"unit:{fault_id}", delay=disk_stall, lasts=DOWNTIME_NS)
+                    yield from self._sleep(2 * DOWNTIME_NS)
+            self.selector.interrupted_step = ""  # The server will not get back to it without another call.
             yield from self._await_recovery()
-            if not self._has_recovered():
-                return
 
     def _deploy(self) -> Steps:
         """Shut the leader down under load, several times, so that it also finds the files of an earlier shutdown."""
         self.selector.is_held = True
-        for _ in range(MAINTENANCE_REPEATS):
+        for _ in range(FINAL_DEPLOYS):
             yield from self._overlap_with_requests(self._inject(family="deploy", on="primaries", lasts=DOWNTIME_NS))
             yield from self._await_recovery()
             if not self._has_recovered():
