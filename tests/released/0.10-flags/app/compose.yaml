@@ -1,0 +1,4 @@
+services:
+  app:
+    build: .
+    volumes: ["./template:/opt/antithesis/test/v1/main"]
