@@ -61,7 +61,7 @@ FINAL_MOVE: Final = "deploy"
 """It runs once, after all others, because a graceful shutdown syncs the files that they should find unsynced."""
 EXPENSIVE_MOVES: Final = ("blackout", "depend")
 """The expensive moves that reveal few new crash points. The first run of a search usually skips them."""
-MAY_REST: Final = ("partition", "power")
+MAY_REST: Final = ("partition", "power", "admin")
 RESTING_RUNS: Final = 3
 """If a move with one of these fault types causes a failure without a crash point, this many runs skip the type.
 

@@ -75,6 +75,22 @@ def with_scheduled_expiry(record: RunRecord, run: RunMetrics, verdicts: Sequence
     return as_unconfirmed(record, setup_codes.SKIPPED_TIME, sentence, failures[0].name)
 
 
+def with_failed_undo(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdict]) -> RunRecord:
+    """Return the record as inconclusive if an operation that stayed in effect, such as read-only mode, may explain it.
+
+    The checks after the heal assume that all faults have ended. Crashes and earlier violations do not depend on that.
+    """
+    if not run.runtime.failed_undo or record.healed_at is None:
+        return record
+    failures = list(failures_of(CheckedRun(record, run.history, verdicts)))
+    is_definite = any(each.kind in ("crash", "invariant") or each.time < record.healed_at for each in failures)
+    if is_definite or not failures:
+        return record
+    sentence = f"{run.runtime.failed_undo}; fix that step or the server, because this may explain: {failures[0].cause}"
+    record = replace(record, warnings=tuple(text for text in record.warnings if text != run.runtime.failed_undo))
+    return as_unconfirmed(record, setup_codes.FAILED_UNDO, sentence, failures[0].name)
+
+
 def is_undecided_exit(crash: Crash, run: RunMetrics) -> bool:
     """Return whether the exit's excuse needs a declaration that its server lacks."""
     if crash.excuse == DISK_STALL:

@@ -23,7 +23,7 @@ from splitbrain.nemesis.schedule_file import is_schedule_file, load_schedule
 from splitbrain.nemesis.schedule_validation import validate_schedule
 from splitbrain.nemesis.selection import SWARM, is_swarm, parse, primitive_of
 from splitbrain.systems.groups import defines, reports_roles
-from splitbrain.systems.system import Deployment, System
+from splitbrain.systems.system import Deployment, FaultModel, System
 
 from ..definition import catalogue
 from ..definition.test import Test
@@ -61,6 +61,7 @@ def prepare(
         plan = plan_with(plan, _planner_parameters(test, system, workload, deployment, kind))
     if plan.added:  # The user added these faults with `Plan.with_fault`.
         validate_schedule(plan.faults, _node_names(test, deployment), "plan", only=plan.added)
+        _require_declared_operations(plan.faults, system.fault_model)
     prepared = PreparedRun(test, system, workload, deployment, plan, kind)
     plan_kind(plan).validate(prepared)
     require_families(abilities, _without_storage_faults(_families_of(plan.faults)), network_advice)
@@ -112,8 +113,7 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
     of_applications = [name for name in names if primitive_of(name) is Primitive.REQUESTS]
     if of_applications and not (model.application and test.rules.runs_as_docker):
         raise UsageError(f"faults: {', '.join(of_applications)}: {Primitive.REQUESTS.value}")
-    if model.foreign and model.admin:
-        _require_declared_operations(test.schedule, model.admin)
+    _require_declared_operations(test.schedule, model)
     if "stall" in in_schedule:
         expand("stall")  # Raises if the fault model excludes it.
     return names
@@ -153,9 +153,10 @@ def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
     return kind.adapt_system(system, test), workload.of(test, system.level(dict(test.options))), kind
 
 
-def _require_declared_operations(schedule: Iterable[Fault], declared: Collection[str]) -> None:
+def _require_declared_operations(schedule: Iterable[Fault], model: FaultModel) -> None:
+    declared = model.admin if model.foreign else {}
     for fault in schedule:
-        if fault.family in OPERATIONS and fault.type not in ("", *declared):
+        if declared and fault.family in OPERATIONS and fault.type not in ("", *declared):
             raise UsageError(f"fault {fault.unit}: no operation {fault.type!r}: choose from {', '.join(declared)}")
 
 

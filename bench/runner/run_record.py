@@ -35,7 +35,12 @@ from ..checking.refused_moves import with_refused_moves
 from ..checking.responses.record import with_responses
 from ..checking.run_metrics import RunMetrics
 from ..checking.stages import Verdicts
-from ..checking.undeclared_limits import is_undecided_exit, with_scheduled_expiry, with_undeclared_limits
+from ..checking.undeclared_limits import (
+    is_undecided_exit,
+    with_failed_undo,
+    with_scheduled_expiry,
+    with_undeclared_limits,
+)
 from ..checking.unserved_majority import unserved_majority
 from ..definition.test import Test
 from ..runtimes.registry import runtime_kind_for
@@ -125,6 +130,7 @@ def record_of(
     record = with_responses(record, run, checked.verdicts)
     record = with_refused_moves(record, metrics, checked.verdicts)
     record = with_scheduled_expiry(record, metrics, checked.verdicts)
+    record = with_failed_undo(record, run, checked.verdicts)
     return with_undeclared_limits(record, metrics)
 
 

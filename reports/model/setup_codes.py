@@ -13,6 +13,7 @@ PARTIAL_WORKLOAD: Final = "partial-workload"
 SKIPPED_TIME: Final = "skipped-time"
 LARGE_VALUES: Final = "large-values"
 CHOSEN_SIZE: Final = "chosen-size"
+FAILED_UNDO: Final = "failed-undo"
 
 SETUP_CODES: Final = (
     SHARED_FILES,
@@ -26,5 +27,6 @@ SETUP_CODES: Final = (
     SKIPPED_TIME,
     LARGE_VALUES,
     CHOSEN_SIZE,
+    FAILED_UNDO,
 )
 """Neither more seeds nor longer runs help with these, so campaigns and test suites tolerate no such run."""

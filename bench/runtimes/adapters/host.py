@@ -165,6 +165,8 @@ def _handle_request(server: Server, network: Network, request: LinkRequest | str
         results = None if request == "poll" else getattr(server, request)()
     except Exception as error:  # The adapter may be the user's code.
         return HostResponse(problems=[str(error) or type(error).__name__])
+    if results is True:
+        results = [results]
     return HostResponse(results=[str(result) for result in results or ()])
 
 

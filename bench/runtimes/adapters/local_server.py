@@ -1,9 +1,7 @@
 """A server of a database whose processes run on this machine, in real time."""
 
-import os
 import shutil
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from pathlib import Path
 
 from splitbrain.nemesis.loss import Loss
@@ -72,12 +70,8 @@ class LocalServer(Server):
         for pid in self._pids:
             self._register_pid(pid)
 
-    def shut_down_processes(self, signal: int) -> None:
-        running = {process.pid for process in self.processes()}
-        # Signal the commands' own processes. If these have exited, as when they start a daemon, signal all.
-        for pid in running.intersection(self._pids) or running:
-            with suppress(ProcessLookupError):
-                os.kill(pid, signal)
+    def shut_down_processes(self, signal: int) -> bool:
+        return self._processes.terminate(signal)
 
     def end_processes(self) -> None:
         self._processes.kill()

@@ -91,8 +91,8 @@ class RemoteServer(Server):
     def end_processes(self) -> None:
         self.request("kill")
 
-    def send_stop_signal(self) -> None:
-        self.request("send_stop_signal")
+    def send_stop_signal(self) -> bool:
+        return bool(self.request("send_stop_signal").results)
 
     def pause_processes(self) -> None:
         self.request("pause")

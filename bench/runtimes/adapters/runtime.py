@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from itertools import cycle
+from signal import SIGABRT
 from types import TracebackType
 from urllib.parse import quote
 
@@ -23,7 +24,7 @@ from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
-from splitbrain.reports.model.origin import Origin, may_excuse
+from splitbrain.reports.model.origin import SHELL_SIGNAL_OFFSET, Origin, may_excuse
 from splitbrain.reports.model.record import Finding
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.interrupts import INTERRUPTS
@@ -147,7 +148,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         # Set up fault injection.
         self._timers = timers = Timers(clock)
         self._admin = AdminCalls(backend, self._servers)
-        self._shutdowns = GracefulShutdowns(self._servers, backend.process_timers or timers, self._report_bug_signal)
+        self._shutdowns = GracefulShutdowns(
+            self._servers, backend.process_timers or timers, self._report_failed_shutdown
+        )
         supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock, self._shutdowns)
         self._supervisor = supervisor
         self._restarts = Restarts(self._servers.values(), supervisor.start, clock, self._report_bug_signal)
@@ -295,8 +298,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._poll_servers()
         if self._healing and not self._events:
             self._backend.await_network()
+            self._admin.undo_all()  # An operation such as a drain may keep its server from becoming ready.
             self._startup.wait_until_ready(is_healing=True)
-            self._admin.undo_all()
+            self._admin.await_undo_steps()
             self._healing = False
             self._count_packets()
             self._events.append(Healed())
@@ -323,6 +327,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             remark=f"checks passed: {', '.join(checked.passed)}" if checked.passed else "",
             warnings=self._warnings(),
             caveats=tuple(self._admin.caveats(self._injector.effects.values())),
+            failed_undo=self._admin.failed_undo,
             read_contacts=self._served.contacts or {},
             spans=self._recorder.spans,
             moments=self._injector.points.observed_triggers,
@@ -337,7 +342,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         optional = [*self._coverage_warnings, self._workspace.problem, shell_syntax_warning(self._database)]
         if outdated := " ".join(name for name, server in self._servers.items() if server.upgrade_binaries):
             optional.append(f"the run ended before the upgrade of {outdated}: increase --time, or inject fewer faults")
-        optional.append(self._final_checks.result.warning)
+        optional += (self._final_checks.result.warning, self._admin.failed_undo)
         return (
             *self._recorder.warnings,
             *self._supervisor.members.notes,
@@ -473,13 +478,24 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
                 self._report_crash(name, f"{name} exited unexpectedly", origin, details, may_be_watchdog)
 
     def _report_bug_signal(self, server: Server, code: int) -> None:
-        """A server may exit in a deploy or under a restart policy, but not with a signal such as SIGSEGV."""
-        origin = origin_of_exit(code, server.log, server.log_start_offset)
-        if origin.is_bug_signal and not self._injector.is_damaged(server.name):
-            sentence = f"{server.name} exited unexpectedly"
+        """A restart policy declares that a server may exit, but not with a signal such as SIGSEGV."""
+        if origin_of_exit(code, server.log, server.log_start_offset).is_bug_signal:
+            self._report_exit(server, code, "exited unexpectedly")
+
+    def _report_failed_shutdown(self, server: Server, code: int) -> None:
+        """Many servers exit with an error code after a stop signal, but none aborts by design."""
+        has_aborted = code in (-SIGABRT, SHELL_SIGNAL_OFFSET + SIGABRT)
+        is_unexplained_abort = has_aborted and not self._injector.exit_ignore_reason(server.name)
+        if is_unexplained_abort or origin_of_exit(code, server.log, server.log_start_offset).is_bug_signal:
+            self._report_exit(server, code, "crashed while shutting down")
+
+    def _report_exit(self, server: Server, code: int, event: str) -> None:
+        """Report a crash of a server that will restart anyway."""
+        if not self._injector.is_damaged(server.name):
+            origin = origin_of_exit(code, server.log, server.log_start_offset)
             details = f", {describe_exit_code(code)}: {error_and_tail_of(server.log, server.log_start_offset)}"
             log = last_log_lines(server)
-            self._events.append(Crashed(server.name, sentence, details=details, origin=origin, log=log))
+            self._events.append(Crashed(server.name, f"{server.name} {event}", details=details, origin=origin, log=log))
 
     def _may_have_watchdog(self, server: Server) -> bool:
         """Without a declaration, allow for a watchdog only if the search chose the disk stalls, and not the user."""

@@ -107,8 +107,8 @@ class TracedServer(Server):
             )
         self.machine.wake()
 
-    def shut_down_processes(self, signal: int) -> None:
-        self.machine.terminate(signal)
+    def shut_down_processes(self, signal: int) -> bool:
+        return self.machine.terminate(signal)
 
     def end_processes(self) -> None:
         self.machine.kill()

@@ -28,6 +28,7 @@ class ServerProcesses:
         self._log = log
         self._started: list[subprocess.Popen[bytes]] = []
         self._daemon_pids: list[int] = []
+        self._terminated: set[int] = set()
 
     def start_with_pipes(
         self, command: Sequence[str], environment: Mapping[str, str], directory: Path
@@ -78,6 +79,16 @@ class ServerProcesses:
         found = ((pid, start_time_of(pid)) for pid in self._live_pids())
         return [Process(pid, started) for pid, started in found if started is not None]
 
+    def terminate(self, number: int) -> bool:
+        """Signal each process without a parent among them, unless it was signaled before. Return whether any remain."""
+        running = set(self._live_pids())
+        descendants = {descendant.pid for pid in running for descendant in process_tree(pid)[1:]}
+        for pid in running - descendants - self._terminated:
+            self._terminated.add(pid)
+            with suppress(ProcessLookupError):
+                os.kill(pid, number)
+        return bool(running)
+
     def kill(self) -> None:
         """End all of them at once (SIGKILL), and wait until they are gone."""
         self.pause()  # Prevents them from forking meanwhile.
@@ -89,6 +100,7 @@ class ServerProcesses:
             process.wait()
         self._started.clear()
         self._daemon_pids.clear()
+        self._terminated.clear()
 
     def pause(self) -> None:
         """Stop all of them (SIGSTOP), and wait until they have stopped."""

@@ -94,11 +94,13 @@ class Machine:
         """Schedule a slice as soon as possible, for example because a socket has become ready."""
         self._loop.wake(self.number)
 
-    def terminate(self, signal: int = SIGTERM) -> None:
-        """Send a termination signal to the machine's programs."""
-        if self.up:
-            self._tracer.terminate(self.number, signal)
-            self.wake()
+    def terminate(self, signal: int = SIGTERM) -> bool:
+        """Send a termination signal to the machine's programs, once each. Return whether any process remains."""
+        if not self.up:
+            return False
+        has_processes = self._tracer.terminate(self.number, signal)
+        self.wake()
+        return has_processes
 
     def listening_endpoints(self) -> list[str]:
         """Return the `address:port` endpoints at which the machine accepts connections."""

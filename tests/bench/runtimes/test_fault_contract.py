@@ -40,7 +40,7 @@ EVERYWHERE = {"kill", "pause", "crash", "clients.timeout"}
 OF_MESSAGES = {"partition", "links.hold", *(family for family in FAMILIES if family.startswith("messages."))}
 OF_PROCESSES = {"cpu.slow", "files.limit"}
 OF_NODES = {*EVERYWHERE, *OF_MESSAGES, *STORAGE, *CLOCKS, "admin"}
-OF_DATABASES = {*EVERYWHERE, *OF_PROCESSES, *CLOCKS, *FILE_ERRORS, "power", "corruption"}
+OF_DATABASES = {*EVERYWHERE, *OF_PROCESSES, *CLOCKS, *FILE_ERRORS, "power", "corruption", "admin", "deploy"}
 NOT_OF_WORLDS = {"admin", "patient-clients"}
 """The system and the runner carry these out, so a plan may have them in any world."""
 
@@ -120,6 +120,8 @@ import registers
 
 
 class Syncing(registers.Registerd):
+    admin = {"leave": lambda site: registers.Client(site)}
+
     def commands(self, site):
         return [[python, __file__, *rest] for python, *rest in super().commands(site)]
 

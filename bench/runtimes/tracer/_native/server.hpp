@@ -143,7 +143,7 @@ private:
                 return encode_reply({});
             case Command::terminate:
                 terminate(nodes_.at(request.node), std::stoi(data));
-                return encode_reply({});
+                return encode_reply({}, nodes_.at(request.node).processes.empty() ? "" : "1");
             case Command::release:  // Detach, so that a debugger can attach.
                 return encode_reply({}, release(nodes_.at(request.node)));
             case Command::listening: {

@@ -62,6 +62,18 @@ def test_etcd_is_cut_paused_and_killed(ssh_hosts: sshd.Hosts, tmp_path: Path) ->
     assert [host.rules() for host in ssh_hosts.hosts] == ["", "", ""]
 
 
+def test_etcd_is_defragmented_and_shut_down(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
+    schedule = [
+        Fault(family="admin", type="defragment", at="500ms", lasts="1ms", on="n2"),
+        Fault(family="deploy", at=Trigger(moment="stop", follows=0), lasts="1ms", on="n2"),
+    ]
+    test = Test(system="etcd", seed=1, remote=ALIASES, schedule=schedule, time=8 * SECOND, rate=30)
+    record = run(test, tmp_path / "run").record
+    assert record.grade == "valid", record.sentence
+    assert record.tested.episodes == {"admin.defragment": 1, "deploy": 1}
+    assert "received signal; shutting down" in (tmp_path / "run" / "nodes" / "n2.log").read_text()
+
+
 def test_a_declared_store_runs_on_hosts(ssh_hosts: sshd.Hosts) -> None:
     result = run("declared_stores:etcd", seed=1, remote=ALIASES, faults="none", operations=30)
     assert result, result.record.sentence

@@ -1,0 +1,32 @@
+"""The default faults of external servers include their operations, and graceful restarts."""
+
+import pytest
+
+from splitbrain import Test
+from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.nemesis.schedule_validation import validate_schedule
+
+
+def faults_of(seed, **options):
+    return plan_of(Test("maintained_stores:log", seed=seed, **options)).faults
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_planner_9_only_adds_faults(seed):
+    released, current = faults_of(seed, planner=8), faults_of(seed)
+    assert not {"admin", "deploy"} & {fault.family for fault in released}
+    assert current[: len(released)] == released
+    assert {fault.type for fault in current if fault.family == "admin"} == {"compact", "read_only"}
+    validate_schedule(current, None, "plan")
+
+
+@pytest.mark.parametrize(
+    ("faults", "stops"), [("admin", set()), ("admin,power", {"power"}), ("swarm", {"kill", "deploy"})]
+)
+def test_operations_combine_only_with_the_selected_stops(faults, stops):
+    following = set()
+    for seed in range(10):
+        plan = faults_of(seed, faults=faults)
+        operations = {fault.unit for fault in plan if fault.family == "admin"}
+        following |= {fault.family for fault in plan if fault.refers_to & operations}
+    assert following == stops
