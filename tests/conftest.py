@@ -75,6 +75,25 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_pycollect_makeitem() -> Generator[None, Any, Any]:
+    """Apply the markers `slow_except` and `long_except` to the cases of a parametrized test."""
+    cases = yield
+    if isinstance(cases, list) and cases:
+        _mark_other_cases(cases, "slow")
+        _mark_other_cases(cases, "long")
+    return cases
+
+
+def _mark_other_cases(cases: list[pytest.Function], tier: str) -> None:
+    if marker := cases[0].get_closest_marker(f"{tier}_except"):
+        if unknown := set(marker.args) - {case.callspec.id for case in cases}:
+            pytest.fail(f"{cases[0].originalname}: {marker.name} names unknown cases: {sorted(unknown)}", pytrace=False)
+        for case in cases:
+            if case.callspec.id not in marker.args:
+                case.add_marker(tier)
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Deselect the tests marked `servers`, unless `-m` names that marker."""
     if "servers" not in config.option.markexpr:

@@ -65,6 +65,7 @@ def test_links_resolve(document: Path) -> None:
         assert not anchor or anchor in anchors(target), f"{path}#{anchor}"
 
 
+@pytest.mark.slow
 def test_the_source_names_only_pages_that_exist() -> None:
     sources = (path for layer in LAYERS for path in (ROOT / layer).rglob("*.py"))
     named = {page for path in sources for page in re.findall(r"\bdocs/[\w/-]+\.md", path.read_text())}
@@ -170,6 +171,8 @@ def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
             assert (kind and default) or argument.startswith("**"), (name, argument)
 
 
+@pytest.mark.slow
+@pytest.mark.sample
 def test_the_generated_parts_are_current() -> None:
     # In a process of its own, because the generator imports the modules of a template.
     done = subprocess.run([sys.executable, ROOT / "docs/generate.py", "--check"], capture_output=True, text=True)

@@ -149,6 +149,8 @@ def entries(package: str) -> Iterator[tuple[str, str, str]]:
             yield place, importer[depth], imported[depth]
 
 
+@pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.parametrize("package", ORDERS)
 def test_imports_follow_the_layer_order(package: str) -> None:
     order = ("__version__", *ORDERS[package])
@@ -160,6 +162,7 @@ def test_no_runtime_imports_another() -> None:
     assert not {f"{place} imports {to}" for place, at, to in entries("bench.runtimes") if {at, to} <= RUNTIMES}
 
 
+@pytest.mark.slow
 def test_no_two_folders_import_each_other() -> None:
     packages = {name_of(path)[:-1] for path in MODULES}
     for package in packages:
@@ -194,6 +197,8 @@ def runtime_imports(node: ast.AST, package: str) -> Iterator[str]:
             yield from runtime_imports(child, package)
 
 
+@pytest.mark.slow
+@pytest.mark.sample
 def test_no_runtime_import_cycles() -> None:
     paths = {*MODULES, *(ROOT / "splitbrain").glob("*.py")}
     modules = {".".join(("splitbrain", *name_of(path))).removesuffix(".__init__"): path for path in paths}
@@ -207,6 +212,7 @@ def test_no_runtime_import_cycles() -> None:
     assert not [cycle for cycle in networkx.strongly_connected_components(graph) if len(cycle) > 1]
 
 
+@pytest.mark.slow
 def test_frozen_objects_are_never_mutated() -> None:
     """An object may complete itself while it is made. `vars()` is written to only where it belongs to foreign code."""
     of_foreign_code = (
@@ -293,6 +299,7 @@ def test_ci_scripts_have_valid_references() -> None:
                 assert hasattr(importlib.import_module(package), name) or importlib.import_module(f"{package}.{name}")
 
 
+@pytest.mark.slow
 def test_only_the_arch_folders_depend_on_the_processor() -> None:
     """Other code may pass on `host_architecture()`, but neither detects an architecture nor branches on one."""
     processor_specific = re.compile(

@@ -16,6 +16,7 @@ BUILT = {"__pycache__", ".so", ".failure"}
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_an_archive_of_sources_has_every_file_of_the_code(tmp_path: Path) -> None:
     """The headers of native code too: the build takes as sources what it lists as dependencies."""
     build = ["setup.py", "--quiet", "egg_info", "--egg-base", str(tmp_path), "sdist", "--dist-dir", str(tmp_path)]

@@ -26,6 +26,7 @@ def file_in_guide(name):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.timeout(900)
 def test_each_command_uses_the_newest_result(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)

@@ -40,6 +40,8 @@ def test_the_nodes_tutorial_builds_the_template(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long_except("readme", "explore", "liveness")
+@pytest.mark.sample
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", SESSIONS)
 def test_the_commands_print_what_the_pages_show(name: str, tmp_path: Path) -> None:
@@ -104,6 +106,7 @@ def test_transcripts_support_the_text_around_them(page: str, lines: tuple[str, .
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_bug_of_the_service_is_the_one_that_its_page_names(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

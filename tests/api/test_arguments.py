@@ -183,6 +183,7 @@ def test_model_exceptions_propagate() -> None:
         splitbrain.check(STALE, Model("own", frozenset({"read", "write"}), None, lambda state, operation: 1 / 0))  # type: ignore[arg-type, return-value]
 
 
+@pytest.mark.slow
 def test_plain_python_arguments_are_accepted(tmp_path: Path) -> None:
     assert Budget(timedelta(minutes=1)) == Budget(60) == Budget(seconds=60, configurations=2e7)  # type: ignore[arg-type]
     assert sb.check(STALE, sb.Model("own", ["read", "write"], None, _register)).validity is Validity.INVALID

@@ -170,6 +170,7 @@ def test_a_system_is_run_by_its_name(tmp_path: Path, monkeypatch: pytest.MonkeyP
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_failure_has_a_trace_without_a_run_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     tests = seeds("primary_backup", bug="no-backup-ack", operations=30)

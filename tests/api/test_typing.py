@@ -32,6 +32,8 @@ def python(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
 
 @pytest.mark.parametrize("checker", CHECKERS)
 @pytest.mark.slow
+@pytest.mark.long_except("wheel-pyright")
+@pytest.mark.sample
 def test_type_checkers_report_only_the_invalid_call(python: Path, checker: str, tmp_path: Path) -> None:
     pytest.importorskip(CHECKERS[checker][0])
     wrong = tmp_path / "wrong.py"

@@ -52,6 +52,7 @@ def documented_project(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("command", [command for command in COMMANDS if not command.endswith("registers")])
 def test_the_commands_of_the_page_run_in_a_folder_with_its_files(documented_project: Path, command: str) -> None:
     if "my_etcd" in command and shutil.which("etcd") is None:
@@ -65,6 +66,7 @@ def test_the_commands_of_the_page_run_in_a_folder_with_its_files(documented_proj
 
 @pytest.mark.servers
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.timeout(900)
 def test_the_weak_setting_of_the_page_fails(
     documented_project: Path,
@@ -88,6 +90,7 @@ def test_documented_files_match_the_server_template() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_with_an_entry_point_a_system_has_a_name(documented_project: Path, tmp_path: Path) -> None:
     source = shutil.copytree(
         documented_project, tmp_path / "source", ignore=shutil.ignore_patterns("runs", "__pycache__")
@@ -109,6 +112,7 @@ def test_with_an_entry_point_a_system_has_a_name(documented_project: Path, tmp_p
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_new_projects_pass_their_own_tests(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """The service and the server in C have bugs, which test_tutorial.py finds."""
     for kind in KINDS:
@@ -145,6 +149,7 @@ def test_a_new_project_replaces_nothing(
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_nodes_are_correct_whatever_the_seed(monkeypatch: pytest.MonkeyPatch) -> None:
     """Among these seeds are messages that arrive twice, answers for a client that was replaced, and kills."""
     monkeypatch.syspath_prepend(TEMPLATES / "nodes")
@@ -154,6 +159,7 @@ def test_the_nodes_are_correct_whatever_the_seed(monkeypatch: pytest.MonkeyPatch
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_nodes_run_as_real_processes(tmp_path: Path) -> None:
     shutil.copy(TEMPLATES / "nodes/nodes.py", tmp_path)
     output = command_output(tmp_path, "splitbrain", "run", "nodes.py", "--mode", "real", "--seed", "1", "--time", "5s")

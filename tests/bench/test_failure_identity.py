@@ -18,6 +18,8 @@ from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.storage.saved_runs import list_saved_runs
 from splitbrain.reports.model.failure import failure_of, underlying_failure
 
+pytestmark = pytest.mark.slow
+
 SYSTEM = "two_bugs:system"
 CAMPAIGN = ["campaign", SYSTEM, "--faults=kill", "--operations=20", "--seed=0", "--seeds=10", "--keep=1", "--json"]
 
@@ -42,7 +44,7 @@ def test_shrinking_keeps_its_bug_and_reports_the_other(kind, monkeypatch):
     assert not run(other.test).found_by
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["crash", "invariant"])
 def test_a_second_bug_in_the_same_function_is_new(kind, monkeypatch, capsys):
     def night(bugs):
@@ -55,7 +57,6 @@ def test_a_second_bug_in_the_same_function_is_new(kind, monkeypatch, capsys):
     assert night("restart early") == (1, 1)
 
 
-@pytest.mark.slow
 def test_all_outputs_use_one_name(monkeypatch, capsys):
     monkeypatch.setenv("BUGS", "crash restart")
     name = "crash: AssertionError in Server.check"
@@ -74,14 +75,13 @@ def test_an_ignored_invariant_gives_no_name():
     assert underlying_failure(run(replace(test, goal="linearizable"))).finder == "linearizable"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("needs", "code"), [({"idle"}, 2), ({"idle", "kill"}, 2), ({"power"}, 1)])
 def test_exit_codes_of_ignored_doubtful_and_certain_failures(needs, code, monkeypatch):
     MadeUpRuns(monkeypatch, lambda had: "lost write" if needs <= had else "valid")
     assert command(["campaign", STORE, "--world=simulated", "--seed=1", "--seeds=6", "--keep=1"]) == code
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_rewording_changes_nothing():
     arguments = [__file__, "-n0", "-m", "", "-k", "not rewording", "-p", "no:cacheprovider", "--tb=short"]
     done = subprocess.run([sys.executable, reworded.__file__, *arguments], capture_output=True, text=True)

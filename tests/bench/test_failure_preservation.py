@@ -145,6 +145,7 @@ def test_the_failure_is_printed_and_stored_before_its_first_rerun(monkeypatch, c
     assert ["lost write" in each for each in seen] == [True, True]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("arguments", [SEARCH[:-1], CAMPAIGN[:-1]], ids=["search", "campaign"])
 @pytest.mark.parametrize(
     ("needs", "code", "words"),
@@ -164,6 +165,7 @@ def test_a_failure_is_inconclusive_only_if_skipped_time_may_explain_it(
     assert words in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_an_ignored_failure_prints_a_reproducing_command_even_when_quiet(monkeypatch, capsys):
     made = MadeUpRuns(monkeypatch, lambda had: "crash" if "idle" in had else "valid")
     assert command(["run", "compacting_store:expiring", *SEARCH[2:], "-q"]) == 0
@@ -185,6 +187,7 @@ def test_a_campaign_that_is_interrupted_in_a_rerun_has_stored_its_failure(monkey
     assert command(["explain"]) == 1
 
 
+@pytest.mark.slow
 def test_a_known_failure_hides_no_failure_of_its_reruns(monkeypatch, capsys):
     made = MadeUpRuns(monkeypatch, lambda had: "lost write" if had else "crash")
     Path("night.toml").write_text(f'system = "{STORE}"\nworld = "simulated"\nseeds = 2\nknown = ["lost write"]\n')

@@ -83,11 +83,12 @@ def press_ctrl_c_in(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
     [
         (signal.SIGTERM, True),
         (signal.SIGHUP, False),
-        pytest.param(signal.SIGTERM, False, marks=pytest.mark.slow),
-        pytest.param(signal.SIGHUP, True, marks=pytest.mark.slow),
+        (signal.SIGTERM, False),
+        (signal.SIGHUP, True),
     ],
 )
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: bool) -> None:
     def before() -> None:
         signal.signal(signal.SIGINT, signal.SIG_IGN if background else signal.SIG_DFL)
@@ -105,8 +106,9 @@ def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: 
     assert record.grade == "interrupted"
 
 
-@pytest.mark.parametrize("world", ["simulated", pytest.param("local", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("world", ["simulated", "local"])
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.usefixtures("verbose")
 def test_a_duplicate_sigint_counts_as_one_ctrl_c(world: str) -> None:
     """The terminal tells everybody, and whoever has started the run passes it on."""
@@ -127,6 +129,7 @@ def test_a_duplicate_sigint_counts_as_one_ctrl_c(world: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.usefixtures("verbose")
 def test_an_unwritable_file_does_not_affect_other_files() -> None:
     with start(FAILING, file_size_limit(30_000)) as process:
@@ -141,6 +144,7 @@ def test_an_unwritable_file_does_not_affect_other_files() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("seeds", [[], ["--seeds", "2"]])
 @pytest.mark.usefixtures("verbose")
 def test_an_unwritable_journal_preserves_the_verdict(seeds: list[str]) -> None:

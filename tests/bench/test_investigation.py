@@ -66,6 +66,7 @@ def test_explain_prints_the_stored_run_before_any_rerun(monkeypatch, capsys):
     assert "Key events:" in printed[0]
 
 
+@pytest.mark.slow
 def test_shrink_reruns_only_the_smallest_attempt_of_an_earlier_command(monkeypatch):
     runs = fake_runs(monkeypatch)
     command(["run", *TEST, "--shrink", "--shrink-time=4s"])
@@ -75,6 +76,7 @@ def test_shrink_reruns_only_the_smallest_attempt_of_an_earlier_command(monkeypat
     assert len(earlier & later) == 1 < min(len(earlier), len(later))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("content", ["", "[]", '{"format": 99, "passes": 50}', '{"event_log": "other", "passes": 50}'])
 def test_a_checkpoint_that_does_not_fit_is_ignored(content, monkeypatch):
     runs = fake_runs(monkeypatch)
@@ -107,6 +109,7 @@ def test_after_ctrl_c_the_smallest_run_is_kept_without_a_rerun(monkeypatch, caps
     assert all("Ctrl-C keeps" in each.waits for each in said)
 
 
+@pytest.mark.slow
 def test_the_command_does_not_name_the_directory_of_a_killed_shrink(monkeypatch, capsys):
     fake_runs(monkeypatch)
     command(["run", *TEST])
@@ -120,6 +123,7 @@ def test_the_command_does_not_name_the_directory_of_a_killed_shrink(monkeypatch,
     assert document["replay"] == f"splitbrain replay {document['run']}"
 
 
+@pytest.mark.slow
 def test_localization_stops_at_its_time_limit_and_keeps_the_failure(monkeypatch):
     def search(folder):
         runs = fake_runs(monkeypatch, needs=SITES[:2])

@@ -11,7 +11,7 @@ from traced import needs_tracer
 from splitbrain.bench.cli import main
 from splitbrain.bench.exit_codes import BAD_INPUT, INVALID, NOT_A_PASS, OWN_ERROR
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.slow]
 
 NODES = "raising:nodes --faults kill"
 SERVICE = "raising:asyncio_service --faults none"
@@ -51,6 +51,7 @@ def test_the_systems_pass_if_nothing_raises(run: Run, system: str) -> None:
     assert code == 0, said
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(("system", "place"), SIMULATED)
 def test_an_exception_does_not_pass(run: Run, system: str, place: str) -> None:
     code, said = run(system, place, "KeyError")
@@ -58,6 +59,7 @@ def test_an_exception_does_not_pass(run: Run, system: str, place: str) -> None:
     assert "charged twice" in said
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(("system", "place"), SIMULATED)
 def test_an_exit_with_code_0_does_not_pass(run: Run, system: str, place: str) -> None:
     code, said = run(system, place, "SystemExit")
@@ -65,7 +67,6 @@ def test_an_exit_with_code_0_does_not_pass(run: Run, system: str, place: str) ->
     assert "sys.exit" in said or "SystemExit" in said
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("method", METHODS)
 def test_an_exception_of_an_adapter_is_named(run: Run, method: str) -> None:
     code, said = run(DATABASE, method, "KeyError")
@@ -73,14 +74,12 @@ def test_an_exception_of_an_adapter_is_named(run: Run, method: str) -> None:
     assert "KeyError: 'charged twice'" in said
 
 
-@pytest.mark.slow
 def test_an_exit_in_the_thread_that_asks_for_roles_is_noticed(run: Run) -> None:
     code, said = run(DATABASE, "role", "SystemExit")
     assert code == BAD_INPUT
     assert "while polling n1: RuntimeError: the adapter raised SystemExit(0)" in said
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("system", "error", "expected", "words"),
     [

@@ -113,6 +113,7 @@ def store(flaw):
 
 @needs_tracer
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_resumed_search_has_the_runs_of_a_campaign(tmp_path):
     plan = CampaignPlan(tests=(Job(test=store("none")),))
     jobs = SearchJobs(plan.tests, tmp_path, only=["aimed", "drawn"])

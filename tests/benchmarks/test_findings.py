@@ -16,6 +16,7 @@ ROOT = Path(__file__).resolve().parents[2]
 STORED = sorted((ROOT / "tests" / "findings").glob("*.jsonl.gz"))
 
 
+@pytest.mark.slow_except("galera-crash-unflushed.jsonl.gz")
 @pytest.mark.parametrize("path", STORED, ids=lambda path: path.name)
 def test_recorded_findings_reproduce(path: Path, tmp_path: Path) -> None:
     [case] = [case for case in CASES if f"{case.name}.jsonl.gz" == path.name]

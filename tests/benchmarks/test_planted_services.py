@@ -17,6 +17,7 @@ def test_each_edit_fits_its_service(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_follower_that_restarts_while_it_is_cut_off_is_found(tmp_path):
     system = str(BUGS["restart-ends-view-change"].plant(tmp_path))
     results = (run(system, seed=seed, trials=False) for seed in range(20))  # as many as the benchmark has time for

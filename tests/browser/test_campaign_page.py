@@ -170,6 +170,7 @@ def test_a_campaign_and_serve_show_the_same_table(page: Any, tmp_path: Path) -> 
         page.get_by_role("link", name="All runs").wait_for()
 
 
+@pytest.mark.sample
 def test_the_served_list_keeps_its_state_when_runs_arrive_and_compares_two(page: Any, tmp_path: Path) -> None:
     with served(tmp_path) as server:
         page.set_viewport_size({"width": 390, "height": 800})

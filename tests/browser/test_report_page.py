@@ -40,6 +40,7 @@ def page(browser: Any) -> Iterator[Any]:
         yield tab
 
 
+@pytest.mark.long_except("ping_pong", "primary_backup", "read_committed", "raft")
 @pytest.mark.parametrize("name", EVERY_SYSTEM)
 def test_the_page_of_each_system_rebuilds_the_recorded_state(name: str, viewer: Viewer, tmp_path: Path) -> None:
     viewer.open(failing_run(name, tmp_path / "run").report.read_text())
@@ -77,6 +78,7 @@ def test_a_run_of_an_earlier_release(stored: str, viewer: Viewer, tmp_path: Path
     assert viewer.find(".event-row.failure").count() == 1
 
 
+@pytest.mark.long
 def test_a_long_history_with_hostile_values(viewer: Viewer) -> None:
     quiet = 100_000
     values = [*range(quiet), HOSTILE, "w" * 500]
@@ -127,6 +129,7 @@ def test_transactions_show_their_cycle(viewer: Viewer) -> None:
     viewer.assert_every_tab_fits()
 
 
+@pytest.mark.long
 def test_an_order_opens_at_its_wrong_response_and_shows_states_without_a_script(page: Any) -> None:
     values = [*range(80), HOSTILE]
     steps: list[Step] = [(n % 3, "write", value, None, "ok", 2 * n, 2 * n + 1) for n, value in enumerate(values)]

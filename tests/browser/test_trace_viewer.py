@@ -300,6 +300,7 @@ def test_a_redacted_report_keeps_its_events(blank_viewer: Viewer) -> None:
     assert blank_viewer.texts(".panels [role=tab]") == ["Cluster"]
 
 
+@pytest.mark.long
 def test_both_widths_and_colour_schemes(viewer: Viewer) -> None:
     viewer.assert_every_tab_fits()
     for media, scheme, is_dark in (("screen", "dark", True), ("print", "dark", False), ("screen", "light", False)):

@@ -68,6 +68,7 @@ def test_a_model_finds_every_changed_response(name):
     require_no_blind_spot(of_model(name), CheckOptions(named(ARGUMENTS.get(name, name))))
 
 
+@pytest.mark.slow_except("broadcast")
 @pytest.mark.parametrize("name", WORKLOADS)
 def test_a_workload_finds_every_changed_response(name):
     require_no_blind_spot(of_workload(name), CheckOptions(workload=workload(name)))

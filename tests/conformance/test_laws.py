@@ -36,6 +36,7 @@ def assert_mostly_valid(results):
     assert verdicts.count("valid") >= MIN_VALID_SHARE * len(verdicts) > 0
 
 
+@pytest.mark.sample
 def test_correct_histories_are_valid():
     results = list(checks([0], laws=[laws.correct_history]))
     assert_laws_hold(results)
@@ -64,6 +65,7 @@ def test_repeated_appends_do_not_hide_an_invented_value():
     assert_laws_hold(checks(range(1000, 1060), laws=[laws.invented_value], pattern=pattern))
 
 
+@pytest.mark.sample
 def test_a_sample_obeys_all_laws():
     assert_laws_hold(checks([1], every=5))
 
@@ -76,6 +78,7 @@ def test_all_targets_and_profiles_obey_all_laws(seed):
     assert_mostly_valid(results)
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(("seed", "every"), [(0, 13), *(long_case(seed, 1) for seed in range(1, 5))])
 def test_long_histories_obey_the_laws(seed, every):
     results = list(checks([seed], LONG_PROFILES, every=every))
@@ -95,6 +98,7 @@ def test_files_that_are_read_by_sampling_obey_the_laws(pattern):
     assert_mostly_valid(results)
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("every", [29, long_case(1)])
 def test_verdicts_do_not_depend_on_native_code(every):
     native = [check.title for check in checks([14], every=every)]

@@ -5,10 +5,13 @@ from collections import Counter
 
 import pytest
 
-LIMIT_SECONDS = {"default": 0.5, "slow": 5.0}
-"""The CPU time of a test's body and its subprocesses. Shared fixtures do not count."""
+LIMIT_SECONDS = {"default": 0.5, "slow": 4.0}
+"""The CPU time of a test's body and its subprocesses. Shared fixtures do not count.
+
+These are about twice the limits in CONTRIBUTING.md, to allow for first imports and busy machines.
+"""
 NEXT_TIER = {"default": "slow", "slow": "long"}
-EXEMPT_MARKERS = ("long", "servers", "containers")
+EXEMPT_MARKERS = ("sample", "long", "servers", "containers")
 PROPERTY = "cpu_seconds"
 
 

@@ -12,7 +12,6 @@ LINES = CASES.with_suffix(".txt").read_text().splitlines()
 ROWS = [shlex.split(line) for line in LINES if not line.startswith("#")]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row[1])
 def test_each_case_has_its_expected_exit_code(row):
     codes, name, *options = row

@@ -36,6 +36,7 @@ def test_an_empty_history_has_the_same_columns_and_types() -> None:
     assert [empty[name].dtype.name for name in empty] == [full[name].dtype.name for name in full]
 
 
+@pytest.mark.slow
 def test_pandas_is_imported_only_for_tables() -> None:
     code = "import sys, splitbrain.histories.store, splitbrain.histories.journal; sys.exit('pandas' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0

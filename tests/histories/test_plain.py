@@ -79,6 +79,7 @@ def test_recorder_output_is_read_natively(history: History) -> None:
         assert one == other
 
 
+@pytest.mark.slow_except("12345678-1000")
 @native
 @pytest.mark.parametrize("stride", [1, 2, 10, 16, 1000, 1024, 65536])
 @pytest.mark.parametrize("first", [1, 10**6, 10**7, 12_345_678, 10**12, 10**18])
@@ -240,6 +241,7 @@ def _random_response(random: Random, f: str, given: object) -> object:
 
 @pytest.mark.parametrize(("format", "recorded"), [("events", recorded_events), ("paired", recorded_pairs)])
 @pytest.mark.slow
+@pytest.mark.long
 def test_both_readers_agree_on_foreign_formats(
     format: str, recorded: Callable[[Random], str], share: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -258,6 +260,7 @@ def test_both_readers_agree_on_foreign_formats(
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_recorded_files_are_read_natively(recordings: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for path in recordings.glob("*.jsonl"):
         data = path.read_bytes()

@@ -59,6 +59,7 @@ def test_the_histories_of_knossos(real_data: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_one_command_checks_all_recorded_histories(real_data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     listed = {file: VALID[verdict] for file, _, _, _, _, verdict in knossos(real_data)}
     listed |= {f"porcupine/{file}": VALID[verdict] for file, verdict, _, _ in porcupine(real_data)}
@@ -86,6 +87,7 @@ REAL = {
 """Whether each file in `recordings/` is linearizable."""
 
 
+@pytest.mark.slow_except("etcd-linearizable.jsonl")
 @pytest.mark.parametrize("file", REAL)
 def test_recordings_of_real_clusters(file: str, recordings: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["check", str(recordings / file)]) == (0 if REAL[file] else 1)
@@ -93,6 +95,7 @@ def test_recordings_of_real_clusters(file: str, recordings: Path, capsys: pytest
         assert "failed write took effect" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", ["porcupine", "knossos", "adversarial", "real"])
 def test_recorded_histories_round_trip_through_edn(
     folder: str, recordings: Path, request: pytest.FixtureRequest

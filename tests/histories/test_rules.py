@@ -104,6 +104,7 @@ def reading_of(rule: Rule) -> list[str]:
     return options
 
 
+@pytest.mark.slow_except("parts/amount_is_a_number")
 @pytest.mark.parametrize("rule", all_rules(), ids=lambda rule: rule.name)
 def test_the_example_needs_its_rule(rule: Rule) -> None:
     effect = rule.effect()
@@ -136,6 +137,7 @@ def lacks_an_alternative(rule: Rule) -> bool:
     return any(all(each[name] > count for each in interpretations) for name, count in without.items())
 
 
+@pytest.mark.slow_except("values/fencing_token")
 @pytest.mark.parametrize("rule", all_rules(), ids=lambda rule: rule.name)
 def test_a_rule_has_an_alternative_unless_the_file_is_explicit(rule: Rule) -> None:
     assert lacks_an_alternative(rule) == (rule.name in EXPLICIT)

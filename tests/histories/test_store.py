@@ -22,6 +22,7 @@ WRITE = 'write one line per operation, as in {"client": 0, "op": "write", "value
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @given(histories())
 @settings(max_examples=150)
 def test_a_saved_history_loads_equal(tmp_path_factory: pytest.TempPathFactory, history: History) -> None:

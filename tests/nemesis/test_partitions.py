@@ -87,6 +87,7 @@ def test_in_a_majorities_ring_everyone_talks_to_a_majority_and_no_two_to_the_sam
         assert len(set(views)) == servers
 
 
+@pytest.mark.slow
 @given(st.sampled_from([4, 5, 8, 9]), SEEDS)
 def test_a_symmetric_ring_has_minimal_majorities(servers: int, seed: int) -> None:
     among = nodes(servers)

@@ -1,3 +1,4 @@
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -23,6 +24,7 @@ def test_no_node_drops_its_own_messages() -> None:
     assert directed_cut(["a", "b"], ["a", "b"]) == (("a", "b"), ("b", "a"))
 
 
+@pytest.mark.slow
 @given(NAMES, st.data())
 def test_sides_finds_the_sides_of_a_split(names: list[str], data: st.DataObject) -> None:
     middle = data.draw(st.integers(1, len(names) - 1))

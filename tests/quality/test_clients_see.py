@@ -6,6 +6,8 @@ from stored_plans import ENTRIES, stored
 
 from splitbrain.bench.definition.catalogue import system
 
+pytestmark = pytest.mark.slow
+
 WORKLOAD = {
     "exactly_once": "kv",
     "versioned": "versioned",
@@ -18,7 +20,6 @@ WORKLOAD = {
 """The workload of a system, and the one that shows a bug best where it is another."""
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "bug"),
     [(name, bug) for name in ("exactly_once", "versioned", "primary_backup") for bug in system(name).bugs],

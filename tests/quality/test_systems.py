@@ -19,7 +19,6 @@ EMPTY = 4
 
 BUGS = [f"{name}/{bug}" for name in SYSTEMS for bug in system(name).bugs]
 RARE = [name for name in ENTRIES if "/" in name]
-QUICK = [f"{name}/{next(iter(system(name).bugs))}" for name in SYSTEMS if system(name).bugs]
 NEVER_SERVE = {"snapshot/one-marker"}
 """The documented effect of these bugs is that no operation completes, even without faults."""
 
@@ -28,7 +27,9 @@ def test_all_rare_bugs_are_planted_bugs() -> None:
     assert {*RARE} <= {*BUGS}
 
 
-@pytest.mark.parametrize("bug", [pytest.param(bug, marks=() if bug in QUICK else pytest.mark.slow) for bug in BUGS])
+@pytest.mark.slow_except("siblings/drops-siblings")
+@pytest.mark.sample
+@pytest.mark.parametrize("bug", BUGS)
 def test_every_planted_bug_is_found(bug: str) -> None:
     result = run_finding_bug(*bug.split("/"))
     assert result.found_by
@@ -53,6 +54,7 @@ def test_the_default_faults_find_a_rare_bug(bug: str) -> None:
     assert first(seeds_and_workloads(*bug.split("/"), count=5000), lambda result: result.grade == "invalid").found_by
 
 
+@pytest.mark.slow_except("few-lock_service-increment")
 @pytest.mark.parametrize(
     ("name", "workload"), [(name, workload) for name in SYSTEMS for workload in system(name).workloads]
 )

@@ -15,6 +15,8 @@ from shutil import copytree
 import pytest
 from traced import needs_tracer
 
+pytestmark = pytest.mark.slow
+
 CORRECTED = {
     "06-lock_service-valid 26 9 unknown 26 13": "06-lock_service-valid 26 9 valid 26 13",
     "12-raft-local-interrupted 10 5 valid 10 13": "12-raft-local-interrupted 10 5 unknown 10 13",
@@ -56,6 +58,7 @@ def environment(release: Path, out: Path) -> dict[str, str]:
     return {**os.environ, "PATH": path, "U": str(release), "OUT": str(out), "PYTHONPATH": str(release)}
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
 def test_released_programs_keep_their_output(release: Path, tmp_path: Path) -> None:
     program = [sys.executable, str(release / "program.py")]
@@ -64,13 +67,13 @@ def test_released_programs_keep_their_output(release: Path, tmp_path: Path) -> N
     assert done.stdout.splitlines() == [CORRECTED.get(line, line) for line in expected], done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.parametrize(("release", "command", "code"), list(commands()))
 def test_released_commands_keep_their_exit_codes(release: Path, command: str, code: int, tmp_path: Path) -> None:
     require_code(release, command, code, tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.sample
 @needs_tracer
 @pytest.mark.parametrize("name", IN_ONE_FOLDER)
 def test_released_command_sequences_keep_their_exit_codes(name: str, tmp_path: Path) -> None:

@@ -43,17 +43,20 @@ def test_the_second_planner_draws_the_same_plans(case):
     assert hash_of_plans(*case.split()) == SECOND_PLANNER["plans"][case]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", SECOND_PLANNER["events"])
 def test_the_second_planner_gives_the_same_events(case):
     assert hash_of_events(*case.split()) == SECOND_PLANNER["events"][case]
 
 
+@pytest.mark.slow_except("causal_broadcast")
 @pytest.mark.parametrize("system", HASHES)
 def test_a_seed_gives_the_same_events(system):
     runs = [splitbrain.run(splitbrain.Test(system=system, seed=seed, operations=30, planner=1)) for seed in (1, 2, 3)]
     assert [each.record.event_log for each in runs] == HASHES[system]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stored", sorted((HERE / "runs").iterdir()), ids=lambda path: path.name)
 def test_a_stored_run_opens_and_replays(stored, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)

@@ -154,6 +154,7 @@ def history_with_stale_read(kind, random):
     return splitbrain.History(operations), culprit
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["register", "counter", "set", "text"])
 def test_a_counterexample_shows_its_culprit_and_calls_no_reappearing_value_lost(kind):
     random = Random(kind)

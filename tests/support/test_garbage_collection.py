@@ -30,6 +30,7 @@ def test_gc_stays_disabled_if_the_caller_disabled_it() -> None:
         gc.enable()
 
 
+@pytest.mark.slow
 def test_loading_modules_freezes_their_objects() -> None:
     before = gc.get_freeze_count()
     try:

@@ -170,6 +170,7 @@ def has_durable_path(past: list[Snapshot], number: int) -> bool:
     return False
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("family", ["kill", "disk.reorder", "disk.torn"])
 def test_a_power_cut_leaves_only_what_posix_allows(family: Family, share: float) -> None:
     for seed in range(int(3000 * share)):

@@ -16,10 +16,11 @@ from splitbrain.bench.labs.lab import LABS, Case, cases_of
 CAUGHT = json.loads(Path(__file__).with_name("caught_by_cases.json").read_text())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("system", "case"),
     [
-        pytest.param(system, case, id=f"{system}:{case.name}", marks=[pytest.mark.slow] * (system not in LABS))
+        pytest.param(system, case, id=f"{system}:{case.name}")
         for system in (*LABS, "sharded_raft", "transactions_raft")
         for case in cases_of(system.removesuffix("_raft"))
     ],

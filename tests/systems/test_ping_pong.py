@@ -7,6 +7,7 @@ from splitbrain.bench.run import run
 from splitbrain.systems.ping_pong import system
 
 
+@pytest.mark.slow
 def test_ping_pong_is_valid() -> None:
     results = [run(test) for test in seeds("ping_pong", 20, operations=60)]
     assert [each for each in results if not (each or is_inconclusive(each))] == []

@@ -257,6 +257,7 @@ def test_only_the_simulator_starts_the_services(project: Path, monkeypatch: pyte
     )
 
 
+@pytest.mark.slow
 def test_a_search_can_inject_crash_points_into_services(project: Path) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", **DRIVER})
     job = Job(test=Test("compose.yaml", world="simulated", seed=1))
@@ -296,6 +297,7 @@ def test_all_obstacles_are_listed_and_services_can_be_left_out(project: Path) ->
         system_of("compose.yaml", {"without": "male"}, None)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_compose")
 def test_one_file_serves_the_simulator_and_a_running_cluster(project: Path) -> None:
     keys = {"services": ["db"], "user": "me", "within": "9s", "options": {"reads": "local", "MODE": ["a"]}}

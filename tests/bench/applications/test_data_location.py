@@ -23,6 +23,7 @@ def service(folder: str) -> str:
     return f"{{build: ., command: {command}, expose: [7000], volumes: [/data]}}"
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(
     ("web", "db", "grade", "codes"),
     [

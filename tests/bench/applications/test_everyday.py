@@ -49,6 +49,7 @@ def with_store(project: Path, *services: str, files: dict[str, str] | None = Non
     return simulated(project, PROGRAMS | compose | (files or {}), **{"rate": 8} | options)
 
 
+@pytest.mark.long
 def test_delayed_request_is_overtaken_reproducibly(project: Path) -> None:
     result = with_store(project, schedule=[Fault(family="requests.delay", type="*", at=0, lasts="3s", delay="1s")])
     [late] = [each for each in result.history.operations if each.completed - each.invoked >= SECOND]
@@ -58,6 +59,7 @@ def test_delayed_request_is_overtaken_reproducibly(project: Path) -> None:
     assert run(result.test).history.operations == result.history.operations
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("shape", ["requests", "replies"])
 def test_only_a_request_whose_response_is_lost_has_happened(project: Path, shape: str) -> None:
     result = with_store(project, schedule=[Fault(family="requests.loss", shape=shape, at=0, lasts="2s")])
@@ -98,10 +100,9 @@ JOB = "setup: {build: ., command: sh migrate, depends_on: [store], x-splitbrain:
 SERVER = "setup: {build: ., command: sh -ec '. ./migrate; sleep 999', depends_on: [store], healthcheck: {test: cat ok}}"
 
 
-@pytest.mark.parametrize("service", [JOB, pytest.param(SERVER, marks=pytest.mark.long)], ids=["job", "server"])
-@pytest.mark.parametrize(
-    ("ending", "grade"), [("exit 1", "crashed"), pytest.param(":", "valid", marks=pytest.mark.long)]
-)
+@pytest.mark.long
+@pytest.mark.parametrize("service", [JOB, SERVER], ids=["job", "server"])
+@pytest.mark.parametrize(("ending", "grade"), [("exit 1", "crashed"), (":", "valid")])
 def test_a_migration_must_survive_a_kill(project: Path, service: str, ending: str, grade: str) -> None:
     migrate = f"bash post table || {ending}; bash post version; touch ok"
     result = with_store(project, service, files={"migrate": migrate}, schedule=FIRST_START)
@@ -148,6 +149,7 @@ def test_finally_runs_only_if_no_driver_was_cut_short(project: Path, timeout: st
     assert ("finally_all did not run" in result.record.sentence) == (grade == "unknown")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("ending", "planner", "is_checked"),
     [
@@ -195,6 +197,7 @@ def test_antithesis_tests_are_not_retried(project: Path, name: str, script: str)
     assert name in result.record.sentence
 
 
+@pytest.mark.long
 def test_container_environment_matches_docker(project: Path) -> None:
     keys = "hostname: alpha, volumes: ['./tests:/given:ro', /given/inner]"
     files = {

@@ -35,6 +35,7 @@ QUEUE = {
 """The worker loses its job when it is killed."""
 
 
+@pytest.mark.long
 def test_a_job_that_waited_behind_others_is_lost_without_them(project: Path) -> None:
     write(project, QUEUE)
     requests = [Request("parallel_driver_submit", input=number, thread=0, at=0) for number in range(1, 11)]

@@ -20,6 +20,7 @@ IDLE = {"compose.yaml": "services: {app: {build: ., command: sleep 10000}}\nx-sp
 TOOLS = ("sh", "sleep", "cat", "id", "chown", "stat", "setpriv", "ls", "sync", "mv")
 
 
+@pytest.mark.long
 def test_each_prefix_runs_at_its_time(project: Path) -> None:
     note = 'echo "$(basename $0) $1" >> order'
     driver = f"note() {{ {note}; }}; note begins; sleep 0.4; note ends"
@@ -53,11 +54,13 @@ def test_a_singleton_runs_once_under_faults(project: Path) -> None:
     assert operation.invoked < effect.started < operation.completed
 
 
+@pytest.mark.long
 def test_a_test_that_fails_without_a_fault_is_a_finding(project: Path) -> None:
     result = simulated(project, IDLE | {"tests/parallel_driver_p": "[ $((ID % 10)) != 3 ]"}, rate=5)
     assert (result.grade, result.found_by) == ("invalid", ("parallel_driver_p",))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("fails_at", "grade"), [(0, "valid"), (1, "valid"), (2, "invalid")])
 def test_after_a_fault_a_test_may_fail_only_until_it_has_recovered(project: Path, fails_at: int, grade: str) -> None:
     """The calls are one under the fault, one to show the recovery, and one more."""
@@ -74,6 +77,7 @@ def test_a_test_that_never_succeeded_does_not_pass(project: Path) -> None:
     assert "singleton_driver_all never succeeded: exit code 3: no luck" in result.record.sentence
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("script", "sentence"),
     [
@@ -88,6 +92,7 @@ def test_a_driver_can_fail_the_run(project: Path, script: str, sentence: str) ->
     assert sentence in result.record.sentence
 
 
+@pytest.mark.long
 def test_services_wait_for_health_and_for_jobs(project: Path) -> None:
     compose = """
         x-app: &app {build: ., volumes: ["shared:/shared"]}
@@ -131,6 +136,7 @@ def test_a_check_that_lacks_a_program_gives_no_verdict(project: Path, check: str
     assert "absent_program: not found" in result.record.sentence.replace("command ", "")
 
 
+@pytest.mark.long
 def test_a_healthy_service_is_awaited_until_it_listens(project: Path) -> None:
     listen = "import socket, time; time.sleep(4); held = socket.create_server(('', 5432)); time.sleep(1e4)"
     healthy = "build: ., healthcheck: {test: 'true'}"
@@ -240,6 +246,7 @@ def test_a_folder_that_cannot_be_copied_is_not_written(project: Path, monkeypatc
     assert not (programs_folder / "new").exists()
 
 
+@pytest.mark.long
 def test_time_based_uuids_do_not_depend_on_earlier_runs(project: Path) -> None:
     """libuuid keeps a counter in a file of the machine. Celery makes such a UUID when it starts."""
     pytest.importorskip("_uuid")

@@ -74,6 +74,7 @@ def test_all_runs_that_are_kept_can_be_checked(campaign: Command, cli: Command) 
     assert result.stderr == ""
 
 
+@pytest.mark.slow
 def test_runs_are_listed_failures_first(cli: Command) -> None:
     cli("run", "ping_pong", "--seed", "1", "--bug", "previous-ping", "--faults", "none")
     cli("run", "ping_pong", "--seed", "2", "--faults", "none")
@@ -98,6 +99,7 @@ def test_a_campaign_resumes_where_it_stopped(campaign: Command) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_old_campaigns_may_be_removed(campaign: Command) -> None:
     for _ in range(2):
         assert campaign("ping_pong", "--seeds", 1).exit_code == 0
@@ -113,6 +115,7 @@ def test_old_campaigns_may_be_removed(campaign: Command) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_campaign_of_a_given_length_continues_with_new_seeds(campaign: Command) -> None:
     def first_seed(name: str, *arguments: object) -> int:
         campaign("ping_pong", "--faults", "none", *arguments)
@@ -135,6 +138,7 @@ def test_duplicate_tests_run_once(campaign: Command) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_resume_saves_an_incomplete_example_again(campaign: Command) -> None:
     some = ("ping_pong", "--seeds", 1, "--bug", "previous-ping", "--faults", "none")
     assert campaign(*some).exit_code == 1
@@ -261,6 +265,7 @@ def test_bug_hunt_campaign_files_load(path: Path) -> None:
     assert {job.test.system for job in read(path).tests} == {path.stem}
 
 
+@pytest.mark.slow
 def test_a_reported_failure_counts_when_the_cluster_is_lost(monkeypatch: pytest.MonkeyPatch, campaign: Command) -> None:
     wait = Pool.wait
 

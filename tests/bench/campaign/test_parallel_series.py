@@ -65,6 +65,8 @@ def without_times(fields: dict[str, object]) -> dict[str, object]:
 
 
 @pytest.mark.slow
+@pytest.mark.long_except("until a failure")
+@pytest.mark.sample
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -79,6 +81,7 @@ def test_parallel_and_serial_series_report_the_same(tmp_path, arguments):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.skipif(sys.platform != "linux", reason="looks for processes in /proc")
 def test_a_worker_that_dies_and_ctrl_c_lose_no_seed_and_leave_no_process():
     command = [sys.executable, "-c", WITH_WORKERS, "run", *FAILING, "--seeds", "100000", "-j", "2", "-v"]
@@ -127,6 +130,7 @@ class Backwards:
         pass
 
 
+@pytest.mark.slow
 def test_later_seeds_that_fail_sooner_leave_no_runs_and_remove_none(monkeypatch, capsys):
     def kept_seeds():
         return sorted(json.loads(path.read_text())["test"]["seed"] for path in Path("runs/default").glob("*/test.json"))
@@ -141,6 +145,7 @@ def test_later_seeds_that_fail_sooner_leave_no_runs_and_remove_none(monkeypatch,
     assert json.loads(Path("runs/latest/test.json").read_text())["test"]["seed"] == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seconds_per_seed", "seeds", "jobs", "has_workers"),
     [(0.01, 30, 8, False), (2, 2, 8, False), (2, 4, 1, False), (2, 4, 2, True)],

@@ -29,6 +29,7 @@ def linked_runs():
     return saved
 
 
+@pytest.mark.long
 def test_the_saved_run_and_the_commands_reproduce_their_rows():
     assert campaign("primary_backup --seeds 2 --keep 0") == 0
     assert linked_runs() == []
@@ -42,6 +43,7 @@ def test_the_saved_run_and_the_commands_reproduce_their_rows():
         assert read_record(Path("runs/latest")).tested == row.tested
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("keep", [0, 1])
 def test_a_real_time_campaign_keeps_its_first_pass(keep):
     assert campaign(f"ping_pong --mode real --faults none --operations 5 --seeds 2 --keep {keep}") == 0

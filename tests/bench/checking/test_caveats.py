@@ -23,6 +23,7 @@ def schedule(in_tmp_path):
     Path("faults.json").write_text(json.dumps([delay, {"family": "kill", "on": "s1", "at": "1h", "lasts": "1s"}]))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "words", [["run"], ["run", "--seeds", "2", "-j", "1"], ["campaign", "--seeds", "2", "-j", "1"]]
 )
@@ -34,6 +35,7 @@ def test_terminal_and_json_show_a_caveat_once(words, capsys):
     assert (caveat["code"], caveat.get("count")) == ("fault-never-fired", 2 if "--seeds" in words else None)
 
 
+@pytest.mark.slow
 def test_campaign_files_show_caveats():
     assert command(["campaign", *TEST, "--seeds", "2", "-j", "1", "--junit", "out.xml", "--markdown", "out.md"]) == 0
     (results,) = {path.resolve() for path in Path("runs").rglob("results.jsonl")}

@@ -52,13 +52,11 @@ def test_all_checkers_handle_the_history_of_each_model(name):
     assert_all_checkers_handle(of_model(name))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", WORKLOADS)
 def test_all_checkers_handle_the_history_of_each_workload(name):
     assert_all_checkers_handle(of_workload(name))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("path", [*FINDINGS, *sorted(CASES.glob("*"))], ids=lambda path: path.name)
 def test_all_checkers_handle_recorded_histories(path):
     assert_all_checkers_handle(load(path)[:60])

@@ -83,6 +83,7 @@ def test_results_file_is_rejected_as_a_history(store: Path, capsys: pytest.Captu
     assert "file, not a history" in err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["zip", "tar", "gztar", "xztar"])
 def test_archived_store_is_checked(kind: str, store: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     archive = Path(shutil.make_archive(str(tmp_path / "packed"), kind, store.parent, "store/register"))

@@ -158,6 +158,7 @@ def test_marks_say_which_reads_are_final(cli: Command) -> None:
     assert "--workload pn_counter" in result.stdout
 
 
+@pytest.mark.slow_except("0-write")
 @pytest.mark.parametrize("change", ["write", "add", "enqueue"])
 @pytest.mark.parametrize("word", ["nil", "0", "-1", '"1"', ":timeout", ":empty", "[]"])
 def test_a_word_means_the_same_in_both_files_of_jepsen(change: str, word: str, cli: Command) -> None:

@@ -38,6 +38,7 @@ def test_a_missed_fault_is_a_warning_and_a_caveat(fault, code):
     assert caveat.text in record.warnings
 
 
+@pytest.mark.slow
 def test_a_named_fault_type_gets_a_warning_exactly_if_it_never_fired():
     seen = set()
     for seed in range(20):

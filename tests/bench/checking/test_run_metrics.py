@@ -91,6 +91,7 @@ unlucky = replace(read_only, deploy=lambda servers, bug: Deployment({"s1": Idle}
 reads_x = ending_with_reads_of("x")
 
 
+@pytest.mark.slow
 def test_a_refused_final_read_does_not_hide_a_lost_write() -> None:
     def grades(planner: int) -> set[str]:
         given = {"workload": f"{__name__}:reads_x", "faults": "none", "operations": 20, "planner": planner}

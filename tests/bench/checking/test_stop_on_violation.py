@@ -65,6 +65,7 @@ def test_a_workload_without_a_streaming_checker_is_rejected() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_one_read_does_not_show_that_a_write_is_lost() -> None:
     requests = [Request("write", "x", 41, at="100ms"), Request("read", "x", at="1s"), Request("read", "x", at="1.1s")]
     kill = Fault(family="kill", at="300ms", lasts="100ms")

@@ -58,6 +58,7 @@ def test_report_shows_weaker_levels_and_lints() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_run_stores_and_reports_weaker_levels() -> None:
     stale = stored("sequential")
     result = run(stale, Path("kept"))

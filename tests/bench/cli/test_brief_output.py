@@ -48,6 +48,7 @@ def terminal(capsys, monkeypatch):
     monkeypatch.setenv("TERM", "xterm")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("system", ["ping_pong", "raft", "lock_service"])
 def test_a_pass_takes_at_most_8_lines(printed, terminal, system):
     seed = passing(system).test.seed
@@ -71,6 +72,7 @@ def test_a_failure_ends_with_one_verdict_and_two_commands(printed):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_shrunk_failure_shows_only_the_smallest_run_in_25_rows(printed, terminal):
     lines = printed(1, "run", "exactly_once", "--bug", "no-table", "--until-failure", "--seed", 1, "--shrink")
     assert len(lines) <= 25
@@ -119,6 +121,7 @@ def test_verbose_has_the_tables_and_a_flag_wins_over_the_environment(printed, mo
     assert line.startswith("VALID  ")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["check", "explain", "replay", "shrink"])
 def test_latest_works_in_every_command_and_quiet_is_one_line(printed, command):
     printed(1, "run", *BUG, "--seed", 1, "--operations", 5)
@@ -147,6 +150,7 @@ def test_an_invariant_is_printed_in_full_once(printed, monkeypatch, columns):
     assert " ".join(" ".join(lines).split()).count(finding.sentence) == 1
 
 
+@pytest.mark.slow
 def test_a_series_ends_with_its_counts(printed):
     lines = printed(0, "run", "ping_pong", "--seed", 1, "--seeds", 10, "--faults", "none")
     assert len(lines) <= 6
@@ -168,6 +172,7 @@ def test_a_series_lists_a_few_failures_and_writes_junit(printed):
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_a_campaign_ends_with_its_counts_and_latest_is_its_failure(printed):
     printed(0, "run", "ping_pong", "--seed", 1)
     lines = printed(1, "campaign", *STALE, "--seed", 3, "--seeds", 2, "--processes", 1)
@@ -179,6 +184,7 @@ def test_a_campaign_ends_with_its_counts_and_latest_is_its_failure(printed):
     assert printed(2, "campaign", *too_short)[-2].startswith("1 inconclusive in ")
 
 
+@pytest.mark.slow
 def test_git_ignores_only_a_folder_of_runs_that_the_command_created(printed):
     printed(0, "run", "ping_pong", "--seed", 1)
     assert Path("runs/.gitignore").read_text() == "*\n"

@@ -117,6 +117,7 @@ def test_a_campaign_that_cannot_simulate_runs_nothing(project, monkeypatch):
 @needs_tracer
 @needs_compiler
 @pytest.mark.slow
+@pytest.mark.sample
 def test_a_downloaded_artifact_replays_without_a_rebuild(tmp_path):
     ci, laptop = create(tmp_path / "ci"), create(tmp_path / "laptop", fixed=True)
     git = ["git", "-C", ci, "-c", "user.name=CI", "-c", "user.email=ci@example.com"]

@@ -252,6 +252,7 @@ def test_a_malformed_line_gives_file_line_and_reason_in_one_line(cli: Command) -
     assert line.startswith("splitbrain: h.jsonl:4: field `process`: ")
 
 
+@pytest.mark.slow
 def test_checking_a_valid_history_imports_no_heavy_modules() -> None:
     """Most of the time of a small check goes into loading modules."""
     write("h.jsonl", OURS)
@@ -279,6 +280,7 @@ def test_checking_a_valid_history_imports_no_heavy_modules() -> None:
     assert loaded.isdisjoint({*heavy, *(f"splitbrain.{each}" for each in others)})
 
 
+@pytest.mark.slow
 def test_a_valid_file_of_pairs_loads_no_other_notation() -> None:
     read = '{"client": 0, "op": "read", "out": 3, "call": 3, "return": 4}\n'
     write("h.jsonl", '{"client": 0, "op": "write", "in": 3, "call": 1, "return": 2}\n' + read)

@@ -181,6 +181,7 @@ def test_unknown_verdict_exits_2(cli: Command) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_interrupted_run_exits_2_and_its_history_can_be_checked(cli: Command) -> None:
     arguments = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "2h", "--keys", "1000"]
     with start(arguments) as process:
@@ -285,6 +286,7 @@ def test_valid_run_exits_0_despite_a_full_disk(cli: Command) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(("room", "lost"), [(6000, "index.html"), (2500, "results.jsonl")])
 def test_a_campaign_reports_its_results_when_the_disk_is_full(room: int, lost: str) -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
@@ -328,6 +330,7 @@ def test_an_internal_error_affects_only_its_seed(monkeypatch: pytest.MonkeyPatch
     assert out.splitlines()[-1].startswith("2 passed, 1 error in ")
 
 
+@pytest.mark.slow
 def test_a_project_is_written_whole_or_not_at_all(cli: Command) -> None:
     with start(["new", "mine"], before=file_size_limit(1000)) as process:
         _, err = process.communicate()
@@ -370,6 +373,7 @@ def test_unencodable_text_is_escaped(cli: Command, ping: Command) -> None:
     assert json.loads(row)["grade"] == "crashed"
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("verbose")
 def test_an_invariant_that_raises_is_a_crash(cli: Command) -> None:
     result = cli("run", "faulty_systems:confused", "--faults", "kill", "--seed", 1)
@@ -560,6 +564,7 @@ def test_exit_codes_do_not_depend_on_closed_output_streams(arguments: list[str],
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full here")
 def test_unwritable_output_exits_254() -> None:
     history("good.jsonl", VALID)
@@ -593,6 +598,7 @@ def test_a_seed_is_drawn_and_printed(cli: Command) -> None:
     assert f"--seed {seed}\n" in result.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("verbose")
 def test_the_run_directory_holds_everything(cli: Command) -> None:
     assert cli("run", "primary_backup", "--seed", 1).exit_code == 0
@@ -737,6 +743,7 @@ def test_one_broken_plug_in_hides_no_other(monkeypatch: pytest.MonkeyPatch, cli:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_the_demo_shows_two_leaders_and_passes_the_correct_twin(cli: Command) -> None:
     result = cli("demo")
     assert result.exit_code == 0
@@ -781,6 +788,7 @@ def test_help_loads_nothing_heavy() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_equal_tests_give_equal_bytes_whatever_the_hash_seed() -> None:
     runs = []
     for hash_seed in ("1", "2"):

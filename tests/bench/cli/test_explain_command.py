@@ -107,6 +107,7 @@ def test_shrinking_that_a_signal_ends_says_that_it_is_unfinished(
     assert f"Not shrunk, after 0 runs\nShrinking stopped early. To finish it: splitbrain shrink {recorded}" in printed
 
 
+@pytest.mark.slow
 def test_filters_narrow_the_events(run_json: Ask, capsys: pytest.CaptureFixture[str]) -> None:
     found = run_json(f"run {TWICE}")
     trace = read_trace(Path(found["run"]))
@@ -129,6 +130,7 @@ def test_filters_narrow_the_events(run_json: Ask, capsys: pytest.CaptureFixture[
         assert message in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_run_without_a_readable_trace_is_explained_from_its_results(
     run_json: Ask, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -139,6 +141,7 @@ def test_a_run_without_a_readable_trace_is_explained_from_its_results(
     assert main.run(["explain", "--all"]) == BAD_INPUT
 
 
+@pytest.mark.slow
 def test_a_failure_without_events_says_how_to_record_them(run_json: Ask, capsys: pytest.CaptureFixture[str]) -> None:
     directory = Path(run_json(f"run {TWICE} --no-shrink")["run"])
     (directory / "trace.json.gz").unlink()
@@ -149,6 +152,7 @@ def test_a_failure_without_events_says_how_to_record_them(run_json: Ask, capsys:
     assert "no trace. Record one with: splitbrain replay" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_seeds_are_not_shrunk_until_one_is_explained(run_json: Ask) -> None:
     series = run_json("run ping_pong --bug previous-ping --seed 0 --seeds 2 --operations 5 --shrink")
     assert (series["verdicts"], series["failure"]) == ({"invalid": 2}, None)
@@ -158,7 +162,8 @@ def test_seeds_are_not_shrunk_until_one_is_explained(run_json: Ask) -> None:
     assert [each["verdict"] for each in run_json("list runs")["items"]] == ["invalid"] * 2
 
 
-@pytest.mark.parametrize("seeds", [10, pytest.param(200, marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("seeds", [10, 200])
 def test_a_search_ends_at_the_first_failing_seed(run_json: Ask, seeds: int) -> None:
     Path("kill.json").write_text('[{"family": "kill", "at": {"moment": "sync_done", "n": 9}, "lasts": "10ms"}]')
     options = "--bug volatile-table --faults kill.json --operations 20"
@@ -174,6 +179,7 @@ def test_a_valid_run_has_nothing_to_explain(run_json: Ask) -> None:
     assert run_json("explain") == found
 
 
+@pytest.mark.slow
 def test_results_of_format_1_are_explained(run_json: Ask) -> None:
     found = run_json(f"run {TWICE}")
     path = Path(found["run"]) / "results.json"
@@ -187,6 +193,7 @@ def test_results_of_format_1_are_explained(run_json: Ask) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_campaign_names_the_examples_of_each_failure_group(run_json: Ask) -> None:
     found = run_json("campaign ping_pong --bug previous-ping --seeds 3 --processes 1")
     (cause,) = found["causes"]

@@ -33,6 +33,7 @@ def python(folder, *arguments):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("absolute", [False, True])
 def test_only_replay_imports_another_projects_code(tmp_path, absolute):
     theirs, ours = tmp_path / "theirs", tmp_path / "ours"

@@ -32,6 +32,7 @@ def environment_seen_by_system(folder: Path, **variables: str) -> str:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_hashes_are_deterministic_and_the_environment_is_preserved(tmp_path: Path) -> None:
     number, variable = environment_seen_by_system(tmp_path).split()
     assert variable == "None"

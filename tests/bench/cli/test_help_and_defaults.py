@@ -129,6 +129,7 @@ def test_the_defaults_that_are_taken_are_named(cli, monkeypatch):
     assert "pyproject" not in cli("check stale.json --isolated", expect=1).output
 
 
+@pytest.mark.slow
 def test_paths_in_defaults_start_at_the_folder_of_the_file(cli, monkeypatch):
     Path("pyproject.toml").write_text('[tool.splitbrain]\nfaults = "plan.json"\nruns-dir = "build/runs"\n')
     Path("plan.json").write_text('[{"family": "pause", "at": "1s", "lasts": "500ms"}]')
@@ -152,6 +153,7 @@ def test_a_wrong_default_stops_a_check_too(cli, text, problem):
     assert problem in cli("check latest", expect=BAD_INPUT).output
 
 
+@pytest.mark.slow
 def test_a_printed_command_repeats_the_test_whatever_the_defaults_are(cli):
     Path("pyproject.toml").write_text("[tool.splitbrain]\nclients = 2\nquiet = true\n")
     command = json.JSONDecoder().raw_decode(cli("run ping_pong --seed 1 --clients 5 --json", expect=0).output)[0][

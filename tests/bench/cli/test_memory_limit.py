@@ -25,6 +25,7 @@ sys.exit(main.run(["check", "history.jsonl"]))
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux keeps to these limits")
 @pytest.mark.parametrize(("limit", "field"), [("RLIMIT_AS", "VmSize"), ("RLIMIT_DATA", "VmData")])
 def test_lack_of_memory_is_one_line(limit, field, tmp_path):

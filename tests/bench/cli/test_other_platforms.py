@@ -36,6 +36,7 @@ def test_commands_are_quoted_for_the_shell(platform: str, line: str, monkeypatch
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.usefixtures("verbose")
 def test_arrows_are_readable_in_a_windows_encoding(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PYTHONIOENCODING", "cp1252")
@@ -61,6 +62,7 @@ def test_simulations_and_checks_run_on_any_system(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_failures_are_found_explored_and_explained_on_any_system(tmp_path: Path) -> None:
     campaign = "campaign ping_pong --bug previous-ping --seeds 4 --operations 10 --faults none"
     codes, text = run_on_fake_windows(

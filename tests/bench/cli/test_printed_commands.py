@@ -44,6 +44,7 @@ def change(file):
     Path(file).write_text(Path(file).read_text().replace("HEALTHY = 8", "HEALTHY = 9"))
 
 
+@pytest.mark.long
 def test_printed_commands_quote_paths_with_spaces():
     printed = run_shell(f"{RUN} --runs-dir 'my runs'") + run_shell("splitbrain shrink --runs-dir 'my runs'")
     printed += run_shell(f"{RUN} --seeds 2 --runs-dir 'my runs'")
@@ -51,6 +52,7 @@ def test_printed_commands_quote_paths_with_spaces():
         run_shell(command)
 
 
+@pytest.mark.long
 def test_printed_commands_work_for_a_copied_run():
     assert re.search(
         r"splitbrain show (\S+)\nReproduce:  splitbrain replay \1/smallest\n", run_shell(f"{RUN} --shrink")
@@ -64,6 +66,7 @@ def test_printed_commands_work_for_a_copied_run():
     assert explanation["replay"] == "splitbrain replay 'from CI/smallest'"
 
 
+@pytest.mark.long
 def test_printed_commands_ignore_defaults_added_later():
     first = json.loads(run_shell(f"{RUN} --json -q"))
     Path("pyproject.toml").write_text("[tool.splitbrain]\noperations = 4\n")
@@ -71,6 +74,7 @@ def test_printed_commands_ignore_defaults_added_later():
     assert json.loads(run_shell(f"{command} --json -q"))["violation"] == first["violation"]
 
 
+@pytest.mark.long
 def test_exact_replay_is_not_promised_after_a_file_changes():
     run_shell(RUN)
     assert "Reproduce:" in run_shell("splitbrain explain")
@@ -81,6 +85,7 @@ def test_exact_replay_is_not_promised_after_a_file_changes():
     assert "store.py is missing" in run_shell("splitbrain explain")
 
 
+@pytest.mark.sample
 def test_a_campaign_is_not_resumed_with_a_changed_import():
     Path("main.py").write_text("from store import system\n")
     campaign = "splitbrain campaign main.py --bug forgets --faults kill --processes 1 --keep 0"
@@ -90,6 +95,7 @@ def test_a_campaign_is_not_resumed_with_a_changed_import():
     assert "store.py has changed" in run_shell(f"{campaign} --seeds 3 --resume", BAD_INPUT)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("module", ["store", "package.store"])
 def test_printed_commands_find_a_system_that_only_pytest_imports(module):
     file = Path("tests", *module.split(".")).with_suffix(".py")

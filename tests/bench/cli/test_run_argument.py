@@ -27,12 +27,14 @@ def opened_urls(monkeypatch: pytest.MonkeyPatch, in_tmp_path: None) -> list[str]
     return urls
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("command", "code"), [("explain", 1), ("shrink", 1), ("show", 0)])
 def test_the_default_is_the_latest_failure(command: str, code: int, capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run([command]) == code
     assert capsys.readouterr().out.startswith(f"Run: {FAILED} ")
 
 
+@pytest.mark.slow
 def test_explain_advises_on_an_inconclusive_run(capsys: pytest.CaptureFixture[str]) -> None:
     record = run(Test("ping_pong", seed=0, operations=100, faults="none", timeout="0.01ms"), RUNS / "unserved").record
     assert main.run(["explain", "runs/unserved"]) == 2
@@ -41,6 +43,7 @@ def test_explain_advises_on_an_inconclusive_run(capsys: pytest.CaptureFixture[st
     assert "even without faults. Read the messages with `splitbrain explain runs/unserved --all`" in printed
 
 
+@pytest.mark.slow
 def test_show_opens_a_passing_run_if_it_is_named_or_none_failed(opened_urls: list[str]) -> None:
     assert main.run(["show", "latest"]) == main.run(["show", "abc2"]) == 0
     shutil.rmtree(FAILED)

@@ -120,6 +120,7 @@ def test_all_outputs_agree_on_a_run(outputs, grade, case):
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.parametrize(("grade", "case"), RUNS, ids=str)
 def test_all_outputs_agree_on_a_campaign_and_a_test_suite(outputs, grade, case):
     system, options, words = arguments_for(case)
@@ -171,6 +172,7 @@ def test_a_run_without_time_for_its_check_gets_its_grade_later(outputs, later, c
     outputs.all_show(later)
 
 
+@pytest.mark.slow
 def test_a_guessed_model_does_not_overrule_the_checkers_of_a_run(outputs):
     """By this workload's model a read may return anything, so the bug is none."""
     outputs.command("run", *arguments_for({"bug": "forgets", "workload": "graded_register:lenient"})[2])

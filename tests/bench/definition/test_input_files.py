@@ -87,6 +87,7 @@ def project(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @needs_tracer
 @pytest.mark.parametrize(
     ("files", "edited"), [pytest.param(NODE, "lib/table.js", marks=needs_node), (SHELL, "lib/late.conf")]

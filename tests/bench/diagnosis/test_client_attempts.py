@@ -210,6 +210,7 @@ def test_the_conclusions_and_raw_responses_concern_the_expected_value() -> None:
 
 @needs_tracer
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("store", "ending"), [("reset", "reset"), ("close", "closed by the peer"), ("ignore", "closed locally")]
 )

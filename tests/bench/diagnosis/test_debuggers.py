@@ -31,6 +31,7 @@ def project(tmp_path_factory):
     return folder
 
 
+@pytest.mark.long
 def test_a_breakpoint_stops_once_and_does_not_change_the_run(project):
     typed = (
         "import sys; from splitbrain.support.debugger import is_at_breakpoint\n"
@@ -57,6 +58,7 @@ def test_a_replay_started_by_pdb_is_not_restarted(project, stop):
     assert SAME in done.stdout
 
 
+@pytest.mark.long
 def test_coverage_includes_the_lines_after_a_traced_failure(project):
     script = project / "covered.py"
     script.write_text(

@@ -29,12 +29,13 @@ def duplicate_executions(test):
     return [operation for operation, *_ in executed_twice(Index(trace), operations, trace.events[-1])]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "workload", "bug"),
     [
         ("exactly_once", "kv", "no-table"),
         ("primary_backup", "kv", "no-dedup"),
-        pytest.param("transactions_raft", "transactions", "repeats-transactions", marks=pytest.mark.long),
+        ("transactions_raft", "transactions", "repeats-transactions"),
     ],
 )
 def test_only_the_system_without_deduplication_executes_twice(name, workload, bug):
@@ -42,7 +43,8 @@ def test_only_the_system_without_deduplication_executes_twice(name, workload, bu
     assert duplicate_executions(Test(system=name, workload=workload, seed=test.seed)) == []
 
 
-@pytest.mark.parametrize(("seed", "operations"), [pytest.param(0, 40, marks=pytest.mark.long), (1, 8)])
+@pytest.mark.long
+@pytest.mark.parametrize(("seed", "operations"), [(0, 40), (1, 8)])
 def test_locks_and_other_writes_are_not_duplicate_executions_of_a_swap(seed, operations):
     assert duplicate_executions(Test(system="transactions", seed=seed, operations=operations)) == []
 

@@ -33,6 +33,7 @@ def disk_lines(trace):
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "line"), [("truncating", "the truncation"), ("replacing", "the rename"), ("removing", "the removal")]
 )
@@ -43,6 +44,7 @@ def test_trace_shows_the_call_that_erased_a_value(name, line, tmp_path):
     assert ['["x", 41]'] in [change.before for change in erasing.changes]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "lines"),
     [
@@ -66,6 +68,7 @@ def test_trace_shows_a_lost_unsynced_write(name, tmp_path):
     assert not [event for event in trace.events if "write log" in event.details.get("sync covers", "")]
 
 
+@pytest.mark.slow
 def test_trace_shows_a_lost_unsynced_rename(tmp_path):
     trace = killed_after_writes("explained_services:renamed", 1, tmp_path)
     assert "lost the rename" in disk_lines(trace)

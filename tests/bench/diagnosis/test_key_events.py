@@ -66,6 +66,7 @@ def test_a_request_that_is_executed_again_after_a_restart(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_new_leader_is_the_point_of_no_return(tmp_path):
     result = traced_run(stored("replaced leader"), tmp_path, trials=True)
     trace, story = trace_of(result), result.record.story
@@ -83,6 +84,7 @@ def test_a_broken_invariant_follows_its_handler(tmp_path):
     assert trace.conclusions.needs_no_fault
 
 
+@pytest.mark.slow
 def test_a_triggered_fault_appears_between_its_trigger_and_its_effect(tmp_path):
     cut = Fault(
         family="partition", shape="isolate", on="s1", at=Trigger(moment="before_send", type="Forward"), lasts="1s"
@@ -110,6 +112,7 @@ def test_a_write_after_the_sync_is_labelled(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_fault_after_the_failure_is_not_required(tmp_path):
     """A shrunk run may keep such a fault, because another one ends with it."""
     result = run(stored("late fault"))
@@ -127,6 +130,7 @@ def test_a_fault_after_the_failure_is_not_required(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_only_the_fault_that_dropped_the_write_is_required(tmp_path):
     record = traced_run(stored("unlucky delays"), tmp_path, trials=True).record
     assert [effect.family for effect in record.effects if effect.unit in record.story.needs] == ["messages.loss"]
@@ -177,6 +181,7 @@ def test_without_time_the_trace_has_the_operations_and_says_what_it_lacks(tmp_pa
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.parametrize(
     ("name", "wanted"),
     [
@@ -197,6 +202,8 @@ def test_the_key_event_of_each_bug_type_is_selected(name, wanted, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.long_except("write skew-wanted3-False")
+@pytest.mark.sample
 @pytest.mark.parametrize(
     ("name", "wanted", "is_executed_twice"),
     [
@@ -237,6 +244,7 @@ def test_a_quorum_read_has_each_reply_and_the_partial_write(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_stuck_shard_has_its_ignored_transfer_its_state_and_its_owner(tmp_path):
     tests = seeds("sharded", bug="deletes-early", servers=1, clients=1, keys=1, faults="none", operations=1)
     trace = trace_of(traced_run(first(tests, lambda result: result.found_by == ("liveness",)).test, tmp_path))

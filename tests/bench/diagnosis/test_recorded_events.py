@@ -62,6 +62,7 @@ def test_traces_of_planted_bugs_match_the_recorded_events_and_states(name, bug, 
     assert_rebuilt(result, actual_states)
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(
     "name",
     [
@@ -81,6 +82,8 @@ def test_each_window_starts_from_a_snapshot(name, actual_states, tmp_path, monke
     assert_rebuilt(result, actual_states)
 
 
+@pytest.mark.long_except("ping_pong", "exactly_once", "versioned", "two_phase_commit", "primary_backup", "raft")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", EVERY_SYSTEM)
 def test_trace_of_each_system_matches_the_recorded_events(name, tmp_path):
     assert_recorded(failing_run(name, tmp_path))

@@ -90,6 +90,7 @@ def test_the_table_has_the_dropped_message_with_the_expected_value(tmp_path):
     assert any(row.kind == "drop" and "value=13" in row.cells.fields for row in rows)
 
 
+@pytest.mark.long
 def test_a_liveness_failure_shows_the_ignored_response(tmp_path, monkeypatch):
     monkeypatch.setattr(Client.on_Reply, "__code__", ignore.__code__)
     story = traced_run(NO_FAULTS, tmp_path).record.story
@@ -98,6 +99,7 @@ def test_a_liveness_failure_shows_the_ignored_response(tmp_path, monkeypatch):
     assert any(row.kind == "invoke" for row in story.main_rows)
 
 
+@pytest.mark.long
 def test_a_liveness_failure_shows_why_a_server_waits(tmp_path, monkeypatch):
     monkeypatch.setattr(Server.on_Transferred, "__code__", ignore.__code__)
     story = traced_run(NO_FAULTS, tmp_path).record.story
@@ -108,6 +110,7 @@ def test_a_liveness_failure_shows_why_a_server_waits(tmp_path, monkeypatch):
     assert any({"primary", "synced=false", "timers: tick"} <= set(node.facts) for node in story.stalled_nodes)
 
 
+@pytest.mark.long
 def test_a_liveness_failure_shows_why_a_server_refuses_its_peer(tmp_path, monkeypatch):
     monkeypatch.setattr(Server.on_Forward, "__code__", refuse.__code__)
     story = traced_run(NO_FAULTS, tmp_path).record.story
@@ -115,6 +118,7 @@ def test_a_liveness_failure_shows_why_a_server_refuses_its_peer(tmp_path, monkey
     assert last["Forward"].effects[-1] == "`self.view.number <= msg.view` is true"
 
 
+@pytest.mark.long
 def test_a_liveness_failure_does_not_warn_that_there_is_nothing_to_check(tmp_path, monkeypatch):
     monkeypatch.setattr(Client.on_Reply, "__code__", ignore.__code__)
     record = traced_run(NO_FAULTS, tmp_path).record
@@ -142,6 +146,7 @@ def test_the_table_explain_and_the_viewer_open_with_the_same_events(tmp_path):
     assert sorted(re.findall(r"(\S+)  \(\* ran at", printed)) == sorted(executed)
 
 
+@pytest.mark.long
 def test_a_liveness_failure_starts_with_the_stuck_operation_and_its_timers(tmp_path, monkeypatch):
     monkeypatch.setattr(Client.on_Reply, "__code__", ignore.__code__)
     monkeypatch.setattr(Client.on_timer_retry, "__code__", give_up.__code__)
@@ -167,6 +172,7 @@ def test_a_row_names_the_function_of_the_store_instead_of_the_timer_of_its_log(t
     assert not any("alone" in row.code + row.note for row in rows)
 
 
+@pytest.mark.long
 def test_a_repeated_event_with_two_rows_is_counted_once(tmp_path, monkeypatch):
     monkeypatch.setattr(Server.on_Forward, "__code__", refuse.__code__)
     rows = traced_run(NO_FAULTS, tmp_path).record.story.main_rows

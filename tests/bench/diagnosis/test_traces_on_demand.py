@@ -22,6 +22,7 @@ def save(**options):
     return run(Test("ping_pong", seed=1, faults="none", **{"operations": 10, **options}), SAVED)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "code"), [({}, 0), ({"timeout": "0.01ms", "operations": 100}, 2)])
 def test_explain_lists_the_messages(capsys, options, code):
     save(**options)

@@ -52,6 +52,7 @@ STATES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", STATES)
 def test_the_other_attributes_are_still_traced(state, tmp_path, monkeypatch):
     monkeypatch.setattr(forgetful_nodes, "extra_state", STATES[state])

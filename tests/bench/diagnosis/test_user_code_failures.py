@@ -29,6 +29,7 @@ def line(comment: str) -> str:
     return f"explained_services.py:{number}"
 
 
+@pytest.mark.slow
 def test_a_typo_in_a_session_gets_its_traceback_and_is_not_shrunk(tmp_path: Path) -> None:
     result = run(Test(mistyped, seed=1, faults="none"), tmp_path / "run")
     (crash,) = result.record.crashes
@@ -39,6 +40,7 @@ def test_a_typo_in_a_session_gets_its_traceback_and_is_not_shrunk(tmp_path: Path
     assert shrink(result).runs == 0
 
 
+@pytest.mark.slow
 def test_the_events_before_a_crash_are_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def server(self: Client, ctx: object, request: object) -> str | None:
         names, number = ["s1"], self.view.number
@@ -66,6 +68,7 @@ def test_a_crash_during_an_invocation_is_reported_at_that_invocation(
     assert "raises AttributeError" in story.events[-1].text
 
 
+@pytest.mark.slow
 def test_a_stall_says_what_ended_a_task_and_where_the_others_wait(tmp_path: Path) -> None:
     result = run(Test(stalled, seed=1, faults="none", clients=1, operations=3), tmp_path / "run")
     trace = trace_of(result)

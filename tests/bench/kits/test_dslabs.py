@@ -107,11 +107,14 @@ class TestRuns:
         (line,) = done.stdout.splitlines()
         assert line.startswith("splitbrain: the dslabs host is not compiled: run make")
 
+    @pytest.mark.long_except("paxos")
+    @pytest.mark.sample
     @pytest.mark.parametrize("lab", ["primary_backup", "paxos", "sharded"])
     def test_correct_store_passes(self, project: Path, lab: str) -> None:
         done = run_lab(project, lab, "--servers 2 --faults faults.json")
         assert done.returncode == 0, done.stdout
 
+    @pytest.mark.sample
     def test_duplicate_append_is_found_and_messages_name_their_line(self, project: Path) -> None:
         touch(project, "out/src/no-deduplication")
         done = run_lab(project, "primary_backup", "--servers 1 --keys 1 --faults faults.json")
@@ -120,11 +123,13 @@ class TestRuns:
         source = next(project.rglob("PBServer.java")).read_text().splitlines()
         assert "send(store.execute(" in source[int(line) - 1]
 
+    @pytest.mark.long
     def test_shard_moves_expose_lost_data_without_faults(self, project: Path) -> None:
         touch(project, "out/src/empty-shard")
         done = run_lab(project, "sharded", "--servers 1 --faults none")
         assert done.returncode == 1, done.stdout
 
+    @pytest.mark.long
     def test_a_shard_master_that_rejects_moves_does_not_pass(self, project: Path) -> None:
         touch(project, "out/src/rejected-move")
         done = run_lab(project, "sharded", "--servers 1 --clients 1 --faults none")

@@ -115,6 +115,7 @@ def test_snapshots_are_off_if_the_course_omits_them(tmp_path: Path) -> None:
 @needs_tracer
 @pytest.mark.slow
 class TestRuns:
+    @pytest.mark.long
     def test_uncompiled_host_gets_one_line(self, tmp_path: Path) -> None:
         solution = Solution(tmp_path, "classic")
         solution.install()
@@ -124,11 +125,14 @@ class TestRuns:
         assert line.startswith("splitbrain: the host is not compiled")
         assert "go build -o ../splitbrain_raft.bin" in line
 
+    @pytest.mark.long
     @pytest.mark.parametrize("prefix", ["", "../"])
     def test_build_without_a_module(self, tmp_path: Path, prefix: str) -> None:
         Solution(tmp_path / "my labs", "classic", prefix).build("raft")
         assert (tmp_path / "my labs/splitbrain_raft.bin").exists()
 
+    @pytest.mark.long_except("classic-raft", "versioned-sharded", "unixrpc-primary_backup")
+    @pytest.mark.sample
     @pytest.mark.parametrize(("layout", "lab"), LABS)
     def test_correct_store_passes(self, tmp_path: Path, layout: str, lab: str) -> None:
         solution = Solution(tmp_path / "my labs", layout)
@@ -136,6 +140,8 @@ class TestRuns:
         done = solution.run(lab, [RESETS, POWER_FAILURE] if lab == "raft" else [RESETS])
         assert done.returncode == 0, done.stdout
 
+    @pytest.mark.long_except("unixrpc-primary_backup-forgets attempts-faults2")
+    @pytest.mark.sample
     @pytest.mark.parametrize(
         ("layout", "lab", "bug", "faults"),
         [
@@ -153,6 +159,7 @@ class TestRuns:
         assert done.returncode == 1, done.stdout
         assert "not linearizable" in done.stdout
 
+    @pytest.mark.long
     @pytest.mark.parametrize(
         ("omitted", "error"),
         [("c.Shards[shard] = gid", "assigns it no shard"), ("c.Move(gid-1, 3-gid)", "moved no shard")],
@@ -166,6 +173,7 @@ class TestRuns:
         assert done.returncode == BAD_INPUT
         assert error in done.stdout
 
+    @pytest.mark.long
     @pytest.mark.parametrize(("layout", "lab"), [("classic", "raft"), ("unixrpc", "paxos")])
     def test_retries_without_a_pause_are_slowed_down(self, tmp_path: Path, layout: str, lab: str) -> None:
         """The server rejects 200 attempts, and logs how much simulated time they took."""

@@ -111,6 +111,7 @@ def test_a_link_in_a_solution_is_not_followed() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.parametrize(
     ("code", "words"),
     [
@@ -226,6 +227,7 @@ def test_a_warning_names_each_file_that_is_not_graded(capsys: pytest.CaptureFixt
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_each_entry_gets_a_row(capsys: pytest.CaptureFixture[str]) -> None:
     ping_solution("pass", os.fsdecode(b"all/m\xfcller"))
     for name in ("_late", ".hidden", "\x1b[31mred", os.fsdecode(b"j\xf6rg")):
@@ -315,6 +317,7 @@ def test_a_failure_with_the_first_seed_is_shown_before_other_seeds_run(
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_workers_that_share_the_seeds_report_the_first_that_fails(capsys: pytest.CaptureFixture[str]) -> None:
     ping_solution("assert msg.number % 16")
     outputs = []
@@ -324,14 +327,15 @@ def test_workers_that_share_the_seeds_report_the_first_that_fails(capsys: pytest
     assert outputs[0] == outputs[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lab", "name"),
     [
         ("raft", "term_and_vote_survive"),
-        pytest.param("raft", "killed_while_catching_up", marks=pytest.mark.slow),
-        pytest.param("paxos", "peers_are_killed_between_writes", marks=pytest.mark.slow),
-        pytest.param("primary_backup", "quick_restarts", marks=pytest.mark.slow),
-        pytest.param("sharded", "restarts_before_replies", marks=pytest.mark.slow),
+        ("raft", "killed_while_catching_up"),
+        ("paxos", "peers_are_killed_between_writes"),
+        ("primary_backup", "quick_restarts"),
+        ("sharded", "restarts_before_replies"),
     ],
 )
 def test_a_trusted_solution_has_the_same_run_as_in_the_sandbox(lab: str, name: str) -> None:
@@ -349,6 +353,7 @@ def test_a_trusted_solution_prints_to_its_log_and_may_not_send_a_list(capsys: py
     assert "hello c0" in "".join(log.read_text() for log in Path("runs/latest").glob("nodes/*"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("trusted", [False, True])
 def test_a_field_may_hold_any_message_or_value(trusted: bool) -> None:
     more = """
@@ -369,6 +374,7 @@ class Server(Server):
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_the_lab_of_the_manual_can_be_started_checked_and_graded(capsys: pytest.CaptureFixture[str]) -> None:
     page = (Path(__file__).parents[3] / "systems/TEACHING.md").read_text().partition("## Write nodes")[0]
     Path("tickets").mkdir()

@@ -251,6 +251,7 @@ def test_the_command_distinguishes_its_outcomes(
     assert words in "".join(capsys.readouterr())
 
 
+@pytest.mark.slow
 def test_a_finding_is_a_run_like_any_other(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -85,6 +85,7 @@ def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
     assert sum(any(each.family == "kill" and each.in_outage for each in plan) for plan in plans) >= 20
 
 
+@pytest.mark.slow
 def test_some_schedules_of_a_slow_system_are_in_slow_motion():
     def last_start(planner):
         return max(each.begins for seed in range(40) for each in plan_of(Test(SLOW, seed=seed, planner=planner)).faults)

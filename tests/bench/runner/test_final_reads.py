@@ -90,6 +90,7 @@ def records(system: str, **options):
     return [run(f"{__name__}:{system}", seed=seed, **options).record for seed in range(5)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("system", ["loses_and_recovers_soon", "loses_and_recovers_late"])
 def test_a_lost_shard_is_reported_whenever_it_recovers(system: str) -> None:
     assert {record.grade for record in records(system)} == {"invalid"}
@@ -106,6 +107,7 @@ def test_liveness_is_not_reported_as_met_without_probes() -> None:
         assert not record.liveness.promised
 
 
+@pytest.mark.slow
 def test_a_key_that_stays_unavailable_violates_liveness() -> None:
     for record in records("never_recovers"):
         assert (record.grade, record.liveness.met) == ("invalid", False)

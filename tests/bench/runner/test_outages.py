@@ -42,11 +42,13 @@ def seconds(result):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_default_faults_find_a_slow_takeover_without_roles():
     assert failing("standby_service:unseen").found_by == ("linearizable",)
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_system_that_never_takes_over_passes_its_outages():
     tests = [standby_test("correct", seed) for seed in range(20)]
     tests = [test for test in tests if any(fault.outage for fault in plan_of(test).faults)]
@@ -61,16 +63,19 @@ def test_an_outage_ends_some_time_after_another_server_leads():
     assert result.record.tested.failovers == 1
 
 
+@pytest.mark.slow
 def test_without_roles_an_outage_ends_some_time_after_clients_are_served_again():
     result = run(standby_test("unseen", schedule=outage("pause", on="s3")))
     assert 30 <= seconds(result) <= 40
     assert result.record.grade == "invalid"
 
 
+@pytest.mark.slow
 def test_an_outage_that_stalls_no_client_lasts_to_its_bound():
     assert seconds(run(standby_test("unseen", schedule=outage(on="s2", lasts=25 * SECOND)))) == 25
 
 
+@pytest.mark.slow
 def test_the_operations_of_the_test_are_spread_over_the_outage():
     result = run(standby_test("correct", schedule=outage(on="s3", linger=0), operations=40))
     asked = [each.invoked for each in result.history.operations if each.invoked < result.record.healed_at]
@@ -130,6 +135,7 @@ def test_a_stated_failover_time_lifts_the_bound():
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_run_with_an_outage_replays(tmp_path):
     result = run(standby_test("quick", schedule=outage(), operations=40), tmp_path / "run", trials=False)
     output = CliRunner().invoke(replay.command, [str(result.directory), "--runs-dir", str(tmp_path)]).output
@@ -137,6 +143,7 @@ def test_a_run_with_an_outage_replays(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_an_outage_shrinks_to_a_plain_fault():
     result = run(stored("slow takeover"))
     small = shrink(result).result.test
@@ -161,6 +168,7 @@ def test_errors_in_the_leads_hook_are_reported():
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.skipif(sys.platform != "linux", reason="Linux")
 def test_service_processes_report_their_leader():
     result = run(standby_test("quick", world="local", faults="leaders", rate=20, operations=200))

@@ -70,6 +70,7 @@ def test_a_plan_reproduces_its_run_and_accepts_an_extra_fault(system, seeds, tmp
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @needs_tracer
 @with_seeds
 def test_a_maelstrom_plan_reproduces_its_run_and_accepts_an_extra_fault(seeds, tmp_path):
@@ -84,6 +85,7 @@ def test_a_maelstrom_plan_reproduces_its_run_and_accepts_an_extra_fault(seeds, t
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @needs_tracer
 @with_seeds
 def test_an_etcd_plan_reproduces_its_run_and_accepts_an_extra_fault(installed, seeds, tmp_path):
@@ -101,6 +103,7 @@ def test_a_further_fault_comes_on_time_although_outages_make_the_others_wait():
     assert [each.started for each in run(further).record.effects if each.unit in further.plan.added] == [time]
 
 
+@pytest.mark.slow
 def test_a_run_with_a_plan_is_kept_and_replays(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     further, _ = with_pause(run(Test("raft", seed=0, operations=30)))

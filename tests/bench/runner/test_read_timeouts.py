@@ -57,6 +57,7 @@ def test_a_counter_that_loses_responses_is_correct_although_its_operation_is_nam
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_simulated_service_asks_the_workload_too():
     def outcomes(workload):
         history = run("erasing_services:silent", workload=workload, seed=1, faults="none", operations=10).history

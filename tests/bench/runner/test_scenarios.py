@@ -79,6 +79,7 @@ def test_without_scenarios_the_fourth_planner_draws_the_plans_of_the_third(optio
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_run_without_plan_json_replays_although_it_keeps_only_the_faults_that_began(tmp_path):
     system = str(BENCHMARKS / "correct_services" / "viewstamped.py")
     tests = (Test(system, seed=seed) for seed in seeds_with_scenarios(system, 40))
@@ -177,6 +178,7 @@ def test_a_handwritten_plan_shows_the_planted_bug_that_scenarios_seldom_find(pla
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_shrinking_keeps_a_restart_that_came_just_after_a_rare_handler():
     test = stored("scenarios snapshot-misses-last-record")
     fixed = next(pinned_tests(run(test)))
@@ -184,6 +186,7 @@ def test_shrinking_keeps_a_restart_that_came_just_after_a_rare_handler():
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_test_with_fixed_requests_gets_new_clients_where_the_run_got_them_at_a_failover():
     test = stored("scenarios restart-forgets-lease")
     result = run(test)

@@ -37,6 +37,7 @@ def test_ctrl_c_keeps_the_faults_that_began(after: int, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_run_that_stops_at_a_violation_keeps_no_later_faults(tmp_path: Path) -> None:
     test = Test(system="primary_backup", bug="no-backup-ack", stop_on_violation=True, **LONG)
     record = run(test, tmp_path, trials=False).record
@@ -48,6 +49,7 @@ def test_a_run_that_stops_at_a_violation_keeps_no_later_faults(tmp_path: Path) -
     assert json.loads(again.read_text())["record"]["event_log"] == record.event_log
 
 
+@pytest.mark.slow
 def test_the_replay_of_an_interrupted_run_has_all_faults(tmp_path: Path) -> None:
     short = interrupted_run(10, tmp_path / "short", operations=100)
     whole = run(short.test).record

@@ -36,6 +36,7 @@ def project(in_tmp_path: None) -> None:
     assert splitbrain("new . --kind store")[0] == 0
 
 
+@pytest.mark.long
 def test_a_run_from_a_container_replays_with_either_isolation() -> None:
     code, output = splitbrain(f"{STORE} --faults partition,kill,power", "docker")
     assert (code, output.count("note: simulating without Linux namespaces")) == (0, 1), output
@@ -45,6 +46,7 @@ def test_a_run_from_a_container_replays_with_either_isolation() -> None:
     assert "Same as recorded" in splitbrain("replay", SPLITBRAIN_ISOLATION="namespaces")[1]
 
 
+@pytest.mark.long
 def test_udp_stops_the_run_without_a_verdict() -> None:
     server = Path("kvserver.py")
     server.write_text(UDP_ON_WRITE + server.read_text())
@@ -53,6 +55,7 @@ def test_udp_stops_the_run_without_a_verdict() -> None:
     assert "used UDP, which can be simulated only with Linux namespaces: " in output
 
 
+@pytest.mark.long
 def test_udp_fails_one_test_and_the_pytest_session_continues() -> None:
     server = Path("kvserver.py")
     server.write_text(UDP_ON_WRITE + server.read_text())
@@ -67,6 +70,7 @@ def test_udp_fails_one_test_and_the_pytest_session_continues() -> None:
     assert "1 failed, 1 passed" in output
 
 
+@pytest.mark.long
 def test_compose_is_refused() -> None:
     splitbrain("new shop --kind compose")
     code, output = splitbrain("run shop/compose.yaml --mode simulated", "pod")
@@ -74,6 +78,7 @@ def test_compose_is_refused() -> None:
     assert "a Compose application can be simulated only with Linux namespaces: " in output
 
 
+@pytest.mark.sample
 def test_real_mode_falls_back_to_proxies() -> None:
     code, output = splitbrain(f"{STORE} --mode real --faults none", "pod")
     assert (code, read_recorded(Path("runs/latest")).test.network) == (0, "proxies"), output

@@ -231,6 +231,7 @@ def test_every_world_has_a_case() -> None:
     assert {case.kind for case in CASES.values()} == set(KINDS)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("start")
 def test_the_other_families_are_refused_by_name_and_in_a_plan(case: Case, capsys: pytest.CaptureFixture[str]) -> None:
     with_threads = {"stall"} if case.kind.startswith("traced") else set()  # search/test_suspension.py shows its effect
@@ -245,6 +246,7 @@ def test_the_other_families_are_refused_by_name_and_in_a_plan(case: Case, capsys
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_each_family_that_is_not_refused_has_an_effect(case: Case, start: str) -> None:
     if case.kind == "databases" and (reason := network.missing(case.network) or library.missing()):
         pytest.skip(reason)

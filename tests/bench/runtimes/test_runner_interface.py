@@ -93,6 +93,7 @@ def test_disk_faults_lose_unsynced_or_all_data(driver: Driver) -> None:
     assert driver.notes("s2") == (lost[0] + 1, "")
 
 
+@pytest.mark.slow
 def test_a_paused_server_responds_after_resuming(driver: Driver) -> None:
     unit = driver.begin("pause", "s1")
     number = driver.ask("look", "s1")
@@ -138,6 +139,7 @@ def test_a_trigger_hits_the_server_where_its_event_occurs(driver: Driver, moment
     assert (driver.notes("s1")[0], driver.notes("s2")[0]) == (epochs[0], epochs[1] + 1)
 
 
+@pytest.mark.slow
 def test_a_trigger_waits_for_a_role(driver: Driver) -> None:
     driver.begin("kill", "s2")
     driver.heal()
@@ -160,6 +162,7 @@ def test_late_responses_to_a_discarded_client_are_dropped(driver: Driver) -> Non
     assert driver.silence()
 
 
+@pytest.mark.slow
 def test_clock_faults_affect_clocks_and_timers(driver: Driver) -> None:
     drift = driver.begin("clock.drift", "s1", rate=0.5)
     jump = driver.begin("clock.jump", "s2", delay=30 * MILLISECOND)

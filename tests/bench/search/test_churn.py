@@ -55,6 +55,7 @@ def test_only_a_reaction_to_a_peer_is_a_trigger(ending, sends, triggers):
 
 @needs_tracer
 @pytest.mark.slow
+@pytest.mark.sample
 def test_three_triggers_produce_figure_8_in_a_c_server(tmp_path):
     adapter = raft_in_c.build(tmp_path / "figure_8_quorum.py")
     commit = Scene(ends_at="response")
@@ -82,7 +83,8 @@ def test_invalid_churn_is_rejected(make, message):
 
 @needs_tracer
 @pytest.mark.slow
-@pytest.mark.parametrize("servers", [3, pytest.param(5, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("servers", [3, 5])
 def test_a_correct_server_passes_and_fixed_faults_and_requests_give_the_same_run(servers):
     result = run(with_churn_plan(walk("none", servers=servers, keys=16), 8))
     assert result.grade == "valid"
@@ -98,6 +100,7 @@ def test_a_correct_server_passes_and_fixed_faults_and_requests_give_the_same_run
 
 @needs_tracer
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_churn_failure_is_localized_saved_and_emitted_as_a_test(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     test, results = walk("forgets", *[WHOLE] * 3, replace(WHOLE, restarts="survivor"), keys=16), []
@@ -116,6 +119,7 @@ def test_a_churn_failure_is_localized_saved_and_emitted_as_a_test(tmp_path, monk
 
 @needs_tracer
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_refused_size_is_abandoned():
     test = walk("three-servers", WHOLE, WHOLE, WHOLE, servers=5)
     row = run_job(Job(test=test, localizes=True, effort=SearchCost("walk", (("servers", 5),))))

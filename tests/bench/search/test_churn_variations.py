@@ -119,6 +119,7 @@ def test_other_searches_keep_their_workload(system, fields, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("arguments", "uses_kv"), [(["paxos"], True), (["paxos", "--workload", "register"], False), (["named.toml"], False)]
 )

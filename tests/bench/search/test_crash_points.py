@@ -82,6 +82,7 @@ def test_no_restart_makes_the_files_durable_before_a_first_blackout():
     assert second.place is not None
 
 
+@pytest.mark.sample
 def test_the_correct_server_passes_at_all_its_sites(tmp_path):
     rows = search("none", tmp_path, 2)
     assert [row.grade for row in rows] == ["valid"] * 2
@@ -90,6 +91,7 @@ def test_the_correct_server_passes_at_all_its_sites(tmp_path):
     assert len(tried) >= 0.7 * len(seen)
 
 
+@pytest.mark.long
 def test_data_that_expires_in_skipped_time_is_not_a_failure(tmp_path):
     first, second = search("expires", tmp_path, 2)
     assert (first.grade, second.grade) == ("unknown", "valid")
@@ -98,6 +100,7 @@ def test_data_that_expires_in_skipped_time_is_not_a_failure(tmp_path):
     assert "idle" not in second.tested.episodes
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("flaw", ["licence", "expires-at-start"])
 @pytest.mark.parametrize(("system", "grade"), [(STORE, "unknown"), ("compacting_store:expiring", "valid")])
 def test_a_deadline_after_a_crash_point_kill_is_not_a_failure(flaw, system, grade):
@@ -108,6 +111,7 @@ def test_a_deadline_after_a_crash_point_kill_is_not_a_failure(flaw, system, grad
     assert row.sites.tried
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("flaw", "grade", "avoided"), [("repair-times-out", "unknown", ("idle",)), ("repair-segfaults", "crashed", ())]
 )
@@ -119,6 +123,7 @@ def test_a_deliberate_exit_at_a_time_skip_is_inconclusive_even_if_it_needs_a_cra
     assert (row.grade, row.sites.avoided) == (grade, avoided)
 
 
+@pytest.mark.long
 def test_the_command_names_the_crash_point_and_shrinks_to_that_kill(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2", "--seed", "1"]
@@ -149,6 +154,7 @@ def test_the_command_names_the_crash_point_and_shrinks_to_that_kill(tmp_path, mo
     assert (shrunk.grade, "if a fix has removed this step" in shrunk.record.sentence) == ("inert", True)
 
 
+@pytest.mark.long
 def test_a_recorded_moment_can_be_a_trigger_and_leaves_the_run_before_it_unchanged():
     first = run(store("none", faults="none", operations=80))
     assert {each.moment for each in first.moments} >= {"point", "sync_start", "sync_done"}
@@ -207,6 +213,7 @@ def test_an_interrupted_crash_point_run_is_kept(tmp_path):
     assert len(load(Path(row.directory) / "history.jsonl")) > 10
 
 
+@pytest.mark.long
 def test_interrupted_localization_is_reported_and_retried(tmp_path, monkeypatch):
     def interrupt(*_):
         raise KeyboardInterrupt
@@ -218,6 +225,7 @@ def test_interrupted_localization_is_reported_and_retried(tmp_path, monkeypatch)
     assert command(["explain", last.directory]) == 1
 
 
+@pytest.mark.sample
 @pytest.mark.usefixtures("verbose")
 def test_a_campaign_stores_and_names_the_crash_point(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
@@ -253,6 +261,7 @@ def test_a_server_that_truncates_large_values_is_inconclusive_and_gets_small_one
     )
 
 
+@pytest.mark.long
 def test_a_server_that_refuses_each_large_value_gets_small_ones():
     """No write of the warm-up succeeds, as with OVSDB, whose column holds only numbers."""
     row = run_job(job_with_large_values(store("refuses-strings", time="2s")))

@@ -101,6 +101,7 @@ def test_a_correct_store_passes(system):
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_a_failure_replays_shrinks_and_becomes_a_regression_test(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     scenes, results = [replace(COMMIT, hides=True)] * 8, []

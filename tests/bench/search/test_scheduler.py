@@ -85,6 +85,7 @@ def shares(jobs):
     return [each / work.total() for each in work.values()]
 
 
+@pytest.mark.slow
 def test_the_plans_do_not_depend_on_the_number_of_workers(tmp_path):
     alone = search(tmp_path / "alone")
     assert dict(of_kind(alone, "aimed")[2].plan.aim.tried)["common"] == 2
@@ -141,6 +142,7 @@ def test_untried_crash_points_of_a_single_server_are_tried_even_if_random_runs_a
     assert jobs[2].test.plan.aim.moves[0] == "blackout"
 
 
+@pytest.mark.slow
 def test_suspensions_track_their_points_end_in_kills_and_join_random_runs(tmp_path):
     def sites(job):
         return RunCoverage(stalled=("stall: in f",) * (job.effort.kind == "stall"), has_sites=True)
@@ -159,6 +161,7 @@ def test_crash_point_injection_stops_early_for_a_program_without_files(tmp_path)
     assert not of_kind(search(tmp_path, Workers(sites=lambda _: None), 12, JOB)[4:], "aimed")
 
 
+@pytest.mark.slow
 def test_later_churn_has_five_servers_unless_that_is_fixed_or_has_failed(tmp_path):
     def sizes(job=CLUSTER, avoided=()):
         jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(avoided=avoided)), 20, job)
@@ -237,6 +240,7 @@ def test_crash_point_injection_uses_only_the_requested_faults():
     assert (aim.at_changes, aim.at_syncs, aim.moves) == ("kill", None, ("burst", "restart", "lag"))
 
 
+@pytest.mark.slow
 def test_the_swarm_can_be_joined_by_power():
     def families(faults):
         plans = (plan_of(Test(STORE, world="simulated", faults=faults, seed=seed)) for seed in range(40))

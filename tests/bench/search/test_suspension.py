@@ -61,6 +61,7 @@ def test_a_stall_in_the_window_shows_the_race_and_names_its_line(store):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_search_finds_the_race_and_names_its_window(store):
     """A stall with the lock held shows the race too: the threads that wait for the lock then take it in the window."""
     printed = module("splitbrain", "run", STORE, "--until-failure", "--seed=1", "--seeds=12", "-j1", "--no-shrink")
@@ -101,6 +102,7 @@ def test_a_race_that_needs_two_suspended_threads_gets_both_locations(store):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)
 def test_threads_are_suspended_in_the_program_of_an_image(store, tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
@@ -119,6 +121,7 @@ def test_threads_are_suspended_in_the_program_of_an_image(store, tmp_path, monke
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)
 def test_localization_moves_from_the_lock_holder_to_the_race_window(store):
     stalls = replace(RULES, only=("stall: in swap, after pthread_mutex_lock",))
@@ -130,6 +133,7 @@ def test_localization_moves_from_the_lock_holder_to_the_race_window(store):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_random_suspensions_replay_as_scheduled_faults(store):
     drawn = run(STORE, faults="stall", options={"code": "mended"}, operations=150, seed=1)
     assert drawn.grade == "valid"

@@ -79,6 +79,7 @@ def test_only_a_declared_watchdog_may_exit_in_a_scheduled_stall(design, system, 
     assert [crash.excuse for crash in result.record.crashes] == [ignore_reason]
 
 
+@pytest.mark.long
 def test_the_report_the_replay_and_the_emitted_test_keep_the_stall(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     tests = (crash_point_test("acknowledges-timeout", seed=seed) for seed in range(20))

@@ -50,6 +50,7 @@ def test_invalid_fail_on_is_rejected(options):
         Test("paxos", **options)
 
 
+@pytest.mark.slow
 def test_a_broken_invariant_is_extended_to_a_violation_with_tolerated_faults(invariant_only_failure, monkeypatch):
     monkeypatch.setattr(client_impact, "MAX_CPU_SECONDS", inf)
     carried, sentence = find_client_impact(invariant_only_failure, Investigation())
@@ -60,6 +61,7 @@ def test_a_broken_invariant_is_extended_to_a_violation_with_tolerated_faults(inv
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_an_extended_run_that_stays_large_gives_way_to_the_shrunk_invariant(
     invariant_only_failure, monkeypatch, tmp_path
 ):
@@ -81,6 +83,7 @@ def test_an_extended_run_that_stays_large_gives_way_to_the_shrunk_invariant(
     assert (failure_of(small).kind, finished) == ("answer", True)
 
 
+@pytest.mark.slow
 def test_an_unsuccessful_search_reports_its_effort(monkeypatch):
     monkeypatch.setattr(client_impact, "MAX_TIME_SHARE", 0)
     harmless = first(seeds("sharded", bug="never-deletes"), lambda result: result.found_by == ("deleted",))

@@ -51,6 +51,7 @@ def stale_read_run() -> RunResult:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_any_number_of_processes_finds_the_same_small_test(
     stale_read_run: RunResult, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -66,6 +67,7 @@ def test_any_number_of_processes_finds_the_same_small_test(
     assert not here
 
 
+@pytest.mark.slow
 def test_ctrl_c_keeps_the_smallest_run_so_far_and_leaves_no_process(stale_read_run: RunResult) -> None:
     told: list[RunResult] = []
 
@@ -122,6 +124,7 @@ def test_an_excerpt_ends_with_the_counterexample(stale_read_run: RunResult) -> N
         assert all(0 <= fault.begins < cut.time for fault in cut.schedule)
 
 
+@pytest.mark.slow
 def test_a_failure_that_needs_luck_gets_many_seeds_for_its_excerpt(
     stale_read_run: RunResult, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -171,6 +174,7 @@ def test_a_fault_after_the_failure_is_left_out_at_once(stale_read_run: RunResult
     assert late not in next(faults_near_failure(hints_of(repeat))).schedule
 
 
+@pytest.mark.slow
 def test_shrink_attempts_end_at_the_violation_but_the_smallest_run_is_complete(stale_read_run: RunResult) -> None:
     told: list[RunResult] = []
     smallest = shrink(stale_read_run, Investigation(UsedAfter(told, 0.9)), on_result=told.append).result

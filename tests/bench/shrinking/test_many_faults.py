@@ -40,6 +40,7 @@ def test_a_longer_fault_can_replace_the_next_one():
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_long_chain_shrinks_to_a_few_faults():
     failure = run(stored("chained faults"))
     assert sum(bool(fault.refers_to) for fault in failure.plan.faults) > 10

@@ -28,6 +28,7 @@ def arguments(unshrunk_run, in_tmp_path):
     return ["run", "primary_backup", "--bug=no-dedup", f"--seed={unshrunk_run.test.seed}", "--shrink", "-j1"]
 
 
+@pytest.mark.long
 def test_a_shrunk_run_leaves_all_files_of_the_original(unshrunk_run, arguments):
     assert command([*arguments, "--shrink-time=1h"]) == 1
     assert all((LATEST / path.name).exists() for path in unshrunk_run.directory.iterdir())

@@ -125,6 +125,7 @@ def test_waits_beyond_the_end_of_the_test_are_not_shortened() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_run_shrinks_even_if_the_end_trigger_of_a_fault_never_fired() -> None:
     loss = Fault(unit=98, family="messages.loss", rate=0.01, at=0, lasts="1s", until=Trigger(moment="stop", follows=99))
     test = stored("sequential")
@@ -142,6 +143,7 @@ def test_values_become_small_and_stay_in_order() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.parametrize("name", BUGS)
 def test_a_shrunk_run_is_small_and_fails_only_with_the_bug(name: str, smallest: dict[str, RunResult]) -> None:
     result = smallest[name]
@@ -152,6 +154,7 @@ def test_a_shrunk_run_is_small_and_fails_only_with_the_bug(name: str, smallest: 
     assert run(replace(result.test, bug=None)).found_by == ()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BUGS)
 def test_the_emitted_test_fails_until_the_bug_is_fixed(name: str, smallest: dict[str, RunResult], capsys) -> None:
     text = regression_test_source(smallest[name])
@@ -191,6 +194,7 @@ def test_text_values_shrink_to_fewer_words() -> None:
     assert [request.input for request in found.requests] == [(("one", "all"), ("two", "more")), "3 "]
 
 
+@pytest.mark.slow
 def test_a_crash_becomes_a_test_too(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.syspath_prepend(Path(__file__).parents[1] / "cli")
     result = first(seeds("faulty_systems:sometimes"), lambda result: result.grade == "crashed")
@@ -203,6 +207,7 @@ def test_a_crash_becomes_a_test_too(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_shrink_command_saves_a_run_and_emits_a_test(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -246,6 +251,7 @@ def test_the_progress_line_names_simulated_time() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_shrink_does_not_announce_its_rerun_as_a_new_failure(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

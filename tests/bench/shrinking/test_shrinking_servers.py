@@ -35,6 +35,7 @@ def simulated(variant: str, directory: str | None = None, faults: tuple[Fault, .
     return run(f"variants:{variant}", directory, schedule=faults, **options)
 
 
+@pytest.mark.long
 def test_the_first_shrink_attempt_repeats_the_run_although_it_has_no_warm_up() -> None:
     recorded = simulated("plain")
     repeat = run(next(pinned_tests(recorded)))
@@ -42,6 +43,7 @@ def test_the_first_shrink_attempt_repeats_the_run_although_it_has_no_warm_up() -
     assert repeat.history.operations == recorded.history.operations[: len(repeat.history)]
 
 
+@pytest.mark.long
 def test_a_failure_shrinks_to_a_test_that_passes_with_the_correct_server(capsys: pytest.CaptureFixture[str]) -> None:
     recorded = simulated("forgetful", "recorded")
     assert recorded.grade == "invalid"
@@ -62,6 +64,8 @@ def test_a_failure_shrinks_to_a_test_that_passes_with_the_correct_server(capsys:
         runpy.run_path("test_it.py")[name]()
 
 
+@pytest.mark.long_except("stalling-liveness")
+@pytest.mark.sample
 @pytest.mark.parametrize(("variant", "found_by"), [("stalling", "liveness"), ("brittle", "crash")])
 def test_a_stall_and_a_crash_shrink_to_the_fault_that_they_need(variant: str, found_by: str) -> None:
     recorded = run(f"variants:{variant}", schedule=FAULTS, world="simulated", seed=1, time="2s", rate=1, clients=1)
@@ -71,6 +75,7 @@ def test_a_stall_and_a_crash_shrink_to_the_fault_that_they_need(variant: str, fo
     assert [each.family for each in smallest.test.schedule] == ["kill"]
 
 
+@pytest.mark.long
 def test_the_trace_has_payloads_and_log_lines_without_time_stamps() -> None:
     story = simulated("talkative", "recorded", FAULTS[1:]).record.story
     assert story is not None
@@ -82,6 +87,7 @@ def test_the_trace_has_payloads_and_log_lines_without_time_stamps() -> None:
     assert "starting afresh" in all_text(Path("recorded/report.html").read_text())
 
 
+@pytest.mark.long
 def test_a_series_keeps_the_logs_of_failures_and_nothing_else(capsys: pytest.CaptureFixture[str]) -> None:
     Path("kill.json").write_text(json.dumps([{"family": "kill", "on": "n1", "at": SECOND, "lasts": SECOND // 2}]))
     options = ["--world=simulated", "--seed=1", "--seeds=2", "--faults=kill.json", "--time=2s", "--rate=20", "--keys=1"]
@@ -94,6 +100,7 @@ def test_a_series_keeps_the_logs_of_failures_and_nothing_else(capsys: pytest.Cap
     assert all("starting afresh" in text for text in logs)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("variant", ["stalling", "brittle", "plain"])
 def test_a_run_stopped_at_its_first_symptom_has_the_same_signature(variant: str) -> None:
     options = {"schedule": FAULTS, "world": "simulated", "seed": 1, "time": "2s", "rate": 20, "clients": 1}

@@ -68,6 +68,7 @@ def test_a_separate_budget_is_available_after_the_main_one_is_spent() -> None:
     assert not trials.try_in_order([replace(PING, seed=1)])
 
 
+@pytest.mark.slow
 def test_rerolls_keep_the_counterexample_and_vary_both_padding_and_seed() -> None:
     whole = next(pinned_tests(run(stored("stale read"))))
     clues = hints_of(run(whole))
@@ -108,6 +109,7 @@ def test_a_pause_delays_later_events_and_extends_active_faults() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_quorum_race_under_random_loss_shrinks_to_a_few_operations() -> None:
     """A read without write-back fails only with two lost messages and two particular read quorums."""
     loss = Fault(family="messages.loss", at=0, lasts="20s", rate=0.15)

@@ -152,6 +152,7 @@ def test_the_data_frame_finds_released_campaigns_in_the_configured_folder(stored
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_an_earlier_failure_must_be_named_after_a_passing_campaign(cli):
     assert cli(f"campaign {FAILING} --seeds 3 --keep 1").exit_code == 1
     failure = result("latest")

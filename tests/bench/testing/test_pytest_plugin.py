@@ -115,6 +115,7 @@ class TestPlain:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_methods_of_unittest_try_each_seed(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(test_methods=UNITTEST)
     result = run(pytester)
@@ -151,6 +152,7 @@ def test_the_unused_plugin_imports_nothing(pytester: pytest.Pytester) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_failure_shows_the_violation_without_internal_frames(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """

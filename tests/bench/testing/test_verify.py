@@ -52,6 +52,7 @@ def test_a_failure_of_explicit_requests_shows_only_how_to_reproduce_it(
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_with_hypothesis_a_failure_is_quick_and_only_the_last_is_kept(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -68,6 +69,7 @@ def test_with_hypothesis_a_failure_is_quick_and_only_the_last_is_kept(
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_failure_of_real_servers_is_kept_and_a_pass_is_not(tmp_path: Path) -> None:
     local = {"world": "local", "faults": "none", "operations": 20, "time": "1s", "runs_dir": tmp_path}
     assert verify("ping_pong", **local).directory is None
@@ -79,6 +81,7 @@ def test_a_failure_of_real_servers_is_kept_and_a_pass_is_not(tmp_path: Path) -> 
     assert {"report.html", "history.jsonl", "nodes"} <= {path.name for path in kept.iterdir()}
 
 
+@pytest.mark.slow
 def test_an_unreproducible_failure_is_saved_unchanged(tmp_path: Path) -> None:
     failed = run("primary_backup", bug="no-backup-ack", operations=30)
     flaky = replace(failed, test=Test("primary_backup", operations=30))

@@ -104,6 +104,7 @@ def test_large_histories_are_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_the_summary_agrees_with_each_checker() -> None:
     """Of all keys, though only those in doubt are looked at."""
     seen: Counter[str] = Counter()
@@ -127,6 +128,7 @@ def test_the_summary_agrees_with_each_checker() -> None:
     assert min(seen[Validity.VALID], seen[Validity.INVALID]) > 50, seen
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "expected"),
     [

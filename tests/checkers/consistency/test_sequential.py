@@ -81,6 +81,7 @@ def without_untraceable_reads(operations: Sequence[Operation]) -> list[Operation
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_small_histories_agree_with_the_oracle() -> None:
     seen: Counter[tuple[bool, bool, bool]] = Counter()
     model = cas_register()
@@ -110,6 +111,7 @@ def test_small_histories_agree_with_the_oracle() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_on_one_key_the_session_guarantees_are_sequential_consistency() -> None:
     seen: Counter[bool] = Counter()
     for choose, shape in shapes("one key", 3_000, keys=1, cas=False, unique=True):

@@ -119,6 +119,7 @@ def test_a_history_without_traceable_reads_is_unknown() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_linearizable_histories_keep_all_guarantees() -> None:
     """Crashed, refused and concurrent operations, several registers, values written more than once."""
     reads = 0
@@ -131,6 +132,7 @@ def test_linearizable_histories_keep_all_guarantees() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_a_guarantee_is_violated_exactly_if_no_order_satisfies_it() -> None:
     """Against all orders of the versions."""
     seen: dict[object, int] = {}

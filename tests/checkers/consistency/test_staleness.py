@@ -66,6 +66,7 @@ def brute_force_staleness(operations: tuple[Operation, ...]) -> int | None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_bounds_hold_and_are_exact_up_to_one_write() -> None:
     seen: Counter[int | None] = Counter()
     loose = 0
@@ -118,6 +119,7 @@ def test_orders_respect_real_time() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_orders_with_no_read_older_than_one_write_are_found() -> None:
     """Against all orders of the writes that respect real time."""
     seen: Counter[int] = Counter()

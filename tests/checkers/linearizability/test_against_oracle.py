@@ -32,6 +32,7 @@ def test_verdicts_agree_with_the_oracle(name: str, share: float) -> None:
     assert min(seen.values()) > 250 * share
 
 
+@pytest.mark.slow_except("cas-register")
 @pytest.mark.parametrize("name", MODELS)
 def test_simplification_changes_no_verdict(name: str) -> None:
     model = by_name(name)
@@ -41,6 +42,7 @@ def test_simplification_changes_no_verdict(name: str) -> None:
         assert (result.validity is Validity.VALID) == maker.is_linearizable(operations), operations
 
 
+@pytest.mark.slow_except("few-cas-register")
 @pytest.mark.parametrize("name", MODELS)
 def test_no_part_of_a_linearizable_history_is_a_counterexample(name: str, share: float) -> None:
     """Every way to leave operations out, to make them optional, and to cut; of five operations and more, some ways."""
@@ -76,6 +78,7 @@ def test_a_counterexample_is_always_found(name: str, share: float) -> None:
     assert found > 250 * share
 
 
+@pytest.mark.slow_except("cas-register")
 @pytest.mark.parametrize("name", ["register", "cas-register"])
 def test_reported_stale_reads_are_not_linearizable(name: str) -> None:
     model, found = by_name(name), 0

@@ -3,6 +3,7 @@
 import json
 import random
 
+import pytest
 from samples.handmade import Step, build
 
 from splitbrain import check
@@ -24,6 +25,7 @@ def test_allowed_responses_are_exactly_the_valid_ones(share: float) -> None:
         assert {frozenset(each.answers) for one in verdicts.values() for each in one.evidence} == {frozenset(right)}
 
 
+@pytest.mark.slow
 def test_each_client_keeps_its_order_at_equal_time_stamps(share: float) -> None:
     draw = random.Random(2)
     for _ in range(round(100 * share)):

@@ -38,6 +38,7 @@ def test_bytecode_agrees_with_step_functions(name: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_segment_search_agrees_with_full_search() -> None:
     """From any state: of what came before, nothing is known."""
     found = 0

@@ -26,6 +26,7 @@ def sequential_history(*steps: tuple[str, Value, Value]) -> History:
     )
 
 
+@pytest.mark.slow_except("few-strings")
 @pytest.mark.parametrize("name", columnar_agreement.NAMES)
 def test_columnar_pass_agrees_with_the_python_engines(name: str, share: float) -> None:
     results = [*columnar_agreement.compare_engines(name, round(3_000 * share))]

@@ -88,6 +88,7 @@ def no_short_proof(monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_a_short_proof_ends_at_the_first_invalid_response():
     histories = list(invalid_histories(range(300)))
     assert len(histories) > 100

@@ -34,6 +34,7 @@ def test_native_code_is_used_where_it_can_be_built() -> None:
     assert kernel.NATIVE
 
 
+@pytest.mark.slow_except("few-1")
 @pytest.mark.parametrize("part", range(4))
 def test_tiny_histories_agree_with_brute_force(part: int, share: float) -> None:
     seen = {True: 0, False: 0}
@@ -54,6 +55,7 @@ def test_medium_histories_agree_with_porcupine(share: float) -> None:
     assert min(seen.values()) > 400 * share
 
 
+@pytest.mark.slow
 def test_segments_of_a_linearizable_history_are_linearizable() -> None:
     """From one of its starts the segment of a linearizable history has an order."""
     choose = random.Random("segments")
@@ -67,6 +69,7 @@ def test_segments_of_a_linearizable_history_are_linearizable() -> None:
     assert partial > 500
 
 
+@pytest.mark.slow
 def test_segment_search_finds_violations() -> None:
     found = {kernel.search: 0, wgl.search: 0}
     for columns in histories("stuck", 1_000, medium):
@@ -144,6 +147,7 @@ def test_all_pruning_rule_combinations_agree_with_brute_force() -> None:
             check(columns, wgl.search(columns, rules=rules, method=way), expected)
 
 
+@pytest.mark.slow
 def test_the_shortest_prefix_that_fails_and_the_states_before() -> None:
     found = 0
     for columns in histories("prefix", 2_000):
@@ -166,6 +170,7 @@ def test_the_shortest_prefix_that_fails_and_the_states_before() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_open_and_crashed_operations_may_exceed_the_word_size() -> None:
     wide = Shape(size=400, values=0, clients=150, crash=0.5, wrong=0, unique=True, cas=False, ties=False)
     decided = {True: 0, False: 0}
@@ -210,6 +215,7 @@ def test_memory_is_limited(search: object, way: SearchMethod) -> None:
     assert (answer.valid, answer.reason) == (None, StopReason.MEMORY)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not kernel.NATIVE, reason="Python holds them whole")
 def test_thousands_of_crashed_operations_take_little_memory() -> None:
     """Configurations differ in the use of a few of them, and only these are held for each."""

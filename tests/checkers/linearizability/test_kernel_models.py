@@ -24,6 +24,7 @@ UNLIMITED = Budget(seconds=None, configurations=None)
 MODELS_WITH_READ_ONLY_GET = [name for name in MODELS if name not in ("guarded", "queue")]
 
 
+@pytest.mark.slow_except("few-stale-False")
 @pytest.mark.parametrize(
     ("name", "hint"), [(name, False) for name in MODELS] + [(name, True) for name in MODELS_WITH_READ_ONLY_GET]
 )
@@ -45,6 +46,7 @@ def test_tables_give_the_verdicts_of_the_oracle(name: str, hint: bool, share: fl
     assert min(seen.values()) > (40 if share == 1 else 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MODELS)
 def test_longer_histories_have_the_verdicts_of_porcupine(name: str) -> None:
     model = model_of(name)

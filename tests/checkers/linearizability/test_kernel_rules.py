@@ -230,6 +230,7 @@ def any_writer_is_the_source(patch: Patch) -> None:
     patch.setattr(tighten, "_sources", sources)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("breaking", [drop_all_pending, drop_what_only_pending_ones_observe, any_writer_is_the_source])
 def test_broken_tightening_is_noticed(breaking: Callable[[Patch], None], monkeypatch: Patch) -> None:
     breaking(monkeypatch)

@@ -50,6 +50,7 @@ def copy_output(operation: Operation, earlier: Operation) -> Operation:
     return replace(operation, output=earlier.output)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cas", [False, True])
 @pytest.mark.parametrize("unique", [True, False])
 def test_large_register_histories_get_small_counterexamples(unique: bool, cas: bool) -> None:
@@ -128,6 +129,7 @@ def test_a_stale_read_among_more_clients_than_can_be_searched() -> None:
     assert is_counterexample(by_name("cas-register"), operations, evidence)
 
 
+@pytest.mark.slow
 def test_a_long_chain_of_compare_and_sets_is_entered_near_its_end() -> None:
     operations = [
         Operation(

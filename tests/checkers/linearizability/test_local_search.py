@@ -68,6 +68,7 @@ def test_a_local_counterexample_holds_for_the_full_history(monkeypatch: pytest.M
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_local_explanation_matches_the_full_one(monkeypatch: pytest.MonkeyPatch) -> None:
     for seed in range(60):
         history = History(tuple(corrupted_operations(seed)))

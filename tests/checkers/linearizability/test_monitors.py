@@ -86,6 +86,7 @@ def compare(name: str, seeds: range) -> Counter[bool]:
     return verdicts
 
 
+@pytest.mark.slow_except("few-priority-queue")
 @pytest.mark.parametrize("name", ENGINES)
 def test_verdicts_agree_with_brute_force(name: str, share: float) -> None:
     verdicts = compare(name, range(round(2500 * share)))

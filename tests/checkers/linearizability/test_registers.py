@@ -73,6 +73,7 @@ def _with_and_without_native_code(request: pytest.FixtureRequest, monkeypatch: p
     monkeypatch.setattr(kernel, "NATIVE", request.param)
 
 
+@pytest.mark.slow_except("python-cas-register")
 @pytest.mark.parametrize("model", ["register", "cas-register", "cas-register:1"])
 def test_register_columns_match_the_operations(model: str) -> None:
     for seed in range(500):

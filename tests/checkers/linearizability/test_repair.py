@@ -20,6 +20,7 @@ def state_limit(configurations: int) -> Limits:
     return Limits(None, configurations, None, bytearray(1))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("search", SEARCHES)
 def test_repair_linearizes_almost_all_small_valid_histories(search: Callable[..., SearchResult]) -> None:
     found = possible = 0

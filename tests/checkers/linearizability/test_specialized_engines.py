@@ -50,6 +50,7 @@ def compare(model: Model, operations: list[Operation], valid: Callable[[], bool]
     return result.conflict.anomaly
 
 
+@pytest.mark.slow_except("few-unordered-queue")
 @pytest.mark.parametrize("name", ENGINES)
 def test_verdicts_agree_with_the_oracle(name: str, share: float) -> None:
     model = by_name(name)
@@ -75,6 +76,7 @@ def test_verdicts_agree_with_porcupine(name: str, share: float) -> None:
     assert seen.total() > 480 * share
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ENGINES)
 def test_no_part_of_a_linearizable_history_is_a_counterexample(name: str, share: float) -> None:
     model = by_name(name)

@@ -80,6 +80,7 @@ def compare(model: Model, operations: Sequence[Operation], choose: random.Random
     return found is not None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["register", "cas-register", "kv"])
 def test_violation_is_reported_at_the_first_invalid_prefix(name: str, share: float) -> None:
     model = by_name(name)
@@ -126,6 +127,7 @@ def test_first_invalid_prefix_is_found_with_crashed_operations(unique: bool) -> 
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_memory_depends_only_on_open_and_crashed_operations() -> None:
     """Two thousand reads and writes by five processes of which a few crash."""
     model = by_name("register")
@@ -151,6 +153,7 @@ def test_a_key_with_too_many_configurations_is_given_up() -> None:
     assert streaming.feed(Completion(operation=8, process=0, outcome="ok", output=99, time=3)) is None
 
 
+@pytest.mark.slow
 def test_a_key_is_abandoned_when_its_work_budget_is_spent(monkeypatch) -> None:
     def events_followed(reserve: int) -> int:
         monkeypatch.setattr("splitbrain.checkers.linearizability.streaming.MAX_CREDIT_OPERATIONS", reserve)

@@ -60,6 +60,7 @@ def contended_counter(seed: int, size: int = 300, *, sign: int = 1) -> list[Oper
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("sign", [1, -1])
 def test_many_clients_are_decided(sign: int) -> None:
     """The search for all models follows every sum that the open steps allow."""

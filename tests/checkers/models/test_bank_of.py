@@ -19,6 +19,7 @@ from splitbrain.histories.operation import Operation, Value
 UNLIMITED = Budget(seconds=None, configurations=None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["bank", "bank:3"])
 def test_no_part_of_a_linearizable_history_is_a_counterexample(name: str, share: float) -> None:
     model, choose, sound = KINDS[name].model, random.Random(name), 0

@@ -71,6 +71,7 @@ def test_verdicts_match_an_element_by_element_drain(name: str, in_order: bool, t
     assert min(seen.values()) > 15
 
 
+@pytest.mark.slow_except("porcupine-unordered-queue")
 @pytest.mark.parametrize("name", ["queue", "unordered-queue"])
 @pytest.mark.parametrize("engine", ["search", "porcupine"])
 def test_all_engines_agree_on_drains(name: str, engine: str) -> None:

@@ -136,6 +136,7 @@ def plain_output(_: Operation, output: object) -> Value:
     return None if output is ANY else cast(Value, output)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("draw", [kv_request, string_request])
 @pytest.mark.parametrize(
     ("name", "nothing"), [("kv", (None, "")), ("kv:null", (None,)), ('kv:""', ("",)), ("kv:0", (0,))]

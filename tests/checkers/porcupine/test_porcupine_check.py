@@ -412,6 +412,7 @@ class TestStates:
         _, info = check_operations_verbose(model, history, max_steps=5_000)
         assert info.partitions[0].result == ILLEGAL
 
+    @pytest.mark.slow
     def test_a_long_history_needs_no_recursion(self) -> None:
         history = [write(0, 2 * time, 2 * time + 1, time) for time in range(20_000)]
         result, info = check_operations_verbose(REGISTER, history)

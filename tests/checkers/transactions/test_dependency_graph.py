@@ -66,6 +66,7 @@ def test_nodes_are_history_indexes_even_among_other_operations() -> None:
     assert edges(build([*rows, (0, "txn", (("r", "x", None),), read, "ok", 4, 5)])) == {(1, 2, "wr", "x")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lists", [True, False])
 def test_a_cycle_is_a_proof_and_the_checker_has_the_same_paths(lists: bool) -> None:
     random, cyclic = Random(1), 0

@@ -94,6 +94,7 @@ def test_a_history_without_final_reads_is_unknown(outcome: Outcome) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_atomic_commits_always_satisfy_read_committed() -> None:
     """Transactions that take effect one by one at their commit, over reads of any committed state on the way."""
     for seed in range(1500):

@@ -41,6 +41,7 @@ def test_levels_agree_with_brute_force(share: float) -> None:
     assert min(found["valid"], found["invalid"]) > count / 2
 
 
+@pytest.mark.slow
 def test_shuffled_transactions_need_guesses_to_be_reversed(share: float) -> None:
     random, found = Random(1), Counter[str]()
     for _ in range(round(600 * share)):

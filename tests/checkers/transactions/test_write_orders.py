@@ -122,6 +122,7 @@ def test_versions_order_the_writes(old: Any, new: Any) -> None:
         headline("0/16B3", new)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lists", [True, False])
 def test_repeated_values_never_give_a_wrong_verdict(lists: bool, share: float) -> None:
     def folded(value: Any) -> Any:
@@ -175,6 +176,7 @@ def test_a_spent_budget_ends_the_search() -> None:
     assert "ran out of time" in verdict.reason
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("initial", [None, 0])
 def test_strict_verdicts_equal_those_of_the_multi_register_model(initial: int | None, share: float) -> None:
     """Values are deletes, repetitions, lists and the initial value. The model gets that from a first transaction."""

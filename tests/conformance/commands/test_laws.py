@@ -41,6 +41,7 @@ def groups_in(result):
     return json.loads(result.stdout)["causes"]
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(("case", "command"), with_each_command(CASES))
 def test_a_command_that_saw_a_failure_passes_only_with_a_declaration(case, command, declare, observed_failures, cli):
     result = cli(f"{command} --json", system_of(case, declare))
@@ -51,6 +52,7 @@ def test_a_command_that_saw_a_failure_passes_only_with_a_declaration(case, comma
         assert case.name.replace("-", " ") in groups_in(result)[0]["name"]
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("case", [case for case in CASES if case.trigger in ("timer", "value")], ids=str)
 def test_verify_agrees_with_the_search(case, declare):
     test = Test(system_of(case, declare), seed=1)
@@ -64,6 +66,7 @@ def test_verify_agrees_with_the_search(case, declare):
     assert exit_code == case.exit_code
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(("case", "command"), with_each_command(case for case in CASES if case.exit_code == NOT_A_PASS))
 def test_a_system_passes_after_the_printed_declaration(case, command, declare, cli):
     printed = cli(command, system_of(case, declare), expect=NOT_A_PASS).output

@@ -15,7 +15,9 @@ from .verdicts import DATA_TYPES, EXPECTED, INVALID, LIVENESS, TABLE, UNKNOWN, V
 PAIRS = [pair for pair, verdict in EXPECTED.items() if not isinstance(verdict, Exempt)]
 
 
-@pytest.fixture(params=[pytest.param(1, id="few"), pytest.param(10, id="many", marks=pytest.mark.long)])
+@pytest.fixture(
+    params=[pytest.param(1, id="few"), pytest.param(10, id="many", marks=[pytest.mark.slow, pytest.mark.long])]
+)
 def run_count(request):
     return request.param
 
@@ -24,7 +26,6 @@ def test_every_workload_has_a_row():
     assert set(TABLE) == set(WORKLOADS)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("workload", TABLE)
 def test_a_correct_store_is_valid(workload, run_count):
     for seed in range(run_count):
@@ -32,7 +33,6 @@ def test_a_correct_store_is_valid(workload, run_count):
         assert (verdict_of(result), result.record.caveats) == (VALID, ()), f"seed {seed}: {result.record.sentence}"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("workload", "defect"), PAIRS)
 def test_a_defect_gets_its_verdict(workload, defect, run_count):
     accepted = accepted_verdicts(EXPECTED[workload, defect])
@@ -42,7 +42,6 @@ def test_a_defect_gets_its_verdict(workload, defect, run_count):
         assert verdict_of(result) in accepted, f"seed {result.test.seed}: {result.record.sentence}"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("workload", ["rw", "transactions"])
 def test_a_probe_does_not_overwrite_a_lost_update(workload):
     """With a single client, no other client's probe reads the key first."""
@@ -51,7 +50,6 @@ def test_a_probe_does_not_overwrite_a_lost_update(workload):
     assert {verdict_of(result) for result, has_defect in runs if has_defect} == {INVALID}
 
 
-@pytest.mark.slow
 def test_a_probe_always_changes_a_counter():
     make_store = partial(DiscardedUpdates, DATA_TYPES["g_counter"], 0)
     runs = [run_against(make_store, "g_counter", seed, clients=1) for seed in range(20)]

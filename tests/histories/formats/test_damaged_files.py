@@ -17,6 +17,7 @@ def test_the_samples_load(tmp_path: Path) -> None:
 
 @pytest.mark.timeout(60)
 @pytest.mark.slow
+@pytest.mark.long
 def test_damaged_files() -> None:
     found = [outcome for outcome, _ in outcomes(1000, seed=1)]
     assert found.count("loaded") > 100
@@ -25,6 +26,7 @@ def test_damaged_files() -> None:
 
 @pytest.mark.timeout(120)
 @pytest.mark.slow
+@pytest.mark.long
 def test_verdicts_on_damaged_files() -> None:
     """`python tests/helpers/fuzz.py 10000 1` is the long run of this."""
     found = [grade for grade, _ in verdicts(400, seed=1)]

@@ -161,6 +161,7 @@ def test_truncated_text(text: str, message: str) -> None:
 @given(VALUES)
 @settings(max_examples=300)
 @pytest.mark.slow
+@pytest.mark.long
 def test_edn_round_trips(value: Value) -> None:
     found = parse_one(write(value))
     assert found == value

@@ -204,6 +204,7 @@ def test_rejected_and_persisted_requests_have_definite_outcomes(tmp_path: Path) 
         assert run(["check", str(store.save(tmp_path / f"{next(iter(answer))}-{found}"))]) == code, (answer, found)
 
 
+@pytest.mark.slow
 def test_watches_are_not_silently_ignored(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     report = random_store(0).save(tmp_path / "report")
     (report / "client-2" / "watch.json").write_text('{"Request": {"Key": "a"}, "Responses": [{"Revision": 2}]}')

@@ -412,6 +412,7 @@ def test_undecodable_bytes() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @given(histories())
 @settings(max_examples=200)
 def test_histories_round_trip_through_edn(history: History) -> None:

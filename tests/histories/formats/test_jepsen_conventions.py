@@ -298,6 +298,7 @@ def compare_native_reader(texts: list[bytes], format: str) -> int:
 
 @pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
 @pytest.mark.slow
+@pytest.mark.long
 def test_native_code_reads_the_same_json() -> None:
     random = Random(2)
     texts = [random_json(random).encode() for _ in range(700)]

@@ -26,6 +26,7 @@ def outcomes(kernel, count):
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("each", [12, pytest.param(60, marks=pytest.mark.long)])
 def test_native_code_and_python_agree_on_mutants(each):

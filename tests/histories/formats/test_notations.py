@@ -17,6 +17,8 @@ FILES = 250
 
 
 @pytest.mark.slow
+@pytest.mark.long_except("False-0-223")
+@pytest.mark.sample
 @pytest.mark.parametrize(("held_back", "wrong", "right"), [(False, 0, 223), (True, 0, 147)])
 def test_verdict_accuracy_meets_its_thresholds(held_back: bool, wrong: int, right: int) -> None:
     """At most so many verdicts are wrong, and at least so many right."""
@@ -27,6 +29,7 @@ def test_verdict_accuracy_meets_its_thresholds(held_back: bool, wrong: int, righ
     assert results["right"] >= right
 
 
+@pytest.mark.slow
 def test_notations_that_are_easily_misread() -> None:
     seeds = (2585, 6408, 8342, 11112, 16774, 19396, 19789)
     assert [
@@ -46,6 +49,8 @@ def test_verdict_accuracy_on_a_large_sample() -> None:
     assert results["right"] >= 3000
 
 
+@pytest.mark.slow
+@pytest.mark.sample
 def test_printed_options_give_the_printed_verdicts(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], share: float
 ) -> None:

@@ -123,6 +123,7 @@ def verdicts(path: Path, notation: str, lengths: tuple[int, ...], case: tuple) -
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.usefixtures("short_files_are_sampled")
 @pytest.mark.parametrize("notation", NOTATIONS)

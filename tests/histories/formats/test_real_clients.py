@@ -53,6 +53,7 @@ def notation_variants(random: Random) -> Iterator[tuple[str, str, tuple[str, ...
         yield errors[place % len(errors)], time, random.choice(real.NAMES)
 
 
+@pytest.mark.sample
 def test_no_wrong_verdict_and_few_questions(recordings: Recordings, tmp_path: Path) -> None:
     random, asked, count = Random(1), Counter[str](), 0
     for (client, right), done in recordings.items():
@@ -63,6 +64,7 @@ def test_no_wrong_verdict_and_few_questions(recordings: Recordings, tmp_path: Pa
     assert asked.total() <= 0.15 * count, +asked
 
 
+@pytest.mark.long
 def test_an_unknown_name_never_gives_the_opposite_verdict(recordings: Recordings, tmp_path: Path) -> None:
     random = Random(2)
     for (client, right), done in recordings.items():
@@ -73,6 +75,7 @@ def test_an_unknown_name_never_gives_the_opposite_verdict(recordings: Recordings
                 assert grade_of(renamed, tmp_path) in (right, "unknown"), (client, way, field)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("form", ["zorb", "ZorbError", "request failed: zorb {number}"])
 def test_an_unknown_error_never_gives_the_opposite_verdict(form: str, recordings: Recordings, tmp_path: Path) -> None:
     random = Random(form)

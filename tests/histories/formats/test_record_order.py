@@ -79,6 +79,7 @@ def sequential(a: dict[str, object], b: dict[str, object], position: dict[int, i
 TIMES = st.integers(0, 6)
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 2), TIMES, TIMES | st.none()), min_size=1, max_size=9))
 def test_precedence_uses_closed_intervals(drawn: list[tuple[int, int, int | None]]) -> None:
     rows = [row(client, call, None if last is None else max(call, last)) for client, call, last in drawn]

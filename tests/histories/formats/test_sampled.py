@@ -104,6 +104,7 @@ def generated(layout: Callable, kind: str = "kv", size: int = 250, seed: int = 1
     return [*layout(records(Load(kind, size, keys=7, clients=4), Random(seed)))]
 
 
+@pytest.mark.slow_except("events-own")
 @pytest.mark.parametrize("options", [NO_OPTIONS, {OWN_MODEL: ""}], ids=["bundled", "own"])
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_ordinary_files_are_read_natively(layout: Callable, options: Options, small_samples: None) -> None:
@@ -135,6 +136,7 @@ def test_random_late_irregular_records(layout: Callable, small_samples: None, sh
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_sampled_and_general_readers_agree_on_all_examples(share: float) -> None:
     files = [path.read_bytes() for path in sorted((Path(__file__).parents[1] / "rules").glob("*/*"))]
     files += [generate_file(f"sampled.{number}").text.encode() for number in range(round(2_000 * share))]

@@ -32,6 +32,7 @@ def saved_bytes(history: History, path: Path) -> bytes:
     return path.read_bytes()
 
 
+@pytest.mark.slow
 def test_splitbrain_format_is_read_natively(tmp_path: Path) -> None:
     random = Random(3)
     for _ in range(60):

@@ -18,6 +18,8 @@ from splitbrain import check, load
 from splitbrain.checkers.transactions.levels import without_time
 from splitbrain.errors import HistoryError
 
+pytestmark = pytest.mark.slow
+
 RUNS = ((TWO_COLUMNS, 40), (SEVERAL_TABLES, 10), (INCREMENTS, 10))
 
 
@@ -65,7 +67,7 @@ def test_sqlite_logs_get_correct_verdicts(journal: str, share: float, tmp_path: 
     compare(sql_engines.sqlite(tmp_path, journal), journal, "strict-serializable", round(100 * share), tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("workload", [SEVERAL_TABLES, INCREMENTS], ids=["several tables", "increments"])
 def test_sqlite_with_other_tables(workload: Workload, tmp_path: Path) -> None:
     compare(sql_engines.sqlite(tmp_path, "wal"), "wal", "strict-serializable", 30, tmp_path, workload)
@@ -121,14 +123,14 @@ def mariadb() -> Iterator[Engine]:
         yield engine
 
 
-@pytest.mark.slow
+@pytest.mark.long_except("repeatable read-snapshot-isolation")
 @pytest.mark.servers
 @pytest.mark.parametrize(
     ("setting", "promised"),
     [
         ("serializable", "serializable"),
         ("repeatable read", "snapshot-isolation"),
-        pytest.param("read committed", "monotonic-atomic-view", marks=pytest.mark.long),
+        ("read committed", "monotonic-atomic-view"),
     ],
 )
 def test_postgres_logs_get_correct_verdicts(setting: str, promised: str, postgres: Engine, tmp_path: Path) -> None:
@@ -136,14 +138,14 @@ def test_postgres_logs_get_correct_verdicts(setting: str, promised: str, postgre
         compare(postgres, setting, promised, runs, tmp_path, workload)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.servers
 @pytest.mark.parametrize(
     ("setting", "promised"),
     [
-        pytest.param("serializable", "serializable", marks=pytest.mark.long),
+        ("serializable", "serializable"),
         ("repeatable read", "read-committed"),
-        pytest.param("read uncommitted", "read-uncommitted", marks=pytest.mark.long),
+        ("read uncommitted", "read-uncommitted"),
     ],
 )
 def test_mariadb_logs_get_correct_verdicts(setting: str, promised: str, mariadb: Engine, tmp_path: Path) -> None:

@@ -15,6 +15,8 @@ from sql_clients import SESSIONS, Recorded, Recording, as_lines, as_table, by_ha
 from splitbrain import check
 from splitbrain.errors import HistoryError
 
+pytestmark = pytest.mark.slow
+
 Record = Callable[[Recording, Path], None]
 
 
@@ -71,12 +73,12 @@ def test_sqlite_client_logs_get_correct_verdicts(record: Record, share: float, t
     compare(record, share, tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_duckdb_client_logs_get_correct_verdicts(tmp_path: Path) -> None:
     compare(with_duckdb, 1, tmp_path, "strong-snapshot-isolation")
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.servers
 def test_psycopg_client_logs_get_correct_verdicts(tmp_path: Path) -> None:
     def connect() -> Any:

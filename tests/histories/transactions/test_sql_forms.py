@@ -253,6 +253,7 @@ def test_no_time_is_dropped(times: Any, found: str, grade: Grade) -> None:
     assert grade(f"{TWO} | 1 delete from t where id = 1 => 1 | 2 select v from t where id = 1 => 10", times) == found
 
 
+@pytest.mark.slow
 def test_the_parser_is_loaded_only_for_sql(tmp_path: Path) -> None:
     (tmp_path / "log").write_text("txn,op,key,value\n1,write,x,1\n1,commit,,\n")
     program = "import sys, splitbrain; splitbrain.load(sys.argv[1]); sys.exit('sqlglot' in sys.modules)"

@@ -171,6 +171,7 @@ def test_beyond_tolerance_lifts_the_model() -> None:
     assert not unit.downgraded
 
 
+@pytest.mark.slow
 @given(st.sampled_from(sorted(FAMILIES)), st.sampled_from(SELECTORS), st.sampled_from(sorted(SHAPES)), SEEDS)
 def test_equal_seeds_give_equal_units_whatever_the_order_of_the_nodes(
     family: str, on: str, shape: str, seed: int
@@ -180,6 +181,7 @@ def test_equal_seeds_give_equal_units_whatever_the_order_of_the_nodes(
     assert run(wanted, seed=seed) == run(wanted, turned, seed=seed)
 
 
+@pytest.mark.slow
 @given(
     st.sampled_from(["kill", "pause"]),
     st.sampled_from(SELECTORS),

@@ -204,6 +204,7 @@ def test_the_first_planner_draws_none_of_these_faults():
         assert not [each for each in old if each.after_heal or each.family in ("patient-clients", "old-messages")]
 
 
+@pytest.mark.slow
 def test_old_messages_expose_a_proposer_that_counts_old_promises():
     options = {"faults": "old-messages,leaders", "servers": 3}
     result = failing("paxos", bug="counts-old-promises", **options)
@@ -218,6 +219,7 @@ def test_real_processes_refuse_the_faults_of_the_simulator(name):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_kills_fall_between_the_file_operations_of_a_service():
     result = failing("compacting_service:wrong", faults="between-writes")
     assert any("remove log, create log.new" in each.writes for each in result.record.effects)

@@ -58,6 +58,7 @@ def test_the_pattern_joins_few_seeds_and_leaves_their_other_faults() -> None:
     assert 0 < joined < 15
 
 
+@pytest.mark.slow
 def test_a_new_context_for_each_try_corrects_the_planted_bug(monkeypatch: pytest.MonkeyPatch, share: float) -> None:
     bug = "reuses-read-context"
     tests = [Test(system="raft", bug=bug, faults="late-answers", seed=seed) for seed in range(round(30 * share))]

@@ -3,9 +3,13 @@
 from itertools import pairwise
 from typing import Any
 
+import pytest
+
 from splitbrain import Database, Group, Plan, Test, Tolerance, external
 from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.support.units import SECOND
+
+pytestmark = pytest.mark.slow
 
 SEEDS = range(0, 400, 5)
 """The other seeds have everyday faults."""

@@ -48,6 +48,7 @@ def test_faults_none_gives_an_empty_schedule() -> None:
     assert draw(0, "none") == ()
 
 
+@pytest.mark.slow
 @given(SEEDS, st.integers(1 * MILLISECOND, 60 * SECOND))
 def test_faults_are_numbered_in_order_and_begin_within_the_duration(seed: int, duration: int) -> None:
     faults = draw(seed, EPISODES, duration=duration)
@@ -60,11 +61,13 @@ def test_faults_are_numbered_in_order_and_begin_within_the_duration(seed: int, d
     assert all(fault.lasts > 0 for fault in faults)
 
 
+@pytest.mark.slow
 @given(SEEDS)
 def test_equal_seeds_give_equal_plans(seed: int) -> None:
     assert draw(seed) == draw(seed)
 
 
+@pytest.mark.slow
 @given(SEEDS)
 def test_faults_of_one_family_do_not_overlap(seed: int) -> None:
     ends: dict[str, int] = {}
@@ -94,6 +97,7 @@ def test_fault_types_vary_by_run_and_all_variants_occur() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_plans_grow_with_the_run_and_fill_it() -> None:
     """Patterns too, and each part of a long run has families of its own."""
     duration = 30 * SCHEDULE_LENGTH_NS
@@ -108,6 +112,7 @@ def test_plans_grow_with_the_run_and_fill_it() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @given(SEEDS, st.sampled_from([2 * SECOND, 3 * SCHEDULE_LENGTH_NS]))
 def test_every_fault_ends_within_its_schedule(seed: int, duration: int) -> None:
     """So clients are served after it, however little they were before."""
@@ -116,6 +121,7 @@ def test_every_fault_ends_within_its_schedule(seed: int, duration: int) -> None:
         assert earliest_end(fault) <= (fault.begins // expected + 1) * expected
 
 
+@pytest.mark.slow
 @given(SEEDS)
 def test_faults_respect_the_rest_period_of_a_system(seed: int) -> None:
     for fault in draw(seed, model=replace(EVERYTHING, rest=0.5)):
@@ -137,6 +143,7 @@ def test_fixed_families_are_all_used() -> None:
         assert {fault.family for fault in draw(seed, "partition,kill", duration=60 * SECOND)} == {"partition", "kill"}
 
 
+@pytest.mark.slow
 def test_about_a_third_of_faults_have_a_trigger() -> None:
     faults = [fault for seed in range(500) for fault in draw(seed, "swarm", replace(MODEL, swarm=BASIC_FAULTS))]
     triggered = [fault for fault in faults if isinstance(fault.at, Trigger)]
@@ -144,6 +151,7 @@ def test_about_a_third_of_faults_have_a_trigger() -> None:
     assert all(fault.on != "trigger" for fault in faults if not isinstance(fault.at, Trigger))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("foreign", [False, True])
 @given(SEEDS)
 def test_each_named_family_has_a_turn_that_waits_for_no_trigger(foreign: bool, seed: int) -> None:
@@ -318,6 +326,7 @@ def effect(fault: Fault, duration: int, source: random.Random) -> Effect | None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_hardly_any_run_is_inert() -> None:
     silent = 0
     for seed in range(2000):

@@ -221,6 +221,7 @@ def random_cases(number: int) -> Iterator[tuple[History, str]]:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_messages_stay_accurate_for_arbitrary_counterexamples() -> None:
     said: Counter[str] = Counter()
     for history, text in random_cases(3_000):

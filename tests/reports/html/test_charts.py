@@ -99,6 +99,7 @@ def test_each_operation_has_a_point_and_each_point_an_operation(operations: int)
         assert all(is_near(point, expected, 2) for point in drawn)
 
 
+@pytest.mark.slow
 def test_quantiles_and_rates_agree_with_numpy() -> None:
     numpy = pytest.importorskip("numpy")
     history = random_history(6000, 10_000)

@@ -59,6 +59,7 @@ def test_each_possible_state_says_why_it_refuses(model, steps, reasons):
     assert {row.state: row.reason for row in drawing.states} == reasons
 
 
+@pytest.mark.slow
 def test_equal_times_keep_the_order_of_each_client():
     """Each history has a last read of 9. Its possible states are the answers that would make the history valid."""
     choose, compared = Random(1), 0

@@ -62,6 +62,7 @@ system = store(sys.executable + " server.py BUG", port=7000, servers=1, durable=
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("redact", [redacted, without_solution])
 @pytest.mark.parametrize(
     "secret", ["self.full", "Store.on_put", "genesis", "journaled", '".data"', "token = 17", "stored x"]
@@ -91,6 +92,7 @@ def test_events_lose_their_text_and_payloads(kind):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @needs_tracer
 @pytest.mark.parametrize("bug", ["crash", "liveness", "lost-write"])
 def test_the_report_of_a_real_server_has_no_marker(tmp_path, monkeypatch, bug):

@@ -86,6 +86,7 @@ def test_essential_rows_are_never_omitted_and_minor_rows_need_verbose_output():
     assert (len(table.main_rows), len(table.rows)) == (16, 17)
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(0, 10**5), max_size=12), st.integers(40, 120))
 def test_a_field_is_whole_or_absent_at_every_width(values, width):
     fields = {f"field{number}": value for number, value in enumerate(values)}
@@ -96,6 +97,7 @@ def test_a_field_is_whole_or_absent_at_every_width(values, width):
     assert "idle → backup" in text
 
 
+@pytest.mark.slow
 @given(st.text(), st.text(), st.integers(40, 120))
 def test_a_row_fits_its_width_and_has_no_terminal_escapes(data, value, width):
     changes = (Change(("memory", ".x"), "set", after=value),)

@@ -111,6 +111,7 @@ def test_a_row_names_a_statement_that_did_something(incidental: str) -> None:
     assert [event.code[0].entry for event in trace.events if event.code] == [3]
 
 
+@pytest.mark.slow
 def test_the_source_of_a_large_program_is_limited() -> None:
     random = Random(1)
     files = [SourceFile(f"{n}.c", f'void f() {{\nputs("{random.randbytes(500).hex()}");\n}}') for n in range(3000)]

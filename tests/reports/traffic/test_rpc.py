@@ -108,6 +108,7 @@ def grpc_packets() -> Packets:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.parametrize("piece_bytes", [1, 7, 10**6])
 def test_gob_agrees_with_gos_encoder(go_streams: list[tuple[bytes, list[Any]]], piece_bytes: int) -> None:
     for stream, values in go_streams:

@@ -72,6 +72,7 @@ def drifting(system: str, bug: str | None = None) -> set[Validity]:
     return {verdict.validity for test in tests for verdict in run(test).verdicts}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("system", ["cristian", "berkeley"])
 def test_clocks_that_drift_are_within_their_bounds(system: str) -> None:
     assert drifting(system) == {Validity.VALID}

@@ -31,6 +31,7 @@ def test_nats_runs_with_one_server_and_no_election(installed: Callable[[str], ob
     assert result.record.grade == "valid", result.record.sentence
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["nats", "redis", "postgres"])
 def test_a_change_stream_is_delivered_and_compacted(name: str, installed: Callable[[str], object]) -> None:
     installed(name)

@@ -112,6 +112,7 @@ def test_members_are_compared_once_they_have_caught_up(waits: list[float]) -> No
     assert first.asked[-1] == ("kv/range", everything)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("waits")
 def test_a_member_that_stays_behind_does_not_pass() -> None:
     assert "members differ at revision 11" in differences(member_responses(12, "MQ=="), member_responses(11, "Mg=="))

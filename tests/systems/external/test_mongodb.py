@@ -19,6 +19,7 @@ def test_transactions_and_change_streams_are_valid(workload, installed):
     assert record.grade == "valid", record.sentence
 
 
+@pytest.mark.long
 def test_the_example_of_an_adapter_runs(installed, monkeypatch):
     installed("mongodb")
     monkeypatch.syspath_prepend(EXAMPLES)

@@ -15,7 +15,7 @@ from splitbrain.systems.external.commands import unprivileged_prefix
 from splitbrain.systems.external.postgres.server import Postgres
 from splitbrain.systems.temporary import root
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.slow]
 
 
 @pytest.fixture
@@ -28,6 +28,7 @@ def installed() -> None:
         pytest.skip(str(error))
 
 
+@pytest.mark.sample
 @pytest.mark.usefixtures("installed")
 @pytest.mark.parametrize("workload", ["bank", pytest.param("ranges", marks=pytest.mark.slow)])
 def test_a_short_run_is_valid_and_leaves_nothing_behind(workload: str, tmp_path: Path) -> None:
@@ -49,7 +50,7 @@ def test_a_short_run_is_valid_and_leaves_nothing_behind(workload: str, tmp_path:
     assert not list(marked_pids(f"{root()}/{os.getpid()}-"))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.usefixtures("installed")
 def test_postgres_runs_as_an_unprivileged_user(tmp_path: Path) -> None:
     """Such a user is root in the namespaces of the run, and PostgreSQL refuses root."""

@@ -34,6 +34,7 @@ class Cluster:
         raise AssertionError("it never happens")
 
 
+@pytest.mark.slow
 def test_a_server_that_has_compacted_its_log_still_has_everything_when_it_starts_again(tmp_path: Path) -> None:
     journal = str(tmp_path / "journal")
     first = Cluster(journal)

@@ -36,6 +36,7 @@ def logging_wrapper(path: Path, *words: str) -> Path:
     return path
 
 
+@pytest.mark.long
 def test_the_watch_of_an_old_etcd_misses_a_compacted_deletion() -> None:
     said = subprocess.run([program("etcd"), "--version"], capture_output=True, text=True).stdout
     version = tuple(map(int, re.findall(r"\d+", said)[:3]))
@@ -47,6 +48,7 @@ def test_the_watch_of_an_old_etcd_misses_a_compacted_deletion() -> None:
     assert "was deleted at revision" in result.record.sentence
 
 
+@pytest.mark.long
 def test_an_upgrade_replaces_one_server_after_the_other(tmp_path: Path) -> None:
     old, new = (logging_wrapper(tmp_path / name, program("etcd")) for name in ("old", "new"))
     given = {**SHORT, "time": 15 * SECOND, "rate": 30, "network": "proxies"}
@@ -57,6 +59,7 @@ def test_an_upgrade_replaces_one_server_after_the_other(tmp_path: Path) -> None:
     assert times == sorted(times)
 
 
+@pytest.mark.long
 def test_a_member_of_etcd_is_removed_and_joins_again_without_its_data(tmp_path: Path) -> None:
     etcd = logging_wrapper(tmp_path / "etcd", program("etcd"))
     leaves = Fault(unit=0, family="members", at=SECOND, lasts=SECOND, on="primaries")
@@ -69,7 +72,7 @@ def test_a_member_of_etcd_is_removed_and_joins_again_without_its_data(tmp_path: 
     assert "removed member" in (tmp_path / "run" / "nodes" / f"{name}.log").read_text()
 
 
-@pytest.mark.long
+@pytest.mark.sample
 def test_version_comparison_shows_which_server_survives_a_power_failure(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

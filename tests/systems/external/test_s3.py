@@ -197,8 +197,9 @@ def test_a_session_token_is_a_secret():
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(("conditions", "grade"), [(True, "valid"), (False, "invalid")])
-@pytest.mark.parametrize("workload", ["objects", pytest.param("register", marks=pytest.mark.long)])
+@pytest.mark.parametrize("workload", ["objects", "register"])
 def test_a_store_that_ignores_conditions_is_found(store, conditions, grade, workload):
     store.conditions, store.objects = conditions, {"other": b"1"}
     test = Test(system=f"s3://{store.place}/shop", seed=1, faults="none", operations=100, clients=2, timeout=20 * 10**9)

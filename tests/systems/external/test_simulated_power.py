@@ -35,7 +35,6 @@ SETTINGS = {
     "postgres": Settings("postgres", '"$@"', '"$@" --fsync=off', servers=1, restart=2),
     "zookeeper": Settings("java", '"$@"', '-Dzookeeper.forceSync=no "$@"', servers=3, restart=4),
 }
-ZOOKEEPER = pytest.param("zookeeper", marks=pytest.mark.long)
 
 
 def with_power_failures(system: str, arguments: str, installed: Installed, folder: Path, seed: int = 1) -> RunResult:
@@ -54,20 +53,23 @@ def with_power_failures(system: str, arguments: str, installed: Installed, folde
     return run(system, workload="set", world="simulated", seed=seed, rate=20, schedule=schedule, trials=False, **given)
 
 
-@pytest.mark.parametrize("system", ["etcd", "redis", "postgres", ZOOKEEPER])
+@pytest.mark.long_except("etcd")
+@pytest.mark.parametrize("system", ["etcd", "redis", "postgres", "zookeeper"])
 def test_a_database_that_syncs_survives(system: str, installed: Installed, tmp_path: Path) -> None:
     result = with_power_failures(system, SETTINGS[system].safe, installed, tmp_path)
     assert result.grade == "valid", result.record.sentence
     assert [effect.count for effect in result.record.effects] == [SETTINGS[system].servers] * 3
 
 
-@pytest.mark.parametrize("system", ["redis", "postgres", ZOOKEEPER])
+@pytest.mark.long_except("redis")
+@pytest.mark.parametrize("system", ["redis", "postgres", "zookeeper"])
 def test_a_database_that_does_not_sync_loses_writes(system: str, installed: Installed, tmp_path: Path) -> None:
     result = with_power_failures(system, SETTINGS[system].weak, installed, tmp_path)
     assert result.grade == "crashed" or failure_of(result).anomaly == "lost", "its files may be torn, too"
     assert any("unsynced changes" in effect.detail for effect in result.record.effects)
 
 
+@pytest.mark.long
 def test_etcd_serves_without_a_server_that_finds_damage(installed: Installed) -> None:
     """Each damage may be harmless, so there are several."""
     installed("etcd")
@@ -79,6 +81,7 @@ def test_etcd_serves_without_a_server_that_finds_damage(installed: Installed) ->
     assert "(damaged n2/" in result.record.effects[0].detail
 
 
+@pytest.mark.long
 def test_postgres_sees_the_errors_of_its_syncs_and_loses_nothing(installed: Installed, tmp_path: Path) -> None:
     installed("postgres")
     # Only the sync of one commit fails. Errors in the recovery from that may keep PostgreSQL down for the whole run.

@@ -23,6 +23,7 @@ def logs(directory: Path) -> dict[str, bytes]:
     return {path.name: path.read_bytes() for path in (directory / "nodes").iterdir()}
 
 
+@pytest.mark.long_except("etcd")
 @pytest.mark.parametrize("system", ["etcd", "redis"])
 def test_the_default_faults_give_equal_runs(system: str, installed: Installed, tmp_path: Path) -> None:
     installed(system)
@@ -42,6 +43,7 @@ def test_an_isolated_leader_of_etcd_gives_only_serializable_reads(reads: str, gr
     assert result.grade == grade, result.record.sentence
 
 
+@pytest.mark.long
 def test_redis_loses_the_writes_of_an_isolated_primary(installed: Installed) -> None:
     installed("redis")
     result = run("redis", workload="set", schedule=[ISOLATION], time="5s", **SHORT)
@@ -49,6 +51,7 @@ def test_redis_loses_the_writes_of_an_isolated_primary(installed: Installed) -> 
     assert failure_of(result).anomaly == "lost"
 
 
+@pytest.mark.long
 def test_the_leader_of_a_stream_that_the_set_up_creates_is_known_from_the_start(
     installed: Installed, tmp_path: Path
 ) -> None:
@@ -58,6 +61,7 @@ def test_the_leader_of_a_stream_that_the_set_up_creates_is_known_from_the_start(
     assert min(span["start"] for span in roles if span["role"] == "leader") <= 0
 
 
+@pytest.mark.long
 def test_a_member_of_etcd_is_removed_and_joins_again(installed: Installed, tmp_path: Path) -> None:
     installed("etcd")
     leaves = Fault(unit=0, family="members", at=SECOND, lasts=SECOND, on="primaries")
@@ -69,6 +73,7 @@ def test_a_member_of_etcd_is_removed_and_joins_again(installed: Installed, tmp_p
     assert '"initial-cluster-state":"existing"' in log
 
 
+@pytest.mark.long
 def test_an_upgrade_shuts_each_server_down_and_starts_the_new_program(installed: Installed, tmp_path: Path) -> None:
     old = installed("etcd")["etcd"]
     new = tmp_path / "new"

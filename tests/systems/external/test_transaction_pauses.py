@@ -21,13 +21,14 @@ def test_the_pause_follows_the_first_step(pause, expected, monkeypatch):
 
 @pytest.mark.servers
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("system", "mode"),
     [
         ("postgres", "simulated"),
         ("postgres", "real"),
-        pytest.param("galera", "real", marks=pytest.mark.long),
-        pytest.param("mongodb", "real", marks=pytest.mark.long),
+        ("galera", "real"),
+        ("mongodb", "real"),
     ],
 )
 def test_a_transaction_lasts_at_least_its_pause(system, mode, installed):

@@ -52,6 +52,7 @@ def measure_broadcast(
     return sent / (2 * values), latencies
 
 
+@pytest.mark.slow
 def test_3d_broadcast_meets_message_and_latency_limits() -> None:
     messages, latencies = measure_broadcast(star, 0, values=100)
     assert messages < 30

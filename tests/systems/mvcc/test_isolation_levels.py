@@ -21,6 +21,7 @@ def verdict_of(seed: int, system: str = "mvcc", **given: Any) -> IsolationVerdic
     return judge(transactions_of(run(Test(system=system, seed=seed, **given)).history))
 
 
+@pytest.mark.slow_except("snapshot-rw")
 @pytest.mark.parametrize("workload", ["append", "rw", "ranges"])
 @pytest.mark.parametrize("isolation", LEVELS)
 def test_each_setting_has_its_level_and_no_stronger_one(isolation: str, workload: str) -> None:
@@ -40,6 +41,7 @@ def test_replicas_that_respond_locally_show_a_long_fork() -> None:
     assert any(each.also == "long fork" for found in runs for each in found.anomalies.values())
 
 
+@pytest.mark.slow
 def test_a_stored_run_is_checked_by_its_declared_level_and_a_file_strictly(tmp_path: Path) -> None:
     arguments = ["run", "mvcc", "--workload", "write_skew", "-o", "isolation=snapshot", "--seed", "1"]
     assert command([*arguments, "--runs-dir", str(tmp_path)]) == 0

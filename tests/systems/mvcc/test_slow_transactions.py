@@ -70,6 +70,7 @@ def requests_of(test, count=300):
     return [generator.next(Context(0, (0,), (0,))) for _ in range(count)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("workload", ["append", "rw"])
 def test_a_slow_transaction_finds_an_expired_conflict(workload):
     result = failing(BUGGY, workload=workload, faults="none")

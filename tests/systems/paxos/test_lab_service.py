@@ -41,6 +41,7 @@ def test_03_any_number_of_servers_serves(servers: int) -> None:
     assert cluster.ask("read", thread=1) == 1
 
 
+@pytest.mark.slow
 def test_10_a_command_costs_few_messages() -> None:
     cluster = PaxosCluster(clients=1)
     cluster.ask("get")  # the client knows the leader
@@ -70,6 +71,7 @@ def test_11_the_log_is_kept_for_an_isolated_server_and_then_discarded() -> None:
         assert len(replica.votes) == len(replica.chosen) == 0
 
 
+@pytest.mark.slow
 def test_16_latency_is_bounded_when_the_leader_is_isolated_and_healed() -> None:
     cluster = PaxosCluster(clients=3)
     cuts: list[int] = []
@@ -83,6 +85,7 @@ def test_16_latency_is_bounded_when_the_leader_is_isolated_and_healed() -> None:
     assert cluster.keep_asking(5000, threads=3, disturb=disturb) < 3000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rate", "every", "longest"), [(0.0, 2000, 2000), (0.2, 2000, 2000), (0.2, 200, 5000)])
 def test_17_to_19_latency_is_bounded_while_partitions_move(rate: float, every: int, longest: int) -> None:
     cluster = PaxosCluster(seed=3, clients=3)

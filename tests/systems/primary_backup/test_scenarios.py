@@ -105,6 +105,7 @@ def test_the_view_service_is_not_needed_as_long_as_nothing_fails() -> None:
     assert cluster.sim.roles() == roles
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rate", "seed"), [(0.0, 0), (0.2, 1)])
 def test_latency_is_bounded_under_repeated_crashes(rate: float, seed: int) -> None:
     cluster = StoreCluster(seed, clients=3, beyond_tolerance=False)

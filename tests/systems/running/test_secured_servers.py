@@ -204,6 +204,7 @@ def invoke(kind: str, site: Site, f: str, value: Value = None) -> Value:
         return connection.invoke(Invocation(operation=0, process=0, f=f, key="x", input=value, time=0))
 
 
+@pytest.mark.long_except("redis")
 @pytest.mark.parametrize("kind", SERVERS)
 def test_a_run_leaves_neither_data_nor_the_password(kind: str, process: ServerProcesses) -> None:
     server = SERVERS[kind]
@@ -242,6 +243,7 @@ def test_a_run_leaves_neither_data_nor_the_password(kind: str, process: ServerPr
             list(statuses)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["mariadb"])
 def test_the_defaults_of_a_server_do_not_decide_the_verdict(kind: str, process: ServerProcesses) -> None:
     """The server reads uncommitted data, chains transactions, and makes tables that have none."""

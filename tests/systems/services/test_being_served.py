@@ -20,6 +20,7 @@ def test_one_client_of_a_remaining_server_is_enough(name: str, server: str) -> N
     assert record.liveness.sentence.endswith(f"also stayed available without {server}")
 
 
+@pytest.mark.slow
 def test_a_service_that_needs_the_server_that_is_away_fails() -> None:
     result = run("echo_services:needs_first", seed=1, schedule=pause_schedule("s1"), operations=10)
     assert result.found_by == ("liveness",)
@@ -34,6 +35,7 @@ def test_an_absence_is_not_checked_if_it_leaves_no_client_a_server() -> None:
     assert liveness.sentence.endswith("use more --clients")
 
 
+@pytest.mark.slow
 def test_the_clients_of_a_crashed_server_need_not_be_served() -> None:
     crash = Fault(unit=0, family="crash", on="s2", at=SECOND // 10, lasts=SECOND)
     record = run("echo_services:may_crash", seed=1, schedule=[crash]).record
@@ -54,6 +56,7 @@ def test_a_service_that_stops_answering_does_not_pass_without_faults(name: str, 
     assert record.sentence.endswith(' × "no response within 1 s"')
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("service", false_alarms.SERVICES)
 def test_correct_services_get_no_false_alarm(service: str, share: float) -> None:
     for seed in range(2, 2 + max(1, round(4 * share))):

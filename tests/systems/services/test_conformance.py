@@ -46,6 +46,7 @@ def test_the_table_of_the_manual_is_true(row: str) -> None:
 
 @on_linux
 @pytest.mark.slow
+@pytest.mark.sample
 def test_tiny_programs_behave_as_on_this_machine() -> None:
     others = [case for case in compare_with_kernel("programs") if case[1] != "passed"]
     assert [case[:2] for case in others] == [["other_process", "refused"]], others

@@ -19,6 +19,7 @@ LIBRARIES = {"aiohttp": ["aiohttp"], "redis": ["redis"], "starlette": ["starlett
 
 @pytest.mark.parametrize("library", LIBRARIES)
 @pytest.mark.slow
+@pytest.mark.long_except("redis")
 def test_libraries_run_unmodified_and_deterministically(library: str) -> None:
     for package in LIBRARIES[library]:
         pytest.importorskip(package)

@@ -9,16 +9,18 @@ from traces import selected, trace_of, traced_run
 from splitbrain import run
 from splitbrain.reports.events.schema import RELEVANT
 
+pytestmark = pytest.mark.slow
+
 VARIANTS = ("reads_locally", "writes_again", "answers_early")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_a_wrong_variant_is_found_and_the_right_one_passes(variant: str) -> None:
     assert run(stored(f"service {variant}")).grade == "invalid"
     assert not run(stored(f"service {variant}", system="tested_services:correct")).found_by
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(
     ("variant", "wanted"),
     [

@@ -34,6 +34,7 @@ def test_unsimulated_features_are_rejected(name: str) -> None:
         assert "called_service.py:" in str(error.value)
 
 
+@pytest.mark.slow
 def test_the_run_ends_when_main_exits() -> None:
     for main, reason in (
         (returns, "returned, but a server must keep running"),

@@ -53,6 +53,7 @@ def test_a_lost_disk_is_empty_and_a_database_in_c_outlives_a_kill() -> None:
         assert (asked.ask("read", "s1", "log"), asked.ask("count", "s1")) == (None, 1)
 
 
+@pytest.mark.slow
 def test_a_torn_write_is_cut_short() -> None:
     with simulated(called_service.system) as asked:
         kept = set()

@@ -155,6 +155,7 @@ def run_service(name: str):
     return run(Test(system=f"{__name__}:{name}", seed=1, faults="none", operations=1, clients=1)).record
 
 
+@pytest.mark.slow_except("locks")
 @pytest.mark.parametrize("kind", MAKERS)
 def test_a_set_has_the_order_in_which_its_objects_were_hashed(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "asked", kind, raising=False)
@@ -167,6 +168,7 @@ def test_a_set_has_the_order_in_which_its_objects_were_hashed(kind: str, monkeyp
     assert first[start:] + first[:start] == [*range(MANY)]
 
 
+@pytest.mark.slow
 def test_as_completed_is_deterministic(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "kept", [], raising=False)
     records = [run_service("GREETER") for _ in range(4)]

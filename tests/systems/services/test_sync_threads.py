@@ -22,6 +22,7 @@ def test_a_response_during_another_threads_sync_is_found(name):
     assert "invalid" in verdicts(name, 100)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["waits", "times_out"])
 def test_a_service_that_responds_after_the_sync_passes(name):
     assert set(verdicts(name, 5)) == {"valid"}

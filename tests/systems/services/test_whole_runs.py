@@ -25,7 +25,8 @@ def run_service(name: str, directory: Path | None = None, **options: Any) -> Run
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("count", [20, pytest.param(200, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("count", [20, 200])
 def test_task_delays_find_a_race_across_an_await(count: int) -> None:
     seeds = range(count)
 
@@ -36,6 +37,7 @@ def test_task_delays_find_a_race_across_an_await(count: int) -> None:
     assert found("correct") == found("race", task_order="fixed") == 0
 
 
+@pytest.mark.slow
 def test_the_task_order_is_recorded_and_is_only_for_services(tmp_path: Path) -> None:
     assert "--task-order fixed" in run_service("correct", tmp_path, task_order="fixed").record.command
     assert json.loads((tmp_path / "test.json").read_text())["test"]["task_order"] == "fixed"

@@ -51,6 +51,7 @@ def test_the_real_master_is_valid():
     assert {verdict(random_operations(Random(seed), 60)) for seed in range(10)} == {"valid"}
 
 
+@pytest.mark.slow
 def test_the_check_agrees_with_brute_force(share):
     histories = [random_operations(Random(seed), 5, wrong=0.2) for seed in range(int(400 * share))]
     expected = ["valid" if any(map(is_legal, permutations(each))) else "invalid" for each in histories]

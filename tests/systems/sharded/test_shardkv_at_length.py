@@ -36,6 +36,7 @@ def test_disks_hold_every_value_once_on_each_server_of_its_group(tested: System)
     assert used <= 3 * ((len(KEYS) - 3) * 1000 + 2 * 3 * 1000 + 6000)
 
 
+@pytest.mark.slow
 @BOTH
 @pytest.mark.parametrize("rate", [0.0, 0.1])
 def test_eight_groups_join_and_leave(monkeypatch: pytest.MonkeyPatch, tested: System, rate: float) -> None:
@@ -94,6 +95,7 @@ def test_a_lock_in_the_store_has_one_holder_while_shards_move_on_an_unreliable_n
     assert turn >= 8
 
 
+@pytest.mark.slow
 @NAMES
 @pytest.mark.parametrize("faults", ["none", "messages", "kill", "kill,messages"])
 def test_many_clients_while_groups_join_and_leave_linearizable(name: str, faults: str) -> None:

@@ -94,6 +94,7 @@ def test_a_group_deletes_shards_after_handoff(tested: System) -> None:  # 2021 C
     assert sum(len(shard.data) for store in stores for shard in store.shards.values()) == len(KEYS)
 
 
+@pytest.mark.slow
 def test_many_gets_are_answered_while_shards_move_back_and_forth() -> None:  # 2025 ProgressJoin
     cluster = ShardedCluster()
     cluster.put_all()

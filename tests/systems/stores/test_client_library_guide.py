@@ -23,6 +23,7 @@ def exit_code_of(commands: str) -> int:
     return subprocess.run([sys.executable, "-m", *test]).returncode  # Other tests import a different `kvstore`.
 
 
+@pytest.mark.long
 def test_the_guide_finds_and_fixes_a_retry_bug(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     require("go")
     monkeypatch.chdir(tmp_path)

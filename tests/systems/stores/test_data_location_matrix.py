@@ -146,6 +146,7 @@ def test_a_punched_hole_cannot_hide_a_missing_sync(run_store: Run) -> None:
     assert outcome(run_store(".", "hole")) == ("valid",)
 
 
+@pytest.mark.long
 def test_a_large_mapping_needs_a_sync(run_store: Run) -> None:
     assert outcome(run_store(".", "large-mapping", syncs=False)) == ("inert", "untracked-writes")
     assert outcome(run_store(".", "large-mapping")) == ("valid",)
@@ -197,6 +198,7 @@ def test_a_violation_before_any_restart_is_still_reported(run_store: Run, folder
     assert outcome(run_store(folder, format_name, servers=2, keys=1, schedule=POWER[-1:])) == ("invalid",)
 
 
+@pytest.mark.long
 def test_test_suites_and_campaigns_do_not_tolerate_unreached_data(run_store: Run, tmp_path: Path) -> None:
     result = run_store("/tmp")
     with pytest.raises(AssertionError, match=r"/tmp/located\.data"):

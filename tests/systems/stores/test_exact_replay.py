@@ -91,15 +91,9 @@ def claims_exact_replay(directory: str = "runs/latest") -> bool:
     return is_claimed
 
 
-@pytest.mark.parametrize(
-    "client",
-    [
-        "consul",
-        "words/process",
-        "words/class",
-        *(pytest.param(name, marks=pytest.mark.long) for name in ("redis", "words", "kvctl")),
-    ],
-)
+@pytest.mark.long_except("words/class")
+@pytest.mark.sample
+@pytest.mark.parametrize("client", ["consul", "words/process", "words/class", "redis", "words", "kvctl"])
 def test_each_client_type_replays_in_another_shell(client: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SHELL", "/bin/bash")
     Path("kvstore.py").write_text(DECLARED.format(client))
@@ -110,6 +104,7 @@ def test_each_client_type_replays_in_another_shell(client: str, monkeypatch: pyt
     assert failure_of("replay", **OTHER_SHELL)["same"]
 
 
+@pytest.mark.long
 def test_exact_replay_is_not_promised_for_a_shell_dependent_client(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PAUSE", "0.0001")
     monkeypatch.setenv("SPLITBRAIN_SOURCE", str(HELPERS))
@@ -124,6 +119,7 @@ def test_exact_replay_is_not_promised_for_a_shell_dependent_client(monkeypatch: 
     assert not claims_exact_replay(), "an identical replay in the same shell shows nothing"
 
 
+@pytest.mark.long
 def test_an_identical_shrink_attempt_in_the_same_shell_does_not_verify_a_run(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PAUSE", "0.0001")
     Path("shell_dependent.py").write_text(SHELL_DEPENDENT)
@@ -133,6 +129,7 @@ def test_an_identical_shrink_attempt_in_the_same_shell_does_not_verify_a_run(mon
     assert not claims_exact_replay("run")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("clears_environment", [True, False])
 def test_the_grpc_client_of_the_guide_replays_only_with_a_fixed_environment(clears_environment: bool) -> None:
     pytest.importorskip("grpc")

@@ -74,6 +74,7 @@ def test_only_a_rejecting_partition_reveals_an_ignored_error() -> None:
     assert first.record.event_log == second.record.event_log != ""
 
 
+@pytest.mark.long
 def test_a_correct_store_passes_and_its_clients_survive_errors(tmp_path: Path) -> None:
     resets = Fault(family="packets.reset", at="0s", lasts="1s", rate=0.05)
     result = run_store("correct", tmp_path / "run", schedule=[resets, *partition(reject=True)])
@@ -83,6 +84,7 @@ def test_a_correct_store_passes_and_its_clients_survive_errors(tmp_path: Path) -
     assert log.read_text().count("client started") == 2
 
 
+@pytest.mark.long
 def test_the_error_output_of_a_client_that_exits_is_a_warning() -> None:
     result = run_store("crashing_client")
     assert result.grade == "valid"

@@ -35,6 +35,7 @@ def test_stray_output_is_not_a_response(noise: str, start: Start) -> None:
     assert [client("read") for _ in range(3)] == [1, 2, 3]
 
 
+@pytest.mark.slow
 def test_a_large_request_does_not_deadlock_with_stray_output(start: Start) -> None:
     client = start("echo @response OK; seq 100000")
     assert [client("write", 1, key) for key in ("x", "x" * 100_000)] == [None, None]

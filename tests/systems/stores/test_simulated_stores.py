@@ -87,6 +87,7 @@ def test_a_correct_store_passes_with_large_values(run_store: Run) -> None:
     assert run_store(CLIENT, {"faults": "none", "operations": 30, "options": {"values": "large"}}).grade == "valid"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("family", ["pause", "kill"])
 def test_inline_clients_see_the_same_errors_as_traced_ones(run_store: Run, family: Any) -> None:
     def errors(**more: Any) -> set[tuple[str, str]]:
@@ -98,6 +99,7 @@ def test_inline_clients_see_the_same_errors_as_traced_ones(run_store: Run, famil
     assert errors() == errors(set_up=lambda site: None) != set()
 
 
+@pytest.mark.sample
 def test_the_bug_of_the_template_replays_exactly(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.syspath_prepend(TEMPLATES / "store")
     cut = Fault(unit=0, family="partition", shape="isolate", on="n3", at=0, lasts=2 * SECOND)

@@ -55,6 +55,7 @@ def test_each_protocol_style_and_behavior_gets_the_expected_verdict(
         assert result.grade == "unknown"
 
 
+@pytest.mark.long
 def test_a_question_is_stored_and_fails_a_test_suite(register_system: Name, tmp_path: Path) -> None:
     system = register_system(declared("go-errors", "correct", 1, ok=("created", "updated")))
     result = run(system, tmp_path / "run", seed=1, **FAULT_FREE | {"operations": 200})
@@ -65,6 +66,7 @@ def test_a_question_is_stored_and_fails_a_test_suite(register_system: Name, tmp_
         verify(result.test, runs_dir=tmp_path)
 
 
+@pytest.mark.long
 def test_a_discarded_acknowledgement_is_a_caveat_unless_the_verdict_depends_on_it(register_system: Name) -> None:
     def record_of(behavior: str, **options: Any) -> RunRecord:
         system = declared("envelope", behavior, 1, ok=None, unknown="page not found")

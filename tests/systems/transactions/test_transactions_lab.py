@@ -129,6 +129,7 @@ def test_05_to_07_latency_is_under_4_s(rate: float, moving: bool) -> None:
     assert not moving or len(cluster.master.history) > 6
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("group", ["g1", "g2"], ids=["coordinator", "participant"])
 def test_leaders_that_die_at_any_moment_leave_nothing_half_done(group: str) -> None:
     cluster = Transactions()
@@ -198,6 +199,7 @@ def test_a_group_that_a_shard_has_left_is_not_prepared_for_its_keys() -> None:
     assert cluster.get(cluster.mine[0], b) == ("1", "1")
 
 
+@pytest.mark.slow
 def test_conflicting_transactions_all_complete() -> None:
     cluster = Transactions(clients=5)
     keys = [*cluster.mine[:2], *cluster.yours[:2]]

@@ -13,7 +13,7 @@ from kv_project import COMMAND, build, create, needs_compiler, splitbrain
 from traced import needs_tracer
 
 pytest.importorskip("distributed")
-pytestmark = [pytest.mark.slow, needs_tracer, needs_compiler, pytest.mark.real_time]
+pytestmark = [pytest.mark.slow, needs_tracer, needs_compiler, pytest.mark.real_time, pytest.mark.long]
 
 ONE_RUN = ("--seeds", "1", "--keep", "0")
 

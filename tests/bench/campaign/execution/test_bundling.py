@@ -10,6 +10,7 @@ from splitbrain.bench.cli.new import write
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.skipif(sys.platform != "linux", reason="servers run only on Linux")
 def test_a_failed_probe_is_noted(tmp_path: Path) -> None:
     write("store", tmp_path)

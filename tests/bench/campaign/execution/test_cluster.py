@@ -50,6 +50,7 @@ def address(tmp_path: Path, request: pytest.FixtureRequest, in_tmp_path: None) -
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_remote_runs_return_their_saved_files(address: str) -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
     assert main.run(["campaign", "ping_pong", "--seeds", "3", "--keep", "1", "--cluster", address, *bug]) == 1
@@ -65,6 +66,7 @@ def test_remote_runs_return_their_saved_files(address: str) -> None:
 
 @needs_tracer
 @pytest.mark.slow
+@pytest.mark.long
 def test_crash_point_search_is_the_same_on_a_cluster_and_locally(address: str) -> None:
     store = Path(__file__).parents[3] / "helpers" / "compacting_store" / "__init__.py"
     campaign = ["campaign", str(store), "--world", "simulated", "--seeds", "3", "--time", "5s", "--clients", "1"]
@@ -84,6 +86,7 @@ def test_crash_point_search_is_the_same_on_a_cluster_and_locally(address: str) -
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_each_campaign_has_its_own_limits(address: str) -> None:
     campaign = ["campaign", "ping_pong", "--faults", "none", "--seeds", "1", "--cluster", address]
     assert main.run([*campaign, "--operations", "1000000", "--time", "100000s", "--test-time", "1ms"]) != 0
@@ -91,6 +94,7 @@ def test_each_campaign_has_its_own_limits(address: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("address", ["scheduler", "worker"], indirect=True)
 def test_a_cluster_without_splitbrain_is_refused_at_the_start(
     address: str, request: pytest.FixtureRequest, capsys: pytest.CaptureFixture[str]
@@ -105,6 +109,7 @@ def test_a_cluster_without_splitbrain_is_refused_at_the_start(
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_result_that_is_lost_with_its_worker_is_computed_again(address: str) -> None:
     job = Job(test=Test(system="ping_pong", faults="none"))
     with (
@@ -126,6 +131,7 @@ def test_a_result_that_is_lost_with_its_worker_is_computed_again(address: str) -
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_killed_worker_loses_nothing(address: str) -> None:
     for seed in range(CYCLES):
         campaign = start_campaign("--cluster", address)

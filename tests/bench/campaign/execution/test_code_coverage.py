@@ -66,6 +66,7 @@ def splitbrain(folder: Path, arguments: str) -> str:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_campaign_of_a_service_lists_unreached_code_also_after_a_resume(tmp_path: Path) -> None:
     (tmp_path / "store.py").write_text(STORE)
     (tmp_path / "tested.py").write_text(TESTED)

@@ -34,6 +34,7 @@ system = dataclasses.replace(ping_pong.system, deploy=deploy)
 """
 
 
+@pytest.mark.long
 def test_the_healthy_worker_runs_every_seed_once(tmp_path):
     (tmp_path / "pings.py").write_text(SYSTEM)
     mark = tmp_path / "job-started"

@@ -22,6 +22,7 @@ pytestmark = [
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_campaign_survives_a_killed_worker(seed: int) -> None:
     campaign = start_campaign("--processes", "2")
     wait_for_random_progress(campaign, seed)
@@ -33,6 +34,7 @@ def test_campaign_survives_a_killed_worker(seed: int) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_killed_campaign_resumes(seed: int) -> None:
     campaign = start_campaign("--processes", "2")
     wait_for_random_progress(campaign, seed)
@@ -49,6 +51,7 @@ def test_killed_campaign_resumes(seed: int) -> None:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a small disk")
 @pytest.mark.slow
+@pytest.mark.long
 def test_campaign_resumes_after_a_full_disk(seed: int) -> None:
     runs = Path("runs")
     runs.mkdir()

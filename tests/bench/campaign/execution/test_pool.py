@@ -40,6 +40,7 @@ def jobs(system: str, seeds: int, operations: int = 100) -> list[Job]:
     ],
 )
 @pytest.mark.slow
+@pytest.mark.long_except("ends-limits0-died-the process ended with code 7: panic: out of ideas")
 def test_each_test_has_one_row_whatever_it_does(system: str, limits: Limits, grade: str, sentence: str) -> None:
     rows: list[ResultRow] = []
     with Pool(1, limits) as pool:
@@ -119,6 +120,7 @@ def test_a_forked_worker_that_ends_costs_its_own_test_only() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_failure_stays_if_its_worker_dies_while_it_explains(monkeypatch, tmp_path) -> None:
     fatal = "import os, splitbrain.reports.html.run_page as page\npage.render = lambda *_, **__: os._exit(7)\n"
     (tmp_path / "sitecustomize.py").write_text(fatal)

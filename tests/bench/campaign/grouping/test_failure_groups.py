@@ -149,6 +149,7 @@ def test_time_is_left_for_shrinking_and_is_shared(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_each_failure_group_has_a_shrunk_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

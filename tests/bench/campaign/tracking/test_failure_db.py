@@ -24,8 +24,6 @@ from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.origin import Origin
 
-pytestmark = pytest.mark.slow
-
 CAUSES = {
     "x": "linearizable: stale read, of get",
     "X": "linearizable: stale read, of cas",
@@ -122,6 +120,7 @@ def failing_on_seed(seed: int, letter: str = "x", otherwise: str = ".") -> Scrip
 NEW, STILL, OPEN, GONE = (1, {"new": 1}), (1, {"still there": 1}), (1, {"not seen": 1}), (0, {"gone": 1})
 
 
+@pytest.mark.slow
 def test_the_example_is_rerun_first_and_a_failure_may_regress(run_nightly: NightlyCampaigns) -> None:
     assert run_nightly(failing_on_seed(1), 2) == NEW
     assert run_nightly(failing_on_seed(1), 3) == STILL
@@ -138,12 +137,14 @@ def test_crash_points_separate_groups_and_suspension_points_do_not(
     assert run_nightly(lambda test: f"x '{kind}: {test.seed % 2}'", 4) == (1, {"new": causes})
 
 
+@pytest.mark.slow
 def test_passes_accumulate_across_campaigns(run_nightly: NightlyCampaigns) -> None:
     assert run_nightly(failing_on_seed(0), 4) == NEW
     assert [run_nightly(".", 28), run_nightly(".", 28), run_nightly(".", 20)] == [OPEN, OPEN, GONE]
     assert run_nightly.document["not_seen"][0]["looked"] == 28 + 28 + 20 + 3 * 32
 
 
+@pytest.mark.slow
 def test_a_seed_counts_once(run_nightly: NightlyCampaigns) -> None:
     run_nightly(failing_on_seed(0), 10)
     for _ in range(2):
@@ -151,12 +152,14 @@ def test_a_seed_counts_once(run_nightly: NightlyCampaigns) -> None:
         assert run_nightly.document["not_seen"][0]["looked"] == 100
 
 
+@pytest.mark.slow
 def test_a_reliable_schedule_resolves_a_rare_failure_immediately(run_nightly: NightlyCampaigns) -> None:
     assert run_nightly(lambda test: "x" if test.seed == 0 or test.plan else ".", 100) == NEW
     assert run_nightly(lambda test: "x" if test.plan and test.seed % 4 == 3 else ".", 1) == STILL
     assert run_nightly(".", 1) == GONE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "letter"),
     [("raft --faults none", "."), ("raft --clients 1", "."), ("raft --operations 2", "."), ("raft", "?")],
@@ -172,6 +175,7 @@ def test_a_different_failure_of_the_example_starts_a_new_group(run_nightly: Nigh
     assert run_nightly("y", 20) == (1, {"new": 1, "not seen": 1})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("before", "now"), ["xX", "kr"])
 def test_a_reworded_failure_keeps_its_group(run_nightly: NightlyCampaigns, before: str, now: str) -> None:
     run_nightly(failing_on_seed(0, before), 1)
@@ -195,6 +199,7 @@ def test_without_an_origin_a_different_message_starts_a_new_group(run_nightly: N
     assert run_nightly(failing_on_seed(10, "V"), 1) == (1, {"new": 1, "not seen": 1})
 
 
+@pytest.mark.slow
 def test_known_failures_are_tracked_but_do_not_fail_the_campaign(run_nightly: NightlyCampaigns) -> None:
     Path("n.toml").write_text('system = "raft"\nknown = ["raft: stale read", "rafts: lost write"]')
     run_nightly(failing_on_seed(0), 100)
@@ -212,6 +217,7 @@ def test_a_removed_system_is_neither_failing_nor_resolved(run_nightly: NightlyCa
     assert run_nightly(failing_on_seed(0), 1) == STILL
 
 
+@pytest.mark.slow
 def test_a_system_is_known_by_its_declared_name(run_nightly: NightlyCampaigns) -> None:
     run_nightly(failing_on_seed(0), 1, "graded_register:system")
     assert run_nightly(failing_on_seed(0), 1, "graded_register:live") == STILL
@@ -237,6 +243,7 @@ def test_the_current_test_replaces_an_example_that_cannot_run(run_nightly: Night
     assert run_nightly(lambda test: "!" if test.workload == "kv" else ".", 1) == GONE
 
 
+@pytest.mark.slow
 def test_a_real_time_failure_is_rerun_once_and_resolved_by_passes(run_nightly: NightlyCampaigns) -> None:
     options = "raft --world local --seed 0"
     run_nightly(failing_on_seed(0), 2, options)
@@ -244,6 +251,7 @@ def test_a_real_time_failure_is_rerun_once_and_resolved_by_passes(run_nightly: N
     assert len(run_nightly.begun) == 21
 
 
+@pytest.mark.slow
 def test_a_crash_point_example_must_reach_its_crash_point(run_nightly: NightlyCampaigns) -> None:
     options = "compacting_store:system --world simulated"
 
@@ -259,6 +267,7 @@ def test_a_crash_point_example_must_reach_its_crash_point(run_nightly: NightlyCa
     assert run_nightly(". c", 1, options) == (0, {"gone": 2})
 
 
+@pytest.mark.slow
 def test_a_crash_point_example_keeps_the_large_values_that_the_search_chose(run_nightly: NightlyCampaigns) -> None:
     def script(test: Test) -> str:
         return "x a" if test.plan and test.plan.aim and test.plan.aim.enlarges_values and test.options else ". b"
@@ -277,6 +286,7 @@ def test_a_running_cluster_gets_only_the_tests_of_the_current_plan(run_nightly: 
     assert run_nightly.document["not_seen"][0]["looked"] == 2
 
 
+@pytest.mark.slow
 def test_an_interrupted_or_killed_campaign_forgets_nothing(run_nightly: NightlyCampaigns) -> None:
     assert run_nightly(lambda test: "x.^"[min(2, test.seed)], 4, "raft --markdown n.md") == NEW
     assert Path("n.md").read_text().startswith("## n: 1 new failure group; interrupted after 2 of 4 runs\n")
@@ -287,6 +297,7 @@ def test_an_interrupted_or_killed_campaign_forgets_nothing(run_nightly: NightlyC
     assert 0 not in {job.test.seed for job in run_nightly.begun}
 
 
+@pytest.mark.slow
 def test_damaged_files_do_not_stop_the_next_campaign(run_nightly: NightlyCampaigns) -> None:
     run_nightly(failing_on_seed(0), 1)
     Path("runs/n/causes.json").write_text("{")
@@ -300,6 +311,8 @@ def test_damaged_files_do_not_stop_the_next_campaign(run_nightly: NightlyCampaig
     assert main.run(["campaign", "raft", "--name", "n"]) == BAD_INPUT
 
 
+@pytest.mark.slow
+@pytest.mark.long
 def test_old_campaigns_are_removed_but_not_open_examples(
     run_nightly: NightlyCampaigns, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -315,6 +328,7 @@ def test_old_campaigns_are_removed_but_not_open_examples(
     assert not Path("runs/n").exists()
 
 
+@pytest.mark.slow
 def test_junit_has_one_failed_case_per_failure_group(run_nightly: NightlyCampaigns) -> None:
     run_nightly(failing_on_seed(0, "v"), 100, "raft paxos")
     run_nightly(lambda test: {100: "x", 101: "y", 102: "x"}.get(test.seed, "."), 4, "raft --junit n.xml")
@@ -363,6 +377,8 @@ def test_chance_of_no_failure_matches_enumeration(failures: int, before: int, no
     assert chance_of_none(failures, before, now) == pytest.approx(all_before / comb(before + now, failures))
 
 
+@pytest.mark.slow
+@pytest.mark.long
 def test_the_campaign_of_a_release_is_compared(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     released = Path(__file__).parents[3] / "released" / "0.4"
 

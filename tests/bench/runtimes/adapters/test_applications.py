@@ -44,6 +44,7 @@ class TestSimulated:
         with pytest.raises(ContractError, match=r"^the migration ended with 1$"):
             simulated("failed_step")
 
+    @pytest.mark.long
     def test_a_failed_check_is_named_with_its_output(self, tmp_path: Path) -> None:
         result = simulated("skips", directory=tmp_path / "run")
         assert (result.grade, result.record.sentence) == ("invalid", "check all_done failed: job 103 is not done")
@@ -79,6 +80,7 @@ class TestSimulated:
         assert result.found_by == ("small job",)
         assert '{"job": 102}' in result.record.sentence
 
+    @pytest.mark.long
     @pytest.mark.servers
     @pytest.mark.skipif(not shutil.which("redis-server"), reason="needs Redis")
     def test_a_bundled_database_is_a_group_with_its_own_clients(self, tmp_path: Path) -> None:

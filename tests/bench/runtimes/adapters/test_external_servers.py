@@ -162,6 +162,7 @@ def test_a_kill_is_over_when_the_server_serves() -> None:
 
 @pytest.mark.skipif(shutil.which("cc") is None and shutil.which("gcc") is None, reason="there is no C compiler")
 @pytest.mark.slow
+@pytest.mark.long
 def test_clock_and_file_faults_affect_a_program() -> None:
     result = run(
         changed(
@@ -348,6 +349,7 @@ def test_unsupported_options_are_rejected_before_startup(other: dict[str, object
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("strike", "code"),
     [(lambda bench: bench.send_signal(signal.SIGINT), 2), (lambda bench: bench.kill(), -9)],

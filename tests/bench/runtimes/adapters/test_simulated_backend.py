@@ -58,6 +58,7 @@ def test_a_seed_gives_one_run_under_all_kinds_of_faults() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 def test_a_failure_from_python_replays_on_the_command_line(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -91,6 +92,7 @@ def in_series(test: Test) -> Test:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_run_of_a_series_is_healed_at_its_first_violation(tmp_path: Path) -> None:
     kill = Fault(unit=0, family="kill", at=SECOND, lasts=SECOND, on="n1")
     test = Test("variants:forgetful", **SHORT | {"schedule": [kill], "time": "8s"})
@@ -182,6 +184,7 @@ def test_a_storm_ends_its_run_at_a_counted_moment_without_a_verdict_on_liveness(
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_run_with_a_program_that_spins_says_that_it_is_not_exact() -> None:
     record = simulated("spinning").record
     assert "not exactly, because a program had to be preempted" in record.again

@@ -124,6 +124,7 @@ def assert_shrinks_and_replays(capsys: pytest.CaptureFixture[str], variant: str)
     runpy.run_path("test_it.py")["test_numbers_rise"]()
 
 
+@pytest.mark.slow
 def test_a_correct_service_passes_and_reports_its_met_assertions() -> None:
     result = run_with_restart("correct", keys=4)
     assert (result.grade, result.record.warnings) == ("valid", ()), result
@@ -139,6 +140,7 @@ def test_a_correct_service_passes_and_reports_its_met_assertions() -> None:
     assert "native code" not in result.record.again, "the SDK imports ctypes"
 
 
+@pytest.mark.slow
 def test_a_run_does_not_depend_on_the_runs_before_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The SDK writes each result only once in a process, and all simulated servers are in this one."""
     monkeypatch.setenv(OUTPUT_VARIABLE, str(tmp_path / "of the user"))
@@ -150,6 +152,7 @@ def test_a_run_does_not_depend_on_the_runs_before_it(tmp_path: Path, monkeypatch
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_replay_in_a_new_process_reports_the_same() -> None:
     run_with_restart("forgetful", seed=2)
     recorded = run_with_restart("forgetful", "recorded").record
@@ -160,6 +163,7 @@ def test_a_replay_in_a_new_process_reports_the_same() -> None:
     assert document["assertions"] == json.loads(Path("recorded/results.json").read_text())["record"]["assertions"]
 
 
+@pytest.mark.slow
 def test_events_of_each_incarnation_keep_their_virtual_times_and_text() -> None:
     run_with_restart("correct", "recorded")
     servers = read_servers(Path("recorded"))
@@ -184,6 +188,7 @@ def test_a_run_can_stop_at_the_assertion() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_series_and_a_campaign_list_the_shares_and_the_cause(capsys: pytest.CaptureFixture[str]) -> None:
     options = ["--faults=kill", "--time=2s", "--clients=1", "--rate=20"]
     command(["run", "journals:correct", "--seed=1", "--seeds=2", *options])
@@ -233,6 +238,7 @@ def test_an_installed_library_with_assertions_must_be_named(tmp_path: Path, monk
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_bug_of_a_service_shrinks_and_replays(capsys: pytest.CaptureFixture[str]) -> None:
     run_with_restart("forgetful", "recorded")
     assert_shrinks_and_replays(capsys, "forgetful")
@@ -252,6 +258,7 @@ def test_the_bug_of_a_server_in_go_is_found_shrunk_and_replayed(capsys: pytest.C
     assert_shrinks_and_replays(capsys, "forgetful_go")
 
 
+@pytest.mark.long
 @pytest.mark.servers
 @pytest.mark.usefixtures("go_server")
 @pytest.mark.parametrize("variant", ["correct_go", "forgetful_go"])

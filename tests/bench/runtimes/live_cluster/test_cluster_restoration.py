@@ -181,6 +181,7 @@ def test_a_run_that_is_interrupted_at_any_step_is_cleaned(shop: Project, tmp_pat
     assert (code, state(shop)) == (0, found), f"{how} at command {step} of a {family}: {said}"
 
 
+@pytest.mark.long
 def test_another_context_neither_gets_the_undo_nor_counts_as_undone(shop: Project, tmp_path: Path) -> None:
     variables = ("env", "--unset=DOCKER_HOST", f"DOCKER_CONFIG={tmp_path}/config")
     user = (*member(tmp_path), *variables)
@@ -248,6 +249,7 @@ def test_a_cut_that_breaks_its_own_connection_stays_in_the_ledger(shop: Project,
     assert "inet cut" not in subprocess.check_output(["nft", "list", "tables"], text=True)
 
 
+@pytest.mark.long
 def test_a_rule_that_an_undo_has_left_is_named(shop: Project) -> None:
     key = shop.containers()["primary"].described["NetworkSettings"]["SandboxKey"]
     nft = f"nsenter --net={key} nft"
@@ -268,6 +270,7 @@ def test_the_default_faults_kill_servers_that_keep_their_data(shop: Project) -> 
     assert families(str(shop.file)) == {"kill", "pause", "partition"}
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("verbose")
 def test_ports_are_not_mistaken_for_local_because_of_a_mounted_socket(shop: Project) -> None:
     record, said = splitbrain(f"run {shop.file} --faults none --operations 30", *OTHER_NETWORK)
@@ -275,6 +278,7 @@ def test_ports_are_not_mistaken_for_local_because_of_a_mounted_socket(shop: Proj
     assert "127.0.0.1:7001" not in said
 
 
+@pytest.mark.long
 def test_a_pause_through_ssh_is_over_when_the_server_is_healthy_again(ssh: str) -> None:
     def status() -> str:
         return docker("inspect", "--format={{.State.Status}} {{.State.Health.Status}}", "db").strip()
@@ -323,6 +327,7 @@ def test_a_kill_that_destroys_is_refused_unless_the_cluster_may_be_lost(lines: l
         assert (families(file), families(file, disposable=True)) == ({"pause"}, {"kill", "pause"})
 
 
+@pytest.mark.long
 def test_redis_is_asked_whether_the_users_keys_outlive_a_kill(capsys: pytest.CaptureFixture[str]) -> None:
     with containers(f"--name=db --publish=127.0.0.1:7003:6379 {IMAGE} {REDIS}") as file:
         until(lambda: keys(7003) is not None)
@@ -340,6 +345,7 @@ def test_redis_is_asked_whether_the_users_keys_outlive_a_kill(capsys: pytest.Cap
         assert keys(7003) == {}
 
 
+@pytest.mark.long
 def test_a_role_that_was_given_at_run_time_is_not_lost_by_the_default_faults() -> None:
     server = f"{IMAGE} {REDIS} --appendonly yes --repl-diskless-sync-delay 0"
     with containers(
@@ -380,6 +386,7 @@ def test_settings_are_read_from_the_file_of_redis(tmp_path: Path) -> None:
         assert "has /dev/shm on a tmpfs" in str(cluster_of(file).kill_risk)
 
 
+@pytest.mark.long
 def test_unlogged_tables_are_not_emptied_and_early_commits_are_in_doubt() -> None:
     programs = max(Path("/usr/lib/postgresql").glob("*/bin"))
     options = f"--user=999 --env=PGDATA=/tmp/data --volume=tables:/tmp {IMAGE} {programs}"
@@ -403,6 +410,7 @@ def test_unlogged_tables_are_not_emptied_and_early_commits_are_in_doubt() -> Non
             families(file, faults="kill")
 
 
+@pytest.mark.long
 def test_an_address_change_is_predicted_followed_and_reported() -> None:
     server = f"--name=db {IMAGE} {REDIS} --appendonly yes"
     with containers(f"--name=job {IMAGE} sleep 1d", server) as file:
@@ -426,6 +434,7 @@ def test_commands_of_the_user_do_not_make_a_kill_harmless() -> None:
             families(file, faults="kill")
 
 
+@pytest.mark.long
 def test_podman_is_supported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     settings = '[containers]\ndefault_ulimits = []\n[engine]\ncgroup_manager = "cgroupfs"\nruntime = "runc"\n'
     Path("containers.conf").write_text(f'{settings}events_logger = "none"\n')

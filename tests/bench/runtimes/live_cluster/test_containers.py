@@ -69,6 +69,7 @@ def etcd(running_project: Project) -> Iterator[Project]:
 
 
 class TestEtcd:
+    @pytest.mark.long
     def test_a_paused_leader_is_replaced(self, etcd: Project) -> None:
         record, said = splitbrain(f"run {etcd.file} {until_failover('pause')}")
         assert (record.grade, record.tested.failovers > 0) == ("valid", True), record.sentence
@@ -86,6 +87,7 @@ class TestEtcd:
         record, _ = splitbrain(line, *(() if is_root else member(tmp_path)))
         assert (record.grade, record.tested.failovers > 0) == (grade, True), record.sentence
 
+    @pytest.mark.long
     def test_a_delay_holds_up_a_write_and_loses_none_of_it(self, etcd: Project, tmp_path: Path) -> None:
         put = ("docker", "exec", "-i", "shop-etcd1-1", "etcdctl", "--command-timeout=2m", "put", "large")
         with bench_during(etcd, "packets.delay", *member(tmp_path), on="all") as bench:
@@ -97,12 +99,14 @@ class TestEtcd:
         assert answer.stdout == b"OK\n", answer.stderr
         assert took > 2 * DELAY  # a busy machine only adds to this
 
+    @pytest.mark.long
     def test_servers_are_reached_through_a_helper_where_their_addresses_are_not(self, etcd: Project) -> None:
         record, said = splitbrain(f"run {etcd.file} {until_failover('kill')}", *OTHER_NETWORK)
         assert (record.grade, record.tested.failovers > 0) == ("valid", True), record.sentence
         assert said.count(" at 127.0.0.1:") == 3
         assert dict(record.facts)["data"].endswith("removed")
 
+    @pytest.mark.long_except("partition-9-False")
     @pytest.mark.parametrize(
         ("family", "number", "is_root"),
         [
@@ -125,6 +129,7 @@ class TestEtcd:
         until(lambda: not any(records.glob("splitbrain/runs/*")))
         assert subprocess.run(["pgrep", "-f", "delay_line.py"], capture_output=True).stdout == b""
 
+    @pytest.mark.long
     def test_clean_heals_a_partition_whose_helpers_are_gone(self, etcd: Project, tmp_path: Path) -> None:
         with bench_during(etcd, "partition", *member(tmp_path)) as bench:
             kill_with_guardian(bench)
@@ -141,6 +146,7 @@ class TestEtcd:
         assert cluster.containers is not None
         assert cluster.containers.servers["etcd2"].id == etcd.containers()["etcd2"].id
 
+    @pytest.mark.long
     def test_a_second_copy_is_not_hit(self, etcd: Project, monkeypatch: pytest.MonkeyPatch) -> None:
         with running(etcd.file.parent, etcd.file.read_text(), "copy"):
             with pytest.raises(UsageError, match=r"projects copy and shop: choose one, as in COMPOSE_PROJECT_NAME="):
@@ -159,6 +165,7 @@ class TestEtcd:
         assert any("the first had no client-visible effect" in each for each in record.warnings)
 
 
+@pytest.mark.long
 def test_the_example_of_the_manual(tmp_path: Path) -> None:
     text = example("yaml").replace("quay.io/coreos/etcd:v3.5.17", f"{IMAGE}\n  volumes: {PROGRAMS}")
     with running(tmp_path, text, tmp_path.name) as project:
@@ -172,6 +179,7 @@ def test_the_example_of_the_manual(tmp_path: Path) -> None:
         assert "etcd1" in record.effects[0].targets
 
 
+@pytest.mark.long
 def test_sentinels_replace_an_isolated_primary(tmp_path: Path) -> None:
     with running(tmp_path, (FILES / "sentinel.yaml").read_text()) as project:
         project.wait(5)
@@ -184,6 +192,7 @@ def test_sentinels_replace_an_isolated_primary(tmp_path: Path) -> None:
     assert "sentinel-3: redis sentinel in shop-sentinel-3" in said
 
 
+@pytest.mark.long
 def test_patroni_is_asked_through_its_proxy_while_its_primary_is_isolated(tmp_path: Path) -> None:
     with running(tmp_path, (FILES / "patroni.yaml").read_text()) as project:
         project.wait(2)
@@ -212,6 +221,7 @@ services:
 """
 
 
+@pytest.mark.long
 def test_a_server_is_found_again_at_the_port_that_docker_has_chosen_again(tmp_path: Path) -> None:
     Path("login.txt").write_text("from secret\n")
     server = """

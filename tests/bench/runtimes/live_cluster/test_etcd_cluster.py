@@ -122,6 +122,7 @@ def test_a_probe_without_effect_is_inert_and_the_printed_command_repeats_it(etcd
     assert read_recorded(LATEST).test == test
 
 
+@pytest.mark.sample
 def test_a_probe_says_whether_the_leader_changed(etcd_cluster: Project) -> None:
     splitbrain("probe cluster.toml --before 200ms --after 200ms --rate 10 -- true")
     roles = {span["role"]: span["server"] for span in json.loads((LATEST / "servers.json").read_text())["roles"]}
@@ -146,6 +147,7 @@ def test_an_isolated_member_gives_stale_serializable_reads(etcd_cluster: Project
     assert "etcd3" in record.effects[0].targets
 
 
+@pytest.mark.long
 def test_an_undo_that_fails_is_left_to_clean(etcd_cluster: Project, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FAIL", "start")
     file = variant('recipe = "systemctl"\nrecovery_time = "5s"')
@@ -161,6 +163,7 @@ def test_an_undo_that_fails_is_left_to_clean(etcd_cluster: Project, monkeypatch:
     until(lambda: run(["clean"]) == 0)  # the member may take longer than this recovery time
 
 
+@pytest.mark.long
 def test_a_kill_that_comes_after_its_undo_is_undone_again(etcd_cluster: Project) -> None:
     late = """kill = 'true'
 start = 'if mkdir started; then (sleep 1; systemctl kill {node}) & else systemctl start {node}; fi'
@@ -187,6 +190,7 @@ def guardian_of(bench: subprocess.Popen[bytes]) -> int:
     return int(subprocess.check_output(["pgrep", "-P", str(bench.pid), "-f", "cleanup_process"]))
 
 
+@pytest.mark.long
 def test_the_users_commands_are_undone_when_the_bench_is_terminated(etcd_cluster: Project) -> None:
     with bench_during(etcd_cluster, "partition") as bench:
         os.killpg(bench.pid, signal.SIGTERM)
@@ -194,6 +198,7 @@ def test_the_users_commands_are_undone_when_the_bench_is_terminated(etcd_cluster
     until(lambda: not any(ledger.is_held("guardian") for ledger in abandoned()))
 
 
+@pytest.mark.long
 def test_the_bench_restores_the_cluster_if_the_guardian_is_killed(etcd_cluster: Project) -> None:
     with bench_during(etcd_cluster, "pause") as bench:
         os.kill(guardian_of(bench), signal.SIGKILL)

@@ -245,6 +245,7 @@ def test_a_capture_that_cannot_be_written_is_an_error(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long_except("proxies")
 @needs_namespaces
 @pytest.mark.parametrize(
     ("name", "way"),

@@ -66,6 +66,7 @@ def test_delayed_packets_are_reordered() -> None:
     assert lates.count(0) == len(FRAMES) - len(kept)
 
 
+@pytest.mark.slow
 def test_corrupted_packets_differ_in_one_payload_bit() -> None:
     made = faulty_link("packets.corrupt", rate=1.0)
     for frame, ((_, what),) in zip(FRAMES, deliveries(made), strict=True):

@@ -115,6 +115,8 @@ def test_an_oversized_message_is_reported_by_name(monkeypatch: pytest.MonkeyPatc
 )
 @pytest.mark.parametrize(("network", "processes"), [("loopback", 3), ("namespaces", 4)])
 @pytest.mark.slow
+@pytest.mark.long_except("namespaces-4-kill -9")
+@pytest.mark.sample
 def test_processes_do_not_outlive_the_bench(
     tmp_path: Path,
     root: Path,

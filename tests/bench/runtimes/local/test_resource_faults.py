@@ -81,6 +81,7 @@ def test_a_slow_server_may_be_paused_and_killed_and_is_slow_again_when_it_is_bac
     assert driver.count(slow) > 0
 
 
+@pytest.mark.slow
 def test_a_server_is_not_made_slow_twice(driver: Driver) -> None:
     driver.begin("cpu.slow", "s1", rate=0.1)
     assert driver.begin("cpu.slow", "s1", rate=0.1).downgraded == "no server is left to hit"
@@ -107,6 +108,7 @@ def test_a_connection_that_a_limited_server_cannot_accept_is_made_later(world: L
     driver.answered(number)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("faults", ["cpu.slow", "files.limit,kill"])
 def test_resource_faults_are_rejected_for_simulated_nodes(tmp_path: Path, faults: str) -> None:
     test = Test(system="primary_backup", workload="kv", seed=1, faults=faults)

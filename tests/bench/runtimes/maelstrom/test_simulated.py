@@ -69,6 +69,7 @@ def run_with_fault(family: str, **amounts: Any) -> RunResult:
 
 @pytest.mark.servers
 @pytest.mark.slow
+@pytest.mark.long_except("go")
 @pytest.mark.parametrize("language", languages.TOOLS)
 def test_twenty_runs_of_a_seed_are_equal_to_the_byte(language: str) -> None:
     require(languages.TOOLS[language])
@@ -105,6 +106,7 @@ def test_replay_is_not_promised_for_a_nondeterministic_failure(tmp_path: Path) -
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_forced_interruption_is_named_and_no_replay_is_promised() -> None:
     result = simulated(echo_command("any(iter(int, 1))"), "run", servers=1, time="200ms", timeout="100ms")
     assert any(warning.startswith("n0 computed for 2 s without a system call") for warning in result.record.warnings)
@@ -300,6 +302,7 @@ def test_the_resting_monitor_of_go_wakes_to_interrupt_a_busy_goroutine(tmp_path:
 
 @pytest.mark.servers
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_guide_leads_from_a_go_program_to_a_shrunk_failure() -> None:
     require("go")
     guide = (Path(__file__).parents[4] / "docs" / "how-to" / "maelstrom.md").read_text()

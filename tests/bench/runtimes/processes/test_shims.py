@@ -132,6 +132,7 @@ def test_dates_step_and_monotonic_clocks_do_not(clock: ClockShim) -> None:
     assert clock.count > 0
 
 
+@pytest.mark.slow
 @compiled
 def test_a_clock_that_runs_fast_keeps_what_it_gained(clock: ClockShim) -> None:
     look = "import time; print(time.monotonic_ns(), time.time_ns())"
@@ -302,6 +303,7 @@ def test_keys_of_redis_expire_when_its_clock_jumps(tmp_path: Path, data: Path, c
         assert server.ask("GET", "key") == "$-1\r\n"
 
 
+@pytest.mark.slow
 @compiled
 @needs("redis-server")
 def test_redis_stops_when_a_sync_fails(tmp_path: Path, data: Path, clock: ClockShim, disk: DiskShim) -> None:
@@ -493,6 +495,7 @@ def test_python_and_its_scripts_support_shims(tmp_path: Path) -> None:
     assert objection(sys.executable) == objection(str(script)) == ""
 
 
+@pytest.mark.slow
 @compiled
 def test_static_and_privileged_programs_are_rejected(tmp_path: Path) -> None:
     (tmp_path / "a.c").write_text("int main(void) { return 0; }")
@@ -524,6 +527,7 @@ def test_without_a_compiler_there_is_a_reason(tmp_path: Path, monkeypatch: pytes
         ClockShim(tmp_path / "clock")
 
 
+@pytest.mark.slow
 @compiled
 def test_a_library_is_compiled_once(tmp_path: Path) -> None:
     first = library("disk", tmp_path)

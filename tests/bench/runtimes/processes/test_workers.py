@@ -43,6 +43,7 @@ def c_driver():
 
 
 @pytest.mark.slow
+@pytest.mark.long_except("proxies-ordinary")
 @pytest.mark.parametrize("user", ["root", "ordinary"])
 @pytest.mark.parametrize("network", [name for name, families in FAULTS_BY_NETWORK.items() if "partition" in families])
 def test_no_operation_of_a_driver_in_c_succeeds_during_a_full_partition(c_driver, network, user):
@@ -176,6 +177,7 @@ def test_members_change_only_where_the_adapter_has_the_methods():
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @needs_tracer
 def test_a_server_at_another_port_is_refused_and_one_that_opens_its_port_late_is_not():
     options = {"seed": 1, "faults": "none", "operations": 20, "clients": 2, "world": "simulated"}

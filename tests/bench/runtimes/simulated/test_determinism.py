@@ -31,6 +31,7 @@ def test_faults_had_effects_in_these_runs(system: str) -> None:
     assert len(families) >= 5
 
 
+@pytest.mark.slow
 def test_pickling_nodes_does_not_change_the_run(system: str) -> None:
     for seed in range(3):
         plain, pickled = (seeded.simulate(system, seed, pickle_nodes=pickle) for pickle in (False, True))

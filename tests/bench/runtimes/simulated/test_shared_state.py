@@ -180,6 +180,7 @@ def test_caches_that_python_adds_to_a_class_are_allowed(use):
     simulate(node_running(lambda node: use(Entry(1))))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["primary_backup", "raft_membership", "mapreduce", "transactions", "broadcast"])
 def test_bundled_systems_share_no_state(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runtime, "_SPLITBRAIN_PACKAGE", "nobody")

@@ -88,6 +88,7 @@ def test_login_agrees_with_openssh(case, keys, config):
     assert (subprocess.run(ssh, capture_output=True).returncode == 0) == succeeds
 
 
+@pytest.mark.long
 @needs_compiler
 def test_a_host_gets_each_build_once(keys, config, tmp_path):
     if reason := missing_requirement():

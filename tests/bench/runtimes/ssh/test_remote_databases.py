@@ -44,6 +44,7 @@ def ssh_hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[sshd.
         until(lambda: all(not host.processes() for host in started.hosts if host.process.poll() is None))
 
 
+@pytest.mark.sample
 def test_etcd_is_cut_paused_and_killed(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     schedule = [
         Fault(unit=0, family="partition", at=SECOND // 2, lasts=SECOND // 2, on="follower", shape="isolate"),
@@ -74,11 +75,13 @@ def test_etcd_is_defragmented_and_shut_down(ssh_hosts: sshd.Hosts, tmp_path: Pat
     assert "received signal; shutting down" in (tmp_path / "run" / "nodes" / "n2.log").read_text()
 
 
+@pytest.mark.long
 def test_a_declared_store_runs_on_hosts(ssh_hosts: sshd.Hosts) -> None:
     result = run("declared_stores:etcd", seed=1, remote=ALIASES, faults="none", operations=30)
     assert result, result.record.sentence
 
 
+@pytest.mark.long
 def test_links_between_hosts_are_held(ssh_hosts: sshd.Hosts) -> None:
     hold = Fault(unit=0, family="links.hold", at=SECOND, lasts=2 * SECOND, on="all > follower", bandwidth=50_000)
     given = {"workload": "set", "network": "proxies", "time": 8 * SECOND, "rate": 30}
@@ -93,6 +96,7 @@ def test_links_between_hosts_are_held(ssh_hosts: sshd.Hosts) -> None:
     assert min(each.completed or 0 for each in at_held if each.invoked > begun) >= (effect.stopped or 0)
 
 
+@pytest.mark.long
 def test_the_run_continues_without_a_host_that_dies(ssh_hosts: sshd.Hosts) -> None:
     def strike(progress: Progress) -> None:
         if progress.operations == 10:
@@ -149,6 +153,7 @@ system = splitbrain.external("asserting", "etcd", Asserting(), note="", workload
 """
 
 
+@pytest.mark.long
 def test_remote_assertions_arrive_even_if_they_exceed_a_response(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     (tmp_path / "asserting_etcd.py").write_text(ASSERTING)
     remote = Remote(hosts=("db1",), python=sys.executable)

@@ -78,6 +78,7 @@ def raft_on_five_hosts(made: sshd.Hosts, **faults: object) -> Test:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_generated_faults_on_five_hosts_raise_no_false_alarm(ssh_hosts: sshd.Hosts) -> None:
     """They overlap and stop a majority, so whether an operation succeeds during one depends on the machine's speed."""
     result = run(raft_on_five_hosts(ssh_hosts, faults="partition,kill,pause", operations=100))
@@ -101,6 +102,7 @@ def test_raft_on_five_hosts_is_linearizable_under_partitions_kills_and_pauses(
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_fault_model_finds_remote_servers_that_can_be_killed(ssh_hosts: sshd.Hosts) -> None:
     test = Test(
         system="primary_backup",
@@ -134,6 +136,7 @@ def test_host_clocks_share_the_runs_time_origin(ssh_hosts: sshd.Hosts) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     test = example(world="remote", network="nftables", remote=sshd.remote_for(ssh_hosts, 2))
     directories, threads = leftover_directories(), threading.active_count()
@@ -153,6 +156,7 @@ def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(ssh_hos
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_server_that_ends_by_itself_ends_the_run(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 2))
     with KIND.open(RuntimeConfig(test, system, deploy(2, None), tmp_path)) as world:
@@ -223,6 +227,7 @@ def test_missing_remote_dependencies_get_an_install_hint(ssh_hosts: sshd.Hosts, 
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_output_before_the_agent_starts_is_reported(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     chatty = tmp_path / "python"
     chatty.write_text(f'#!/bin/sh\necho Welcome!\nexec {sys.executable} "$@"\n')
@@ -278,6 +283,7 @@ def hosts_with_failure(tmp_path: Path) -> Iterator[sshd.Hosts]:
 
 @pytest.mark.parametrize("silently", [False, True], ids=["with its connections", "without a word"])
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_host_that_dies_takes_its_server_with_it_and_the_run_continues(
     hosts_with_failure: sshd.Hosts, monkeypatch: pytest.MonkeyPatch, silently: bool
 ) -> None:
@@ -331,6 +337,7 @@ def test_a_host_that_dies_in_a_run_is_in_its_history_and_its_warnings(hosts_with
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_nothing_outlives_a_bench_that_is_killed(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     remote = sshd.remote_for(ssh_hosts, 2)
     command = [sys.executable, "-m", "splitbrain", "run", "ping_pong", "--world", "remote", "--seed", "1"]

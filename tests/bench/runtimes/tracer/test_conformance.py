@@ -25,6 +25,8 @@ KNOWN = {
 """The tests that fail only under the tracer, and why."""
 
 
+@pytest.mark.long_except("test_select test_poll test_epoll test_posix.PosixTester-80", "test_os-200")
+@pytest.mark.sample
 @pytest.mark.parametrize(
     ("modules", "least"),
     [("test_select test_poll test_epoll test_posix.PosixTester", 80), ("test_os", 200), ("test_socket", 250)],

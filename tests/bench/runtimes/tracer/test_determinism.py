@@ -63,6 +63,7 @@ def script(path: Path, text: str) -> Path:
     return path
 
 
+@pytest.mark.slow
 @needs_fixed_addresses
 def test_the_files_of_proc_are_equal_in_each_run(tmp_path: Path) -> None:
     of_process = "stat statm status io sched schedstat smaps smaps_rollup limits oom_score numa_maps mountinfo"
@@ -87,6 +88,7 @@ def test_the_seed_decides_the_random_device_of_cpp(tmp_path: Path, flags: tuple[
     assert len(set(first.split())) == 2
 
 
+@pytest.mark.slow
 def test_a_directory_is_listed_in_one_order_also_while_it_is_emptied(tmp_path: Path) -> None:
     """Linux lists a tmpfs in the order in which files were made. 1,500 names take two calls."""
     program = """
@@ -152,6 +154,7 @@ def run_node(command: str, **how: object) -> str:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_run_is_equal_for_another_caller(tmp_path: Path) -> None:
     def confine() -> None:
         os.sched_setaffinity(0, [max(os.sched_getaffinity(0))])
@@ -175,6 +178,7 @@ def test_a_run_is_equal_for_another_caller(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.usefixtures("verbose")
 def test_a_replay_that_differs_says_where_and_why_and_promises_nothing(tmp_path: Path) -> None:
     outside = script(tmp_path / "outside", "before")

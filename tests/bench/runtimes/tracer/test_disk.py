@@ -146,6 +146,7 @@ def random_program(start: Start, seed: int, *words: str, has_journal: bool = Fal
     return start(PROGRAMS / "random_files.py", seed, STEPS, *words, has_journal=has_journal)
 
 
+@pytest.mark.slow
 def test_files_match_linux_if_nothing_is_lost(start: Start, tmp_path: Path, share: float) -> None:
     for seed in range(int(30 * share)):
         linux = on_linux(tmp_path / f"linux{seed}", seed, syncs=seed % 2 == 1)
@@ -155,6 +156,7 @@ def test_files_match_linux_if_nothing_is_lost(start: Start, tmp_path: Path, shar
         assert machine.lost == {}
 
 
+@pytest.mark.slow
 def test_without_syncs_the_files_are_as_linux_had_them_after_some_call(
     start: Start, tmp_path: Path, share: float
 ) -> None:
@@ -167,6 +169,7 @@ def test_without_syncs_the_files_are_as_linux_had_them_after_some_call(
         assert 0 == places[0] < places[1] < places[2], seed
 
 
+@pytest.mark.slow
 def test_with_a_journal_the_synced_content_and_the_names_before_the_last_sync_stay(
     start: Start, tmp_path: Path, share: float
 ) -> None:
@@ -176,6 +179,7 @@ def test_with_a_journal_the_synced_content_and_the_names_before_the_last_sync_st
         assert machine.cut() == on_linux(tmp_path / f"linux{seed}", seed, syncs=True).synced, seed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("family", ["disk.reorder", "disk.torn", "power"])
 def test_any_part_of_the_changes_can_be_lost(family: Family, start: Start, share: float) -> None:
     for seed in range(300, 300 + int(10 * share)):
@@ -287,6 +291,7 @@ time.sleep(0.00001); os.pwrite(f, b'newer', 0)""",
 }
 
 
+@pytest.mark.slow_except("fsync")
 @pytest.mark.parametrize("case", KEPT | LOST)
 def test_a_change_is_lost_only_if_it_cannot_be_durable(case: str, start: Start) -> None:
     machine = start("-c", PRELUDE + (KEPT | LOST)[case])
@@ -327,6 +332,7 @@ def test_execution_can_stop_at_each_disk_event(moment: object, written: bytes, d
     assert machine.cut()["d/b"] == durable
 
 
+@pytest.mark.slow
 def test_a_few_power_failures_in_turn_keep_a_rename_without_its_data_and_lose_it(start: Start) -> None:
     found = set()
     for turn in range(3):
@@ -375,6 +381,7 @@ def test_a_write_with_o_dsync_can_be_torn_until_it_returns(start: Start) -> None
     assert [(change.start, change.count) for change in machine.tracer.unsynced(0)] == [(0, 6000)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", [0, 1 << 20, (4 << 20) - 3])
 def test_a_lost_truncation_brings_back_the_data_and_the_holes(place: int, start: Start) -> None:
     program = f"""
@@ -447,6 +454,7 @@ for page in range(100): os.pwrite(f, b'x' * 4096, page << 12); page < 98 and os.
     assert [len(change.replaced) for change in machine.tracer.unsynced(0)] == [4096, 4096]
 
 
+@pytest.mark.slow
 def test_the_flags_of_a_loss_match_its_description(start: Start) -> None:
     losses = []
     for turn in range(24):

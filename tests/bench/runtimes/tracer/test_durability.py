@@ -53,6 +53,7 @@ def store(way: str, family: str = "kill", **options: Any) -> RunResult:
     )
 
 
+@pytest.mark.long_except("correct")
 @pytest.mark.parametrize("way", ["correct", "sqlite-journal", "sqlite-wal"])
 def test_a_maelstrom_program_that_syncs_survives_kills(way: str) -> None:
     result = store(way)
@@ -61,6 +62,7 @@ def test_a_maelstrom_program_that_syncs_survives_kills(way: str) -> None:
     assert any("unsynced changes of n0/" in effect.detail for effect in result.record.effects)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("way", ["correct", "sqlite-journal", "sqlite-wal"])
 def test_a_syncing_maelstrom_program_survives_reordered_and_torn_writes(way: str) -> None:
     result = store(way, "disk.torn", beyond_tolerance=True)
@@ -75,11 +77,13 @@ def test_a_maelstrom_program_that_promises_too_much_is_found(way: str) -> None:
     assert result.grade == "invalid", result.record.sentence
 
 
+@pytest.mark.long
 def test_a_seed_loses_the_same_changes_in_each_run() -> None:
     first, again = (store("sqlite-wal-normal", "disk.reorder", beyond_tolerance=True).record for _ in range(2))
     assert (first.event_log, first.effects) == (again.event_log, again.effects)
 
 
+@pytest.mark.long
 def test_a_maelstrom_program_can_lose_its_whole_disk() -> None:
     assert store("correct", "disk.loss", beyond_tolerance=True).grade == "invalid"
 
@@ -95,6 +99,7 @@ def test_a_database_loses_unsynced_writes_only_with_the_power(family: str, grade
     assert result.grade == grade, result.record.sentence
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("family", "arrives"), [("kill", True), ("power", False)])
 def test_responses_that_wait_behind_a_partition_are_lost_with_the_power(family: Any, arrives: bool) -> None:
     mute = Fault(family="partition", shape="mute", on="n1", at="1s", lasts="1s")
@@ -104,6 +109,7 @@ def test_responses_that_wait_behind_a_partition_are_lost_with_the_power(family: 
     assert {each.outcome == "ok" for each in waiting} == {arrives}
 
 
+@pytest.mark.long
 def test_the_trace_of_a_database_names_the_files_that_lost_changes(tmp_path: Path) -> None:
     schedule = faults("power", [("complete", "write")] * 3, SECOND * 2 // 3)
     trace = read_trace(database("forgiving", schedule, directory=tmp_path / "run").directory)
@@ -129,6 +135,7 @@ def test_file_calls_record_their_bytes_and_sync_completions(tmp_path: Path) -> N
     assert (sync.is_cut_short, last_sync.is_cut_short) == (False, True)
 
 
+@pytest.mark.long
 def test_events_record_power_failures_and_omit_faults_without_targets(tmp_path: Path) -> None:
     power = Fault(family="power", on="n1", at="1s", delay="300ms", lasts="1s")
     while_down = Fault(family="pause", on="n1", at="1500ms", lasts="100ms")
@@ -141,6 +148,7 @@ def test_events_record_power_failures_and_omit_faults_without_targets(tmp_path: 
     ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("variant", "family", "files"), [("mapping", "power", ["index"]), ("mapping", "kill", []), ("plain", "power", [])]
 )
@@ -157,6 +165,7 @@ def test_torn_writes_happen_or_their_absence_is_reported(world: str, says: str) 
     assert says in effect.detail + effect.downgraded
 
 
+@pytest.mark.long
 def test_a_rerun_keeps_the_files_of_servers_that_the_first_run_did_not_keep(tmp_path: Path) -> None:
     test = Test("variants:plain", world="simulated", seed=1, time="1s", faults="none")
     for keep_data in (False, True, True):
@@ -165,16 +174,19 @@ def test_a_rerun_keeps_the_files_of_servers_that_the_first_run_did_not_keep(tmp_
         assert (directory / "data" / "n1" / "registers.json").is_file() == keep_data
 
 
+@pytest.mark.long
 def test_the_trace_of_a_maelstrom_program_names_the_files_that_lost_changes(tmp_path: Path) -> None:
     trace = read_trace(store("no-sync-of-name", directory=tmp_path / "run").directory)
     assert any("unsynced changes of n0/" in each.text for each in trace.key_events)
 
 
+@pytest.mark.long
 def test_a_kill_falls_between_the_response_of_a_database_and_its_write() -> None:
     result = database("hasty", faults("kill", [("writes", "after_send")] * 3, SECOND * 2 // 3))
     assert result.grade == "invalid", result.record.sentence
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("variant", "wait", "grade"),
     [("impatient", "20ms", "invalid"), ("impatient", 0, "valid"), ("plain", "20ms", "valid")],
@@ -193,6 +205,7 @@ def test_writes_continue_after_they_were_blocked() -> None:
     assert 0.6 * SECOND <= max(each.completed - each.invoked for each in operations) < 0.7 * SECOND
 
 
+@pytest.mark.long
 def test_a_replay_blocks_the_writes_of_a_kill_that_was_called_off(tmp_path: Path) -> None:
     test = Test("variants:plain", world="simulated", seed=1, time="2s", faults="kill")
     kill = Fault(unit=0, family="kill", on="n1", at="100ms", lasts="10ms")
@@ -204,6 +217,7 @@ def test_a_replay_blocks_the_writes_of_a_kill_that_was_called_off(tmp_path: Path
     assert again.record.event_log == first.record.event_log
 
 
+@pytest.mark.long
 def test_writes_find_no_space_while_the_disk_is_full() -> None:
     full = Fault(family="files.full", on="n1", at=SECOND, lasts=SECOND, rate=1.0)
     result = database("plain", [full])
@@ -213,6 +227,7 @@ def test_writes_find_no_space_while_the_disk_is_full() -> None:
     assert all(op.f != "read" and SECOND <= op.completed < 2.1 * SECOND for op in failed)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("planner", "stays_full"), [(6, False), (7, True)])
 def test_failing_syncs_do_not_end_a_full_disk(planner: int, stays_full: bool) -> None:
     full = Fault(family="files.full", on="n1", at=SECOND, lasts=SECOND, rate=1.0)

@@ -35,6 +35,7 @@ def with_power_failures(library: str, mode: str, moments: list[Trigger]) -> RunR
     return run(f"embedded_stores:{system}", world="simulated", seed=1, schedule=schedule, options=options, **given)
 
 
+@pytest.mark.long_except("sqlite-wal")
 def test_a_library_that_syncs_survives(library: str) -> None:
     """The disk stalls after some sync, so that each step of a commit is hit.
 
@@ -53,6 +54,7 @@ def test_a_library_that_syncs_survives(library: str) -> None:
     assert any("unsynced changes" in effect.detail for effect in result.record.effects)
 
 
+@pytest.mark.long_except("sqlite-wal")
 def test_a_library_that_does_not_sync_loses_data(library: str) -> None:
     result = with_power_failures(library, "unsynced", [Trigger(moment="complete", after=n * APART) for n in (1, 2, 3)])
     assert result.grade in ("invalid", "crashed"), result.record.sentence

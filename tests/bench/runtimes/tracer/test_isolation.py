@@ -106,6 +106,7 @@ def host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Host]:
         yield made
 
 
+@pytest.mark.slow
 @needs_namespaces
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_programs_see_the_same_machine(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -135,6 +136,7 @@ def test_servers_do_not_share_their_home_or_temporary_folders(host: Host, tmp_pa
     assert host.run(*command) == "locked\n" * 10
 
 
+@pytest.mark.slow
 def test_a_server_cannot_reach_real_listeners(host: Host) -> None:
     abstract_name = f"\0splitbrain-test-{os.getpid()}"
     with (
@@ -177,6 +179,7 @@ attempt(os.stat, "/proc/{outsider.pid}")"""
     assert outsider.returncode == 0
 
 
+@pytest.mark.slow
 def test_a_program_may_close_all_descriptors(host: Host) -> None:
     """Without pidfd_getfd, the tracer depends on a hidden descriptor."""
     program = """
@@ -194,6 +197,7 @@ def shared_memory_of(creator: int) -> list[int]:
     return [int(row[1]) for row in rows if int(row[4]) == creator]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_tracer_killed", [False, True])
 def test_no_process_or_ipc_object_outlives_the_run(is_tracer_killed: bool, host: Host) -> None:
     """A process that was released for a debugger is the hard case, because it is no longer traced."""

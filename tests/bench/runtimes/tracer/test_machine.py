@@ -67,6 +67,7 @@ def test_exceeding_a_quota_ends_the_run(accident: str, sentence: str, server: Se
     assert (tmp_path / "run" / "log").stat().st_size <= 10**6
 
 
+@pytest.mark.slow
 def test_memory_that_processes_share_counts_once(server: Server) -> None:
     program = (
         "import os, time; held = b'x' * 15_000_000; os.fork(); os.fork(); sum(range(10**6)); time.sleep(1); print()"

@@ -42,6 +42,7 @@ def run_on_other(host: Host, program: str, log: Path) -> str:
     return log.read_text()
 
 
+@pytest.mark.slow_except(f"addresses-{LOOPBACK}")
 @pytest.mark.parametrize(
     ("case", "address"),
     [
@@ -162,6 +163,7 @@ def test_simulator_limitations_are_reported(program: str, limit: str, host: Host
     assert limit in sentence
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("family", "bound", "called"), [(2, "", ADDRESS), (10, "::", "::1"), (10, "", "::ffff:7f00:1")]
 )

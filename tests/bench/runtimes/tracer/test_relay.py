@@ -197,6 +197,7 @@ def test_a_machine_without_power_is_silent(pair: Pair, action: str, said: list[A
     assert pair.run(10_000) == said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "action", "second"),
     [
@@ -283,6 +284,7 @@ def test_data_for_a_killed_server_does_not_count_as_arrived(pair: Pair) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.skipif(not shutil.which("tshark"), reason="needs tshark")
 def test_tshark_reads_large_writes_datagrams_and_refusals(tmp_path: Path) -> None:
     with closing(Simulation(tmp_path, seed=1)) as simulation:
@@ -329,6 +331,7 @@ def test_sockets_are_freed_when_both_ends_close(pair: Pair) -> None:
     assert pair.simulation.loop.count_ends() == 2
 
 
+@pytest.mark.slow
 def test_two_runs_at_a_time_do_not_disturb_each_other_and_are_freed(tmp_path: Path) -> None:
     def hashes(*folders: Path) -> list[tuple[int, str]]:
         with ExitStack() as stack:

@@ -81,6 +81,7 @@ def assert_lines_match_history(result: RunResult, trace: Trace, hoisted: tuple[s
     assert seen == {"write", "hit", "miss"}
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(
     "command", [*OPTIMIZED.values(), C_UNSCHEDULED, PYTHON], ids=[*BUILDS, "C unscheduled", "Python"]
 )
@@ -88,6 +89,7 @@ def test_each_operation_shows_the_branch_that_produced_its_result(command: str) 
     assert_lines_match_history(*failure(command), hoisted=HOISTED_IN_C if command == C else ())
 
 
+@pytest.mark.long_except("C")
 @pytest.mark.parametrize("command", [C, GO, PYTHON], ids=["C", "Go", "Python"])
 def test_the_command_names_functions_without_namespaces(command: str) -> None:
     require(command.split()[0])
@@ -125,6 +127,7 @@ def test_file_calls_at_the_same_time_keep_their_own_lines() -> None:
     assert {(call.call, source[call.at.line - 1]) for event in events for call in event.files} == {*statements.items()}
 
 
+@pytest.mark.long
 def test_the_terminal_shows_the_line_of_a_crash() -> None:
     require("cc")
     build(build_with_write_handler("_exit(3);"), Path.cwd())
@@ -143,6 +146,7 @@ def test_requests_that_are_read_together_are_labeled_as_a_burst() -> None:
     assert [event.repeats_code for event in burst[:3]].count(False) == 1
 
 
+@pytest.mark.long
 def test_a_sleeping_rpc_handler_keeps_its_request_and_redaction_removes_both() -> None:
     result, trace = failure(GO)
     copies = [event for event in trace.events if event.message and event.message.type == "Peer.Copy#0"]
@@ -248,6 +252,7 @@ def test_ctrl_c_leaves_the_report(monkeypatch: pytest.MonkeyPatch) -> None:
     assert trace.key_events
 
 
+@pytest.mark.long
 def test_the_viewer_shows_the_lines_and_a_working_stop_command(browser: Any, tmp_path: Path) -> None:
     require("cc")
     build(C_UNSCHEDULED, tmp_path)

@@ -58,14 +58,15 @@ def build_program(folder: Path, command: str, source: str | Path) -> str:
     return str(folder / "program")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("command", "source"),
     [
         ("c++ -std=c++17 -pthread -O2 -s", "threads.cpp"),
-        pytest.param("c++ -std=c++17 -pthread", "threads.cpp", marks=pytest.mark.long),
-        pytest.param("c++ -std=c++17 -pthread -O2 -static -s", "threads.cpp", marks=pytest.mark.long),
+        ("c++ -std=c++17 -pthread", "threads.cpp"),
+        ("c++ -std=c++17 -pthread -O2 -static -s", "threads.cpp"),
         ("rustc -O", "threads.rs"),
-        pytest.param("rustc", "threads.rs", marks=pytest.mark.long),
+        ("rustc", "threads.rs"),
     ],
 )
 def test_threads_match_linux_and_are_deterministic(command: str, source: str, tmp_path: Path) -> None:
@@ -77,9 +78,10 @@ def test_threads_match_linux_and_are_deterministic(command: str, source: str, tm
     assert run_with_suspensions(tmp_path, program, chance=0) == run_with_suspensions(tmp_path, program, chance=None)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "package",
-    ["context", pytest.param("sync", marks=pytest.mark.long), pytest.param("net/http", marks=pytest.mark.long)],
+    ["context", "sync", "net/http"],
 )
 def test_go_s_own_tests_pass(package: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Goroutines stand in `context` and `net/http` too, which have no stall points in a server."""
@@ -154,6 +156,7 @@ def test_a_go_program_without_a_known_lock_count_gets_no_breakpoints(
     assert {point.symbol for point in points} == {""}  # only system calls
 
 
+@pytest.mark.long
 def test_each_point_is_an_instruction_for_objdump(tmp_path: Path) -> None:
     from splitbrain.bench.runtimes.tracer.suspension.code import Code  # Its libraries are installed only on Linux.
 

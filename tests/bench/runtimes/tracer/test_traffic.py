@@ -33,6 +33,7 @@ def output(*words: object) -> str:
     return subprocess.run([*map(str, words)], capture_output=True, text=True, check=True, timeout=60).stdout
 
 
+@pytest.mark.sample
 @pytest.mark.usefixtures("verbose")
 def test_tshark_decodes_each_write_within_its_times(
     recorded_run: RunResult, tmp_path: Path, capsys: pytest.CaptureFixture[str]

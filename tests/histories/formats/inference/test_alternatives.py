@@ -139,6 +139,7 @@ def assert_no_wrong_verdict(folder, notation):
     assert "valid" not in incorrect
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NOTATIONS)
 def test_no_notation_gets_a_wrong_verdict(name, tmp_path):
     assert_no_wrong_verdict(tmp_path, NOTATIONS[name])
@@ -159,6 +160,7 @@ def test_explicit_notations_need_no_question(notation, tmp_path):
     assert not splitbrain.load(write(tmp_path, notation, None)).reading.questions
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("module", "rules", "rule", "notation"),
     [

@@ -274,6 +274,7 @@ def test_a_name_of_several_words_is_not_a_call(write: str, read: str, options: l
         assert run(["check", str(tmp_path / "h.csv"), *options]) == code
 
 
+@pytest.mark.slow
 def test_a_rare_word_late_in_a_long_file_is_noticed(tmp_path: Path) -> None:
     rows = " ".join(f"write,{value}, read,{value}," for value in range(1, 700))
     verdict = splitbrain.check(table(tmp_path, f"op,value,zork {rows} write,900,dropped read,699,"))
@@ -312,6 +313,7 @@ def test_the_field_mapping_for_object_steps_can_be_passed_back(
     assert capsys.readouterr().out == printed
 
 
+@pytest.mark.slow
 def test_a_suggested_command_resolves_only_the_ambiguity_shown(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

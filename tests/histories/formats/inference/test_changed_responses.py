@@ -76,6 +76,7 @@ def changes_of(command, answer):
             yield [*command[:place], other, *command[place + 1 :]], answer
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("family", FAMILIES)
 def test_a_correct_file_passes_and_an_impossible_one_does_not(family, share):
     draw, impossible = Random(family), 0
@@ -107,6 +108,7 @@ def has_order(calls):
     return any(map(is_legal, permutations(calls)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("family", ["lists", "sets", "appends", "hashes"])
 def test_counts_of_concurrent_calls_agree_with_brute_force(family, share):
     draw, grades = Random(family), set()

@@ -92,6 +92,7 @@ def test_error_text_of_an_observed_write_determines_the_verdict(error: str, grad
     assert verdict_of(tmp_path, {"op": "put", "value": "b", "error": error}, {"value": "b"}).grade == grade
 
 
+@pytest.mark.slow
 def test_many_errors_are_one_question(tmp_path: Path) -> None:
     gets = [{"error": f"StoreError in request {number}"} for number in range(200)]
     assert "--answers 'get:<other>=absent'" in verdict_of(tmp_path, *gets).reason

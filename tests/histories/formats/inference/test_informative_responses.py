@@ -27,6 +27,7 @@ def grade(folder: Path, *records: dict[str, Any], level: str | None = None, **op
     return "asks" if found.reason.startswith("It depends") else found.grade
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("field", "found", "absent"), WAYS)
 @pytest.mark.parametrize(("write", "read"), [("put", "get"), ("write", "read")])
 def test_deletes_of_a_dictionary_pass_until_one_response_is_changed(

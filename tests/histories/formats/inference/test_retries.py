@@ -81,6 +81,7 @@ def compare(seeds: range) -> Counter[bool]:
     return verdicts
 
 
+@pytest.mark.slow
 def test_merged_histories_agree_with_brute_force(share: float) -> None:
     verdicts = compare(range(round(2000 * share)))
     assert min(verdicts[True], verdicts[False]) > verdicts.total() / 10

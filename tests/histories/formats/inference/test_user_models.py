@@ -62,6 +62,7 @@ def records_in_layout(layout, rows):
     return [dict(zip(layout.split(), row, strict=True)) for row in rows]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("layout", ["client op in out call return", "worker cmd value result start end", "events"])
 def test_no_name_changes_the_verdict_of_brute_force(layout, share):
     draw, grades = Random(layout), set()

@@ -31,6 +31,7 @@ def loaded(data: bytes) -> object:
     return history, history.reading
 
 
+@pytest.mark.slow
 def test_the_fast_path_does_not_change_inference(monkeypatch: pytest.MonkeyPatch, share: float) -> None:
     files = [*map(random_file, range(round(5_000 * share)))]
     quick = [*map(loaded, files)]
