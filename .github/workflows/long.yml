@@ -10,12 +10,12 @@ permissions:
 jobs:
   long:
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: ${{ matrix.step == 'sweeps' && 120 || 60 }}
     strategy:
       fail-fast: false
       matrix:
         python: ["3.11"]
-        step: [sweeps, servers, containers, file_systems, conda, url, lowest, confined, wine]
+        step: [sweeps, real_time, servers, containers, file_systems, conda, url, lowest, confined, wine]
         include:
           - {python: "3.14", step: url}
     steps:
