@@ -32,7 +32,7 @@ from splitbrain.support.interrupts import INTERRUPTS
 
 pytestmark = [pytest.mark.usefixtures("in_tmp_path"), pytest.mark.real_time]
 
-LONG = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "2h", "--keys", "1000"]
+LONG = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "15m", "--keys", "1000"]
 FAILING = [
     *("run", "primary_backup", "--bug", "no-backup-ack", "--workload", "register", "--seed", "1279"),
     *("--faults", "none", "--clients", "4", "--keys", "2", "--operations", "60"),
@@ -88,7 +88,7 @@ def press_ctrl_c_in(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
     ],
 )
 @pytest.mark.slow
-@pytest.mark.long
+@pytest.mark.usefixtures("verbose")  # Otherwise the first progress line takes a minute.
 def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: bool) -> None:
     def before() -> None:
         signal.signal(signal.SIGINT, signal.SIG_IGN if background else signal.SIG_DFL)
@@ -108,7 +108,6 @@ def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: 
 
 @pytest.mark.parametrize("world", ["simulated", "local"])
 @pytest.mark.slow
-@pytest.mark.long
 @pytest.mark.usefixtures("verbose")
 def test_a_duplicate_sigint_counts_as_one_ctrl_c(world: str) -> None:
     """The terminal tells everybody, and whoever has started the run passes it on."""
