@@ -158,6 +158,7 @@ def test_imports_follow_the_layer_order(package: str) -> None:
     assert not upward
 
 
+@pytest.mark.slow
 def test_no_runtime_imports_another() -> None:
     assert not {f"{place} imports {to}" for place, at, to in entries("bench.runtimes") if {at, to} <= RUNTIMES}
 
@@ -172,6 +173,7 @@ def test_no_two_folders_import_each_other() -> None:
         assert not list(networkx.simple_cycles(folders)), package
 
 
+@pytest.mark.slow
 def test_no_files_of_histories_import_each_other_in_a_circle() -> None:
     files = {name_of(path) for path in MODULES}
     graph = networkx.DiGraph()
@@ -229,12 +231,14 @@ def test_frozen_objects_are_never_mutated() -> None:
         assert name == "histories/history.py" or not re.search(into_a_history, text), name
 
 
+@pytest.mark.slow
 def test_no_relative_import_leaves_its_top_level_folder() -> None:
     """An editor opens `nemesis/pacing.py` by its real path, where `..support` leads nowhere."""
     for path, node in import_statements():
         assert node.level < len(path.relative_to(ROOT).parts), f"{path}:{node.lineno}"
 
 
+@pytest.mark.slow
 def test_imports_within_a_top_level_folder_are_relative() -> None:
     for path, node in import_statements():
         own_folder = ["splitbrain", name_of(path)[0]]
@@ -248,6 +252,7 @@ def test_every_name_for_late_loading_resolves() -> None:
         assert resolve(home, package) is not None
 
 
+@pytest.mark.slow
 def test_porcupine_stands_alone() -> None:
     inside = ("checkers", "porcupine")
     assert not [place for place, importer, imported in imports() if importer[:2] == inside != imported[:2]]

@@ -88,6 +88,7 @@ def press_ctrl_c_in(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
     ],
 )
 @pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.usefixtures("verbose")  # Otherwise the first progress line takes a minute.
 def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: bool) -> None:
     def before() -> None:
@@ -108,6 +109,7 @@ def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: 
 
 @pytest.mark.parametrize("world", ["simulated", "local"])
 @pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.usefixtures("verbose")
 def test_a_duplicate_sigint_counts_as_one_ctrl_c(world: str) -> None:
     """The terminal tells everybody, and whoever has started the run passes it on."""

@@ -5,10 +5,10 @@ from collections import Counter
 
 import pytest
 
-LIMIT_SECONDS = {"default": 0.5, "slow": 4.0}
+LIMIT_SECONDS = {"default": 1.0, "slow": 4.0}
 """The CPU time of a test's body and its subprocesses. Shared fixtures do not count.
 
-These are about twice the limits in CONTRIBUTING.md, to allow for first imports and busy machines.
+These are above the limits in CONTRIBUTING.md, to allow for first imports and busy machines.
 """
 NEXT_TIER = {"default": "slow", "slow": "long"}
 EXEMPT_MARKERS = ("sample", "long", "servers", "containers")

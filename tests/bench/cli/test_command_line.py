@@ -181,6 +181,7 @@ def test_unknown_verdict_exits_2(cli: Command) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.usefixtures("verbose")  # Otherwise the first progress line takes a minute.
 def test_interrupted_run_exits_2_and_its_history_can_be_checked(cli: Command) -> None:
     arguments = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "15m", "--keys", "1000"]

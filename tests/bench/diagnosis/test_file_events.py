@@ -75,6 +75,7 @@ def test_trace_shows_a_lost_unsynced_rename(tmp_path):
     assert selected(trace, kind="deliver", changed="disk.log")[0].details["sync covers"] == "write log.new"
 
 
+@pytest.mark.slow
 def test_a_restart_loses_a_value_that_its_file_still_has(tmp_path):
     trace = killed_after_writes("erasing_services:misreading", 1, tmp_path)
     (restart,) = selected(trace, IMPORTANT, kind="start", changed="registers.x")

@@ -18,9 +18,13 @@ from splitbrain.systems.mode_names import STORED_MODES
 pytestmark = pytest.mark.real_time
 
 MOMENTS: tuple[TriggerEvent, ...] = ("before_send", "after_send", "deliver", "sync_start", "sync_done")
+WORLDS = [
+    pytest.param(name, marks=() if name in ("simulated", "local") else pytest.mark.slow)
+    for name in (*STORED_MODES, "namespaces", "proxies")
+]
 
 
-@pytest.fixture(scope="module", params=[*STORED_MODES, "namespaces", "proxies"])
+@pytest.fixture(scope="module", params=WORLDS)
 def shared(request: pytest.FixtureRequest) -> Iterator[Driver]:
     """One world for all tests, since it takes a while to start processes."""
     changes: dict[str, object] = {"world": request.param}

@@ -174,6 +174,7 @@ def test_the_emitted_test_fails_until_the_bug_is_fixed(name: str, smallest: dict
     assert "to confirm the fix" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BUGS)
 def test_the_emitted_test_passes_ruff(name: str, smallest: dict[str, RunResult], tmp_path: Path) -> None:
     pytest.importorskip("ruff")

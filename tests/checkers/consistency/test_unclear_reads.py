@@ -107,6 +107,7 @@ def samples(count, keys):
             yield steps
 
 
+@pytest.mark.sample
 def test_session_guarantees_match_the_definition(share):
     seen = Counter()
     for steps in samples(600 if share == 1 else 100, "x"):

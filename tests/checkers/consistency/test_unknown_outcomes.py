@@ -92,7 +92,7 @@ def test_a_timed_out_write_cannot_take_effect_early(checker):
     assert validity(checker, history) is Validity.INVALID
 
 
-@pytest.mark.slow
+@pytest.mark.sample
 def test_sequential_consistency_matches_brute_force_and_implies_the_weaker_levels():
     rng, counts = random.Random(0), Counter()
     for _ in range(600):

@@ -94,6 +94,7 @@ def test_reported_stale_reads_are_not_linearizable(name: str) -> None:
     assert found > 100
 
 
+@pytest.mark.sample
 def test_zones_find_every_violation_of_registers_with_unique_values() -> None:
     """And so do reductions of the failing prefix, which know nothing of zones."""
     model = by_name("register")

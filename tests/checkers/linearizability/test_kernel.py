@@ -138,6 +138,7 @@ def test_is_linearization_accepts_exactly_the_valid_orders(monkeypatch: pytest.M
     assert min(seen.values()) > 1_500
 
 
+@pytest.mark.sample
 def test_all_pruning_rule_combinations_agree_with_brute_force() -> None:
     for number, columns in enumerate(histories("rules", 1_600)):
         expected = is_linearizable(columns)

@@ -50,6 +50,7 @@ def compare(model: Model, operations: list[Operation], valid: Callable[[], bool]
     return result.conflict.anomaly
 
 
+@pytest.mark.sample
 @pytest.mark.slow_except("few-unordered-queue")
 @pytest.mark.parametrize("name", ENGINES)
 def test_verdicts_agree_with_the_oracle(name: str, share: float) -> None:

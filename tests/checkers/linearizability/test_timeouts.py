@@ -78,6 +78,7 @@ def scale(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> fl
     return 1 if kernel.NATIVE else 0.05
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("count", [2_000, pytest.param(100_000, marks=[pytest.mark.slow, pytest.mark.long])])
 def test_small_histories_agree_with_brute_force(count: int, scale: float) -> None:
     verdicts = Counter[bool]()

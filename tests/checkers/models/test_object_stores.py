@@ -36,6 +36,7 @@ def sequential_history(*rows):
     )
 
 
+@pytest.mark.sample
 def test_verdicts_agree_with_brute_force(share):
     model, seen = by_name("objects"), Counter()
     for seed in range(20_000 if share == 1 else 600):

@@ -34,6 +34,7 @@ def verdict_of(history: History) -> IsolationVerdict:
     return judge(transactions_of(history))
 
 
+@pytest.mark.sample
 def test_levels_agree_with_brute_force(share: float) -> None:
     count = round(4000 * share)
     found = compare(0, count)

@@ -33,6 +33,7 @@ def test_a_correct_store_is_valid(workload, run_count):
         assert (verdict_of(result), result.record.caveats) == (VALID, ()), f"seed {seed}: {result.record.sentence}"
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(("workload", "defect"), PAIRS)
 def test_a_defect_gets_its_verdict(workload, defect, run_count):
     accepted = accepted_verdicts(EXPECTED[workload, defect])
@@ -42,6 +43,7 @@ def test_a_defect_gets_its_verdict(workload, defect, run_count):
         assert verdict_of(result) in accepted, f"seed {result.test.seed}: {result.record.sentence}"
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("workload", ["rw", "transactions"])
 def test_a_probe_does_not_overwrite_a_lost_update(workload):
     """With a single client, no other client's probe reads the key first."""
