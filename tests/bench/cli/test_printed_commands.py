@@ -95,7 +95,8 @@ def test_a_campaign_is_not_resumed_with_a_changed_import():
     assert "store.py has changed" in run_shell(f"{campaign} --seeds 3 --resume", BAD_INPUT)
 
 
-@pytest.mark.long
+@pytest.mark.long_except("package.store")
+@pytest.mark.sample
 @pytest.mark.parametrize("module", ["store", "package.store"])
 def test_printed_commands_find_a_system_that_only_pytest_imports(module):
     file = Path("tests", *module.split(".")).with_suffix(".py")

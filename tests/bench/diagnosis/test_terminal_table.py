@@ -146,7 +146,6 @@ def test_the_table_explain_and_the_viewer_open_with_the_same_events(tmp_path):
     assert sorted(re.findall(r"(\S+)  \(\* ran at", printed)) == sorted(executed)
 
 
-@pytest.mark.long
 def test_a_liveness_failure_starts_with_the_stuck_operation_and_its_timers(tmp_path, monkeypatch):
     monkeypatch.setattr(Client.on_Reply, "__code__", ignore.__code__)
     monkeypatch.setattr(Client.on_timer_retry, "__code__", give_up.__code__)

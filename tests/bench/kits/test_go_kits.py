@@ -125,7 +125,6 @@ class TestRuns:
         assert line.startswith("splitbrain: the host is not compiled")
         assert "go build -o ../splitbrain_raft.bin" in line
 
-    @pytest.mark.long
     @pytest.mark.parametrize("prefix", ["", "../"])
     def test_build_without_a_module(self, tmp_path: Path, prefix: str) -> None:
         Solution(tmp_path / "my labs", "classic", prefix).build("raft")

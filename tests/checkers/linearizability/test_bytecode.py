@@ -21,7 +21,7 @@ from splitbrain.histories.operation import Operation
 pytestmark = pytest.mark.skipif(not kernel.NATIVE, reason="native code only")
 
 
-@pytest.mark.slow
+@pytest.mark.slow_except("counter")
 @pytest.mark.parametrize("name", KINDS)
 def test_bytecode_agrees_with_step_functions(name: str) -> None:
     model = KINDS[name].model
