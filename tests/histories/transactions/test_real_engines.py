@@ -18,8 +18,6 @@ from splitbrain import check, load
 from splitbrain.checkers.transactions.levels import without_time
 from splitbrain.errors import HistoryError
 
-pytestmark = pytest.mark.slow
-
 RUNS = ((TWO_COLUMNS, 40), (SEVERAL_TABLES, 10), (INCREMENTS, 10))
 
 
@@ -62,17 +60,21 @@ def _grade(path: Path, text: str, level: str) -> str:
         return "refused"
 
 
+@pytest.mark.slow_except("few-delete")
+@pytest.mark.sample
 @pytest.mark.parametrize("journal", ["wal", "delete"])
 def test_sqlite_logs_get_correct_verdicts(journal: str, share: float, tmp_path: Path) -> None:
     compare(sql_engines.sqlite(tmp_path, journal), journal, "strict-serializable", round(100 * share), tmp_path)
 
 
+@pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.parametrize("workload", [SEVERAL_TABLES, INCREMENTS], ids=["several tables", "increments"])
 def test_sqlite_with_other_tables(workload: Workload, tmp_path: Path) -> None:
     compare(sql_engines.sqlite(tmp_path, "wal"), "wal", "strict-serializable", 30, tmp_path, workload)
 
 
+@pytest.mark.slow
 def test_sqlite_in_the_default_mode_of_python(share: float, tmp_path: Path) -> None:
     """The driver begins a transaction at the first change, and the log has no `begin`."""
     plain, path = sql_engines.sqlite(tmp_path, "delete"), tmp_path / "log"
@@ -90,6 +92,7 @@ def test_sqlite_in_the_default_mode_of_python(share: float, tmp_path: Path) -> N
         assert check(load(path, answers=answers)).grade == "valid", text
 
 
+@pytest.mark.slow
 def test_logs_that_lack_counts_or_the_response_to_a_commit(share: float, tmp_path: Path) -> None:
     engine, path, found = sql_engines.sqlite(tmp_path, "wal"), tmp_path / "log", Counter[str]()
     for seed in range(round(100 * share)):
@@ -123,6 +126,7 @@ def mariadb() -> Iterator[Engine]:
         yield engine
 
 
+@pytest.mark.slow
 @pytest.mark.long_except("repeatable read-snapshot-isolation")
 @pytest.mark.servers
 @pytest.mark.parametrize(
@@ -138,6 +142,7 @@ def test_postgres_logs_get_correct_verdicts(setting: str, promised: str, postgre
         compare(postgres, setting, promised, runs, tmp_path, workload)
 
 
+@pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.servers
 @pytest.mark.parametrize(
