@@ -54,6 +54,8 @@ most take longer to find in a larger cluster.
 
 MAX_CRASH_POINT_FAULTS: Final = 16
 """The maximum crash-point faults per run. More would save server starts, but delay the verdict and localization."""
+MAX_SHUTDOWN_FAULTS: Final = 4
+"""The additional crash-point faults for the graceful restarts at the end of a run."""
 SMALL_RUNS, LARGE_RUNS = 2, 1 / 2
 """After this many runs, this share uses large values. They cost more, but reach compactions and file rotation."""
 MOVE_ORDER: Final[tuple[Move, ...]] = ("admin", "depose", "idle", "burst", "restart", "lag", "blackout", "depend")
@@ -289,8 +291,6 @@ TIME_SKIP_NS: Final = 30 * 3600 * SECOND
 """The length of a time skip: more than a day, so that daily timers expire too."""
 BURST_OPERATIONS: Final = 100
 """The number of successful operations in a burst. With large values, they fill a file of most servers."""
-FINAL_DEPLOYS: Final = 3
-"""The number of graceful restarts at the end of a run."""
 RUSH_REQUESTS: Final = (6, 24)
 """The range for the number of unpaced requests that overlap a deploy or an operation. More would hide a lost write."""
 

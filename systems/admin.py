@@ -41,6 +41,16 @@ def operations_of(adapter: Adapter) -> dict[str, Operation]:
     return {name: Operation(*_steps_in(value)) for name, value in declared.items()}
 
 
+def ignored_mapping_warning(adapter: Adapter) -> str:
+    declared = getattr(adapter, "admin", None)
+    if not (isinstance(declared, Mapping) and declared) or operations_of(adapter):
+        return ""
+    return (
+        f"{type(adapter).__name__}.admin is ignored: operations must be functions or HTTP requests such as "
+        '"POST /compact"; if it holds something else, rename it'
+    )
+
+
 def steps_of(adapter: Adapter) -> list[AdminStep]:
     return [step for operation in operations_of(adapter).values() for step in operation if step]
 

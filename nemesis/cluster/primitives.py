@@ -203,6 +203,10 @@ class Requests(Protocol):
 
 
 class Shutdowns(Protocol):
+    @property
+    def interruptible(self) -> frozenset[str]:
+        """The servers between their stop signal and their restart, unless they were killed."""
+
     def is_shutting_down(self, name: str) -> bool:
         """Return whether a server has received its stop signal, and still runs in its grace period."""
 

@@ -31,6 +31,7 @@ class ClusterState:
             if the admin client is busy or does not exist.
         admin_targets: The external servers among which an administrative operation's selector chooses.
         starting: The servers in `up` that do not serve yet.
+        shutting_down: The servers that a deploy has stopped, but that can still be killed or lose power.
     """
 
     groups: Mapping[str, str]
@@ -48,6 +49,7 @@ class ClusterState:
     administer: Callable[[str, Random], Value] | None = None
     admin_targets: Collection[str] = ()
     starting: frozenset[str] = frozenset()
+    shutting_down: frozenset[str] = frozenset()
     sent: Callable[[], Mapping[str, int]] = dict
     """Returns the number of messages sent so far, by class, if the mode can observe them."""
     leaders: tuple[str, ...] = ()

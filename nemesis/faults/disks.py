@@ -99,6 +99,7 @@ class PowerFailure(Termination):
     required_fields = ("delay",)
     optional_fields = ("rate",)
     has_separate_limit = True
+    interrupts_shutdowns = True
     acts_on_disk = True
 
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:

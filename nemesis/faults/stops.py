@@ -47,19 +47,20 @@ class Stop(FaultType):
     blocks_node = True
     fallbacks: Sequence["Stop"] = ()
     """The weaker types to try if the fault model does not allow this one, strongest first."""
+    interrupts_shutdowns = False
 
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:
         return self.limit(tolerance) > 0
 
     def exceeds_model(self, unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
-        _, rejection = self.admit(unit.nodes, cluster, model)
+        _, rejection = self.admit(unit.nodes, self.visible(cluster), model)
         return bool(rejection)
 
     def resolve(self, fault: Fault, targeting: Targeting) -> Unit:
         """Select the servers. If the model admits none of them, try weaker types on the same servers."""
         if fault.until_served:
             return self._resolve_availability_check(fault, targeting)
-        cluster = targeting.cluster
+        cluster = self.visible(targeting.cluster)
         model = None if targeting.beyond_tolerance else targeting.model
         candidates = self.candidates(targeting)
         if model is not None:
@@ -70,7 +71,7 @@ class Stop(FaultType):
         if nodes or not reason:
             return Unit(fault=fault, nodes=nodes, chosen=nodes, downgraded=reason and f"no more, since {reason}")
         for weaker in self.fallbacks:
-            nodes, _ = weaker.admit(chosen, cluster, model)
+            nodes, _ = weaker.admit(chosen, targeting.cluster, model)
             if nodes:
                 weakened = structs.replace(fault, family=weaker.name)
                 downgraded = f"instead of {self.name}, since {reason}"
@@ -82,7 +83,14 @@ class Stop(FaultType):
             run.lifecycle.release(name, effect.unit)
 
     def candidates(self, targeting: Targeting) -> list[str]:
-        return sorted(targeting.cluster.up)
+        return sorted(self.visible(targeting.cluster).up)
+
+    def visible(self, cluster: ClusterState) -> ClusterState:
+        """A server in a deploy may be like a starting one: it counts as down, but this fault can still hit it."""
+        if not (self.interrupts_shutdowns and cluster.shutting_down):
+            return cluster
+        servers = cluster.shutting_down
+        return replace(cluster, up=cluster.up | servers, starting=cluster.starting | servers)
 
     def admit(
         self, chosen: Iterable[str], cluster: ClusterState, model: FaultModel | None
@@ -248,6 +256,7 @@ class Kill(Termination):
     optional_fields = ("outage",)
     extra_events = ("served", "first_start")
     fallbacks = (Pause(),)
+    interrupts_shutdowns = True
 
 
 class Crash(Termination):

@@ -69,12 +69,13 @@ class ClusterObserver:
                 if unit.fault.family in FILE_ERRORS and self._primitives.separates_file_errors:
                     for family in FILE_ERRORS:
                         nodes_by_family[family] |= {*unit.nodes}
-        server_admin = self._primitives.server_admin
+        server_admin, shutdowns = self._primitives.server_admin, self._primitives.shutdowns
         return ClusterState(
             groups=self._groups,
             clients=self._clients,
             up=serving | starting,
             starting=starting,
+            shutting_down=shutdowns.interruptible - self._losing_power if shutdowns else frozenset(),
             paused=frozenset(name for name, server in live.items() if server.blocked),
             roles=roles,
             leaders=tuple(self._leaders),

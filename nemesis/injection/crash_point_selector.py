@@ -25,7 +25,15 @@ from ..family import Family
 from ..fault import Fault, Trigger
 from ..plan import Aim
 from ..sampling import log_uniform
-from ..search_tuning import DOWNTIME_NS, FAULT_START_WINDOW_NS, INSTANT_NS, RETRY_PROBABILITY, SYNC_STALL_RANGE_NS
+from ..search_tuning import (
+    DOWNTIME_NS,
+    FAULT_START_WINDOW_NS,
+    FINAL_MOVE,
+    INSTANT_NS,
+    MAX_CRASH_POINT_FAULTS,
+    RETRY_PROBABILITY,
+    SYNC_STALL_RANGE_NS,
+)
 from ..selection import limit
 from .point_kinds import family_at, rank, repeated_step
 
@@ -50,6 +58,9 @@ class CrashPointSelector:
         """
         self.interrupted_step = ""
         """The rare call that the last fault interrupted, such as `remove log.#`, until its server retries it."""
+        self.awaits_shutdowns = False
+        """Set in the final move, which stops only servers that are shutting down."""
+        self._tried_in_shutdowns: set[str] = set()
         self.kinds = aim.kinds
         self._settings = aim
         self._model = model
@@ -64,7 +75,9 @@ class CrashPointSelector:
 
     @property
     def is_done(self) -> bool:
-        return len(self.faults) >= self._settings.most
+        most = self._settings.most
+        reserves_faults = FINAL_MOVE in self._settings.moves and not self.awaits_shutdowns
+        return len(self.faults) >= (min(most, MAX_CRASH_POINT_FAULTS) if reserves_faults else most)
 
     @property
     def last_server(self) -> str:
@@ -94,6 +107,8 @@ class CrashPointSelector:
             return None
 
         self._tried[site] += 1
+        if self.awaits_shutdowns:
+            self._tried_in_shutdowns.add(site)
         self.interrupted_step = repeated_step(site)
         fault = self._new_fault(family, server, site)
         self.faults.append(fault)
@@ -112,7 +127,7 @@ class CrashPointSelector:
         """Allow only one stopped server at a time. It may be stopped once more while it recovers."""
         if self.is_done or now < self._busy_until or (self.is_stalled and server != self.last_server):
             return False
-        if not self.servers[server].up:  # It is shutting down.
+        if self.awaits_shutdowns and self.servers[server].up:
             return False
         others = (state for name, state in self.servers.items() if name != server)
         if self.servers[server].start_attempts > 1:  # It counts the starts since the server last served.
@@ -129,7 +144,9 @@ class CrashPointSelector:
             return site in only
         tries = self._tried[site]
         site_level = tries + max(rank(site), self.servers[server].start_attempts)
-        if site in self._settings.spared or site_level >= self.level:  # A spared site has a known failure.
+        # Earlier tries say little about a shutdown, because other code may have a site of the same name.
+        is_covered = site in self._tried_in_shutdowns if self.awaits_shutdowns else site_level >= self.level
+        if site in self._settings.spared or is_covered:  # A spared site has a known failure.
             return False
         return not tries or self._random.random() < RETRY_PROBABILITY
 

@@ -20,7 +20,7 @@ from ..fault import Fault, Trigger
 from ..plan import Plan
 from ..sampling import log_uniform, weighted
 from ..search_tuning import DOWNTIME_NS, INSTANT_NS
-from ..selection import is_swarm, parse
+from ..selection import parse
 from .parameters import Parameters
 
 OPERATION_INTERVAL_NS: Final = 2 * SECOND
@@ -48,8 +48,7 @@ def with_maintenance(plan: Plan, test: Parameters) -> Plan:
     if "admin" in names:
         stops = [name for name in ("kill", "power", "deploy") if name in names]
         faults += _operations(test, stops, ids)
-    # A simulated application has rolling deploys instead. Without `swarm`, deploys are part of the regular schedule.
-    if "deploy" in names and is_swarm(test.faults) and not (model.application and model.traced):
+    if "deploy" in names and not (model.application and model.traced):  # An application has rolling deploys instead.
         faults += _deploys(test, ids, is_required="deploy" in test.faults or not faults)
     return replace(plan, faults=tuple(faults))
 
@@ -73,7 +72,8 @@ def _operations(test: Parameters, stops: Sequence[str], ids: Iterator[int]) -> I
 def _deploys(test: Parameters, ids: Iterator[int], *, is_required: bool) -> Iterator[Fault]:
     random = stream(test.seed, "nemesis", "deploys")
     if random.random() < DEPLOY_SHARE or is_required:
-        for at in _times(test.expected_time, DEPLOY_INTERVAL_NS, MIN_COUNT, random):
+        interval = OPERATION_INTERVAL_NS if is_required else DEPLOY_INTERVAL_NS
+        for at in _times(test.expected_time, interval, MIN_COUNT, random):
             yield Fault(unit=next(ids), family="deploy", on=weighted(SELECTORS, random), at=at, lasts=DOWNTIME_NS)
 
 

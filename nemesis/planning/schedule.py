@@ -90,8 +90,7 @@ def plan(
     names = parse(faults, model, beyond_tolerance=beyond_tolerance, version=version)
     names = tuple(name for name in names if name not in (*DEMANDS, "stall"))  # planner.py adds these.
     if model.foreign:  # maintenance.py adds these.
-        planned_separately = ("admin", "deploy") if is_swarm(faults) else ("admin",)
-        names = tuple(name for name in names if name not in planned_separately)
+        names = tuple(name for name in names if name not in ("admin", "deploy"))
     if not is_swarm(faults) and model.foreign and version > 1:
         # For external programs, this pattern consists of outages (outages.py).
         names = tuple(name for name in names if name != "leaders")
@@ -112,13 +111,13 @@ def plan(
     start = 0
     end = expected if schedule_count == 1 else int(LONGER * expected)
     while start < end:
-        run = changed(run, first=_next_unit(planned, 0))
         # Default faults and later schedules (`start` > 0) may miss a type. Otherwise every named type must occur.
         if is_swarm(faults) or version == 1 or start:
             schedule_faults = _schedule(run, names, is_swarm(faults), random)
         else:
             schedule_faults = _with_each_family(run, names, random)
         planned += [_shift_into(start, start + run.duration, fault) for fault in schedule_faults]
+        run = changed(run, first=_next_unit(schedule_faults, run.first))
         start += schedule_length
         if any(fault.family in PERMANENT for fault in schedule_faults):  # Only one schedule has any.
             names = tuple(name for name in names if name not in PERMANENT)

@@ -42,6 +42,8 @@ compact_no_sync = log_store("compact-no-sync")
 compact_remove_first = log_store("compact-remove-first")
 shutdown_race = log_store("shutdown-race")
 shutdown_merge_order = log_store("shutdown-merge-order")
+shutdown_in_place = log_store("shutdown-in-place")
+shutdown_no_sync = log_store("shutdown-no-sync")
 
 handover = handover_store()
 serve_during_handover = handover_store("serve-during-handover")

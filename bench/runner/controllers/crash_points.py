@@ -13,19 +13,17 @@ Moves are coroutines (stepped.py): `yield Until(time, condition)` waits for whic
 `test.rules` are false only in replays of earlier releases.
 """
 
-from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from itertools import product
 from typing import Final
 
 from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
-from splitbrain.nemesis.fault import Unit
+from splitbrain.nemesis.fault import Family, Unit
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.plan import Aim, Move
 from splitbrain.nemesis.search_tuning import (
     BURST_OPERATIONS,
     DOWNTIME_NS,
-    FINAL_DEPLOYS,
     FINAL_MOVE,
     INSTANT_NS,
     MAX_MOVE_ROUNDS,
@@ -262,35 +260,40 @@ class CrashPointController(SteppedController):
         yield from self._sleep(SECOND)
 
     def _administer(self) -> Steps:
-        """Call each operation in turn on the leader and on any server. A restart then shows damage to its files.
-
-        A call that a crash point interrupts is repeated, so that it gets one step further each time.
-        """
-        stops = (self._aim.at_changes, self._aim.at_syncs, self._aim.at_changes)
-        targets = ("primaries", "primaries", "one")
-        calls = deque(product(zip(targets, stops, strict=True), self._operations))
-        while calls and self._has_recovered():
-            (on, stop), operation = calls[0]
-            crash_point_faults = len(self.selector.faults)
-            fault_id = self._inject(family="admin", type=operation, on=on, lasts=DOWNTIME_NS)
-            yield from self._overlap_with_requests(fault_id)
-            if len(self.selector.faults) == crash_point_faults:
-                calls.popleft()
-                if stop:
-                    disk_stall = INSTANT_NS if stop == "power" else 0
-                    self._inject(family=stop, on=f"unit:{fault_id}", delay=disk_stall, lasts=DOWNTIME_NS)
-                    yield from self._sleep(2 * DOWNTIME_NS)
-            self.selector.interrupted_step = ""  # The server will not get back to it without another call.
-            yield from self._await_recovery()
+        """Call each operation in turn on the leader and on any server. A restart then shows damage to its files."""
+        kill, power = self._aim.at_changes, self._aim.at_syncs
+        turns = (("primaries", kill), ("primaries", power), ("one", kill))
+        for (on, stop), operation in product(turns, self._operations):
+            yield from self._maintain(stop, family="admin", type=operation, on=on)
 
     def _deploy(self) -> Steps:
-        """Shut the leader down under load, several times, so that it also finds the files of an earlier shutdown."""
-        self.selector.is_held = True
-        for _ in range(FINAL_DEPLOYS):
-            yield from self._overlap_with_requests(self._inject(family="deploy", on="primaries", lasts=DOWNTIME_NS))
+        """Shut the leader down several times, so that it also finds the files of an earlier shutdown."""
+        self.selector.awaits_shutdowns = True
+        for _ in range(2):
+            yield from self._maintain(None, family="deploy", on="primaries")
+        if self._aim.at_syncs and self._has_recovered():  # Cut the power before a restart makes its files durable.
+            self.selector.is_held = True
+            deploy = self._inject(family="deploy", on="primaries", lasts=SECOND + DOWNTIME_NS)
+            yield from self._sleep(SECOND)
+            yield from self._stop_targets_of(deploy, self._aim.at_syncs)
+
+    def _maintain(self, stop: Family | None, **fields: str) -> Steps:
+        """Inject a fault under load. Repeat it while crash points interrupt it, so that it gets further each time."""
+        is_interrupted = True
+        while is_interrupted and self._has_recovered():
+            crash_point_faults = len(self.selector.faults)
+            fault_id = self._inject(**fields, lasts=DOWNTIME_NS)
+            yield from self._overlap_with_requests(fault_id)
+            is_interrupted = len(self.selector.faults) > crash_point_faults
+            if stop and not is_interrupted:
+                yield from self._stop_targets_of(fault_id, stop)
+            self.selector.interrupted_step = ""  # The server will not get back to it by itself.
             yield from self._await_recovery()
-            if not self._has_recovered():
-                return
+
+    def _stop_targets_of(self, fault_id: int, family: Family) -> Steps:
+        disk_stall = INSTANT_NS if family == "power" else 0
+        self._inject(family=family, on=f"unit:{fault_id}", delay=disk_stall, lasts=DOWNTIME_NS)
+        yield from self._sleep(2 * DOWNTIME_NS)
 
     def _overlap_with_requests(self, fault_id: int) -> Steps:
         """Send requests as a fault starts, and wait for its end. Clients then read all keys."""

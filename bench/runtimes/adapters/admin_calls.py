@@ -60,6 +60,10 @@ class _Call:
     def has_succeeded(self) -> bool:
         return self.outcome is not None and self.outcome.kind == "ok"
 
+    @property
+    def is_refused(self) -> bool:
+        return self.outcome is not None and self.outcome.kind == "refused"
+
 
 @dataclass
 class _Undo:
@@ -144,12 +148,20 @@ class AdminCalls:
             reason = last_outcomes.get(name) or effect.downgraded
             yield Caveat("admin-never-succeeded", f"admin {name} never succeeded: {reason}", coverage_name(effect))
 
+    def inconclusive_reason(self) -> tuple[Literal["inert"], str] | None:
+        """A regression test needs each of its operations. Only a refusal shows that one did not run at all."""
+        if self._backend.config.test.requests:
+            attempted = {call.operation for call in self._calls if not call.is_refused}
+            for call in self._calls:
+                if call.operation not in attempted:
+                    return "inert", f"admin {call.operation} was always {call.outcome}: fix it, or remove this fault"
+        return None
+
     def close(self) -> None:
         self._stops_retrying = True
 
     def _needs_undo(self, call: _Call) -> bool:
-        is_refused = call.outcome is not None and call.outcome.kind == "refused"
-        return self._operations[call.operation].undo is not None and not is_refused
+        return self._operations[call.operation].undo is not None and not call.is_refused
 
     def _perform(self, call: _Call) -> None:
         outcome = self._attempt(call, is_undo=False)

@@ -1,5 +1,7 @@
 """Runs one step of an administrative operation in a worker, which loads this module only if it needs it."""
 
+from subprocess import CompletedProcess
+
 from splitbrain.support.loading import resolve
 from splitbrain.systems.admin import operations_of
 from splitbrain.systems.database import Adapter, Refused, Site
@@ -10,5 +12,9 @@ def run_step(database: Adapter, site: Site, *, name: str, is_undo: bool) -> None
     step = operation.undo if is_undo else operation.step
     if not callable(step):
         resolve("splitbrain.systems.stores.adapter:send_admin_request")(database, site, step)
-    elif step(site) is False:
+        return
+    result = step(site)
+    if result is False:
         raise Refused("the function returned False")
+    if isinstance(result, CompletedProcess):
+        result.check_returncode()

@@ -50,7 +50,7 @@ class ApplicationRuntime(AdapterRuntime):
 
     def __init__(self, config: RuntimeConfig) -> None:
         super().__init__(config, SimulatedBackend, ApplicationInjector)
-        self._shutdowns.ends_at_first_exit = True
+        self._shutdowns.acts_as_docker = True
         faults = config.plan.faults if config.plan else ()
         self._traced_servers = {
             name: server for name, server in self._servers.items() if isinstance(server, TracedServer)

@@ -58,6 +58,7 @@ class DatabaseSupervisor(Supervisor[Server]):
             self._stop_throttling(name)
             self._shutdowns.begin(name)
         else:
+            self._shutdowns.conclude(name, is_interrupted=True)
             super().kill(name, family)
         self._recorder.role(name, "")
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from itertools import cycle
-from signal import SIGABRT
+from signal import SIGABRT, SIGBUS
 from types import TracebackType
 from urllib.parse import quote
 
@@ -29,6 +29,7 @@ from splitbrain.reports.model.record import Finding
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.units import SECOND
+from splitbrain.systems.admin import ignored_mapping_warning
 from splitbrain.systems.database import READS, Check, Site, supports_membership_changes
 from splitbrain.systems.groups import defines
 from splitbrain.systems.stores.adapter import has_process_client, may_contact_any_server, shell_syntax_warning
@@ -323,7 +324,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         record = RuntimeRecord(
             effects=self.effects,
             facts=self._facts,
-            inconclusive_reason=self._final_checks.inconclusive_reason,
+            inconclusive_reason=self._final_checks.inconclusive_reason or self._admin.inconclusive_reason(),
             remark=f"checks passed: {', '.join(checked.passed)}" if checked.passed else "",
             warnings=self._warnings(),
             caveats=tuple(self._admin.caveats(self._injector.effects.values())),
@@ -342,7 +343,11 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         optional = [*self._coverage_warnings, self._workspace.problem, shell_syntax_warning(self._database)]
         if outdated := " ".join(name for name, server in self._servers.items() if server.upgrade_binaries):
             optional.append(f"the run ended before the upgrade of {outdated}: increase --time, or inject fewer faults")
-        optional += (self._final_checks.result.warning, self._admin.failed_undo)
+        optional += (
+            self._final_checks.result.warning,
+            self._admin.failed_undo,
+            ignored_mapping_warning(self._database),
+        )
         return (
             *self._recorder.warnings,
             *self._supervisor.members.notes,
@@ -484,7 +489,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _report_failed_shutdown(self, server: Server, code: int) -> None:
         """Many servers exit with an error code after a stop signal, but none aborts by design."""
-        has_aborted = code in (-SIGABRT, SHELL_SIGNAL_OFFSET + SIGABRT)
+        has_aborted = any(code in (-signal, SHELL_SIGNAL_OFFSET + signal) for signal in (SIGABRT, SIGBUS))
         is_unexplained_abort = has_aborted and not self._injector.exit_ignore_reason(server.name)
         if is_unexplained_abort or origin_of_exit(code, server.log, server.log_start_offset).is_bug_signal:
             self._report_exit(server, code, "crashed while shutting down")

@@ -24,11 +24,15 @@ class GracefulShutdowns:
     def __init__(self, servers: Mapping[str, Server], time: Time, on_error_exit: Callable[[Server, int], None]) -> None:
         self.warnings: dict[str, str] = {}
         """The latest unclean shutdown of each server."""
-        self.ends_at_first_exit = False
+        self.acts_as_docker = False
         self._servers = servers
         self._time = time
         self._on_error_exit = on_error_exit
         self._deadlines: dict[str, int] = {}
+
+    @property
+    def interruptible(self) -> frozenset[str]:
+        return frozenset(() if self.acts_as_docker else self._deadlines)
 
     def begin(self, name: str) -> None:
         server = self._servers[name]
@@ -40,19 +44,19 @@ class GracefulShutdowns:
         self._deadlines[name] = self._time.now + grace
         server.send_stop_signal()
         self._time.call(grace, self._end_grace_period, server, server.start_count)
-        if not self.ends_at_first_exit:
+        if not self.acts_as_docker:
             self._poll(name)
 
     def is_shutting_down(self, name: str) -> bool:
         return self._time.now < self._deadlines.get(name, 0) and self._signal_survivors(self._servers[name])
 
-    def conclude(self, name: str) -> None:
+    def conclude(self, name: str, *, is_interrupted: bool = False) -> None:
         """Record how a shutdown has ended, if there was one. Call this before the server's processes are replaced."""
         if self._deadlines.pop(name, None) is None:
             return
         server = self._servers[name]
         signal = server.group.stop_signal
-        if self._signal_survivors(server):
+        if not is_interrupted and self._signal_survivors(server):
             grace = duration(length_of("grace", server.group.grace))
             self.warnings[name] = f"deploy: {name} still ran {grace} after its stop signal, and was killed"
         code = server.exit_code
@@ -62,13 +66,13 @@ class GracefulShutdowns:
 
     def _signal_survivors(self, server: Server) -> bool:
         """Return whether the server still runs."""
-        return server.exit_code is None if self.ends_at_first_exit else server.send_stop_signal()
+        return server.exit_code is None if self.acts_as_docker else server.send_stop_signal()
 
     def _poll(self, name: str) -> None:
         if self.is_shutting_down(name):
             self._time.call(POLL_INTERVAL_NS, self._poll, name)
 
     def _end_grace_period(self, server: Server, start_count: int) -> None:
-        if server.start_count == start_count:  # Otherwise it has already been restarted.
+        if server.start_count == start_count and server.name in self._deadlines:  # not restarted or killed
             self.conclude(server.name)
             server.end_processes()

@@ -17,6 +17,7 @@ from splitbrain.nemesis.search_tuning import (
     FINAL_MOVE,
     LARGE_RUNS,
     MAX_CRASH_POINT_FAULTS,
+    MAX_SHUTDOWN_FAULTS,
     MAY_REST,
     MOVE_ORDER,
     SMALL_RUNS,
@@ -89,9 +90,10 @@ def first_aim(test: Test) -> Aim | None:
     point_kinds = tuple(
         name for name, kind in KINDS.items() if name != FILE and kind.namer and kind.family in fault_types
     )
+    most = MAX_CRASH_POINT_FAULTS + (MAX_SHUTDOWN_FAULTS if FINAL_MOVE in moves else 0)
     return (
         # `kill` becomes `at_changes`, the fault before a file change. `power` becomes `at_syncs`.
-        Aim(moves, kill, power, MAX_CRASH_POINT_FAULTS, enlarges_values=may_enlarge, kinds=point_kinds)
+        Aim(moves, kill, power, most, enlarges_values=may_enlarge, kinds=point_kinds)
         if kill or power or point_kinds
         else None
     )

@@ -13,6 +13,8 @@ Bugs:
     compact-remove-first  The old log is removed before the rename. A crash between the two steps leaves no log.
     shutdown-race         Open connections can still write during the checkpoint, to a log that is then removed.
     shutdown-merge-order  The previous checkpoint overrides the log, so a second SIGTERM reverts keys to old values.
+    shutdown-in-place     The checkpoint is rewritten in place. A crash during the shutdown leaves it empty.
+    shutdown-no-sync      The checkpoint is not synced, and the log is removed. A power failure loses both.
 """
 
 import os
@@ -23,7 +25,15 @@ from binascii import crc32
 
 from mini_http import serve
 
-BUGS = ("compact-race", "compact-no-sync", "compact-remove-first", "shutdown-race", "shutdown-merge-order")
+BUGS = (
+    "compact-race",
+    "compact-no-sync",
+    "compact-remove-first",
+    "shutdown-race",
+    "shutdown-merge-order",
+    "shutdown-in-place",
+    "shutdown-no-sync",
+)
 MODE = "mode"  # cannot collide with a client's key, which starts with /kv/
 
 
@@ -111,9 +121,11 @@ class Store:
         if self.bug != "shutdown-race":
             self.lock.acquire()  # block requests until the process exits
         old, new = load("checkpoint")[0], load("log")[0]
-        with open("checkpoint.tmp", "wb") as file:
-            append(file, new | old if self.bug == "shutdown-merge-order" else old | new)
-        os.rename("checkpoint.tmp", "checkpoint")
+        merged = new | old if self.bug == "shutdown-merge-order" else old | new
+        path = "checkpoint" if self.bug == "shutdown-in-place" else "checkpoint.tmp"
+        with open(path, "wb") as file:
+            append(file, merged, sync=self.bug != "shutdown-no-sync")
+        os.rename(path, "checkpoint")
         sync_directory()
         with self.lock:
             os.remove("log")  # needs no sync, because replaying the log again is harmless

@@ -251,9 +251,8 @@ def test_beyond_tolerance_draws_every_family() -> None:
             beyond_tolerance=True,
         )
     }
-    assert drawn == {name for name in FAMILIES if "swarm" in type_of(name).groups} - {"admin"}, (
-        "nobody can say what to administer"
-    )
+    defaults = {name for name in FAMILIES if "swarm" in type_of(name).groups}
+    assert drawn == defaults - {"admin", "deploy"}, "these nodes have no operations, and are not external servers"
 
 
 def test_a_prefix_names_all_its_families() -> None:

@@ -1,17 +1,19 @@
 """Administrative operations and graceful restarts of external servers."""
 
 import json
+import re
 
 import pytest
 from traced import needs_tracer
 
-from splitbrain import Fault, Trigger, UsageError, run
+from splitbrain import Fault, Request, Trigger, UsageError, run
 from splitbrain.bench.exit_codes import INVALID
 from splitbrain.support.units import SECOND
 
 pytestmark = [pytest.mark.slow, needs_tracer, pytest.mark.usefixtures("in_tmp_path")]
 
 DEPLOY = Fault(family="deploy", at="1s", lasts="1ms")
+WRITE_THEN_READ = [Request("write", "x", 1, 0, 0), Request("read", "x", None, 0, 4 * SECOND)]
 BUGS = ("compact_race", "compact_no_sync", "shutdown_race", "shutdown_merge_order")
 
 
@@ -105,6 +107,32 @@ def test_a_fatal_signal_in_a_shutdown_is_a_crash(system, lasts, signal):
     assert [crash.origin.error for crash in record.crashes] == [signal]
 
 
+@pytest.mark.parametrize(("system", "grade"), [("log", "valid"), ("shutdown_no_sync", "invalid")])
+def test_the_power_can_fail_between_a_shutdown_and_the_restart(system, grade):
+    power = Fault(family="power", at="2s", lasts="100ms", delay="1ms", rate=1)
+    record = run_with(
+        system, Fault(family="deploy", at="1s", lasts="1h"), power, requests=WRITE_THEN_READ, time="5s"
+    ).record
+    assert (record.grade, record.tested.episodes) == (grade, {"deploy": 1, "power": 1})
+
+
+@pytest.mark.parametrize(("system", "grade"), [("log", "valid"), ("shutdown_in_place", "invalid")])
+def test_a_kill_can_interrupt_a_shutdown(system, grade):
+    deploys = [DEPLOY, Fault(family="deploy", at="2s", lasts="1ms")]
+    moments = run_with(system, *deploys, requests=WRITE_THEN_READ, time="5s").moments
+    sites = [moment.type for moment in moments if moment.moment == "point"]
+    site = next(site for site in reversed(sites) if re.search(r"(create|truncate) checkpoint\S* > write", site))
+    kill = Fault(family="kill", on="trigger", at=Trigger(moment="point", type=site, after="2s"), lasts="1ms")
+    record = run_with(system, *deploys, kill, requests=WRITE_THEN_READ, time="5s").record
+    assert (record.grade, record.tested.episodes) == (grade, {"deploy": 2, "kill": 1})
+
+
+@pytest.mark.parametrize(("system", "grade"), [("log", "valid"), ("misspelled", "inert")])
+def test_a_regression_test_needs_its_operation(system, grade):
+    kill = Fault(family="kill", at="2s", lasts="1ms")
+    assert run_with(system, admin("compact"), kill, requests=WRITE_THEN_READ, time="5s").grade == grade
+
+
 @pytest.mark.real_time
 def test_real_mode_undoes_an_operation_after_a_deploy():
     read_only = Fault(family="admin", type="read_only", at=Trigger(moment="complete", n=30), lasts="1ms")
@@ -114,6 +142,7 @@ def test_real_mode_undoes_an_operation_after_a_deploy():
     assert result.record.tested.episodes == {"admin.read_only": 1, "deploy": 1}
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(
     "bug",
     ["compact_remove_first", "serve_during_handover", *(pytest.param(bug, marks=pytest.mark.long) for bug in BUGS)],
