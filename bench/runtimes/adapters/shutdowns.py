@@ -25,6 +25,7 @@ class GracefulShutdowns:
         self.warnings: dict[str, str] = {}
         """The latest unclean shutdown of each server."""
         self.acts_as_docker = False
+        """Whether the first exit ends a shutdown, and no other fault interrupts it. Applications set this."""
         self._servers = servers
         self._time = time
         self._on_error_exit = on_error_exit
