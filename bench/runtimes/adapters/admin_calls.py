@@ -118,6 +118,7 @@ class AdminCalls:
 
     def undo_all(self) -> None:
         """Start to undo every operation once more, at the heal."""
+        self._stops_retrying = False  # A fault at the moment `served` ends with another heal.
         for undo in list(self._undos.values()):
             call = undo.call
             self._start_undo(call, is_precaution=undo.done_in_start == call.server.start_count and call.has_succeeded)

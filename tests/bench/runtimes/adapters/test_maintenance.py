@@ -55,6 +55,12 @@ def test_the_undo_step_waits_for_a_server_that_is_down(downtime):
     assert result.record.liveness.met
 
 
+def test_the_undo_step_also_runs_at_a_later_heal():
+    result = run_with("log", admin("read_only"), Fault(family="kill", at=Trigger(moment="served"), lasts="100ms"))
+    assert [effect.count for effect in result.record.effects] == [1, 1]
+    assert not [warning for warning in result.record.warnings if "undo step" in warning]
+
+
 def test_a_failed_undo_step_is_neither_a_pass_nor_a_violation():
     record = run_with("misspelled", admin("read_only")).record
     assert (record.grade, record.reason_code) == ("unknown", "failed-undo")
