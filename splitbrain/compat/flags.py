@@ -103,9 +103,12 @@ class CompatFlags(Struct, frozen=True):
     """Whether a workload that reads each server needs a client for each, to pass or to report a write as gone."""
     probes_spare_compared_keys: bool = True
     """Whether liveness probes write a separate key if the adapter compares its replicas."""
+    has_dense_search: bool = True
+    """Whether a search varies the system's knobs."""
 
 
 _PLANNER_8: Final = CompatFlags(
+    has_dense_search=False,
     probes_spare_compared_keys=False,
     requires_every_server=False,
     avoids_dequeue_timeouts=False,
