@@ -87,6 +87,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     """Where a job without a `directory` stores its failure immediately, in case the campaign ends before saving it."""
     fixed: tuple[str, ...] = ()
     effort: SearchCost | None = None
+    drawn_knobs: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """The names of the test's options that the search has drawn."""
 
     @property
     def is_real_time(self) -> bool:
@@ -302,6 +304,7 @@ def row_without_result(job: Job, grade: str, sentence: str) -> ResultRow:
         faults=test.faults,
         bug=test.bug,
         options=test.options,
+        drawn_knobs=job.drawn_knobs,
         world=test.world,
         servers=test.servers,
         seed=test.seed,
