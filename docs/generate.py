@@ -44,6 +44,7 @@ IN_FULL = {
     "Write a protocol": (
         *("System", "Deployment", "FaultModel", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"),
         "Bug",
+        "Knob",
     ),
 }
 """The names that users write most. The other public names are only listed."""

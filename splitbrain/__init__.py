@@ -84,6 +84,7 @@ if TYPE_CHECKING:
     from .systems.database import Site as Site
     from .systems.database import Unknown as Unknown
     from .systems.external.declare import external as external
+    from .systems.knobs import Knob as Knob
     from .systems.node import ClientNode as ClientNode
     from .systems.node import Context as Context
     from .systems.node import Message as Message
@@ -153,6 +154,7 @@ _MODULES = {
     "systems.stores.process": ("Process",),
     "systems.stores.redis": ("Redis",),
     "systems.stores.responses": ("Response",),
+    "systems.knobs": ("Knob",),
     "systems.system": ("Broken", "Bug", "Deployment", "FaultModel", "Monitor", "System", "Tolerance", "minority"),
 }
 _HOME = {name: module for module, names in _MODULES.items() for name in names}

@@ -16,6 +16,7 @@ from splitbrain.support.units import length_of
 
 from .cluster import RunningCluster
 from .database import Adapter
+from .knobs import Knob, knob_values, require_knobs, takes_keyword
 from .mode_names import to_public_mode, to_stored_mode
 from .node import ClientNode, Context, Message, Node
 
@@ -377,6 +378,7 @@ class System:
         name: The name in reports.
         summary: A one-line description.
         deploy: `deploy(servers, bug)` returns the nodes of a run, given the replica count and a planted bug or None.
+            It also receives each knob as a keyword argument.
         fault_model: The faults that the system must tolerate.
         workloads: The names of the supported workloads. The first is the default.
         servers: The default number of servers.
@@ -393,11 +395,12 @@ class System:
         own_workloads: The entries of `workloads` that were passed as objects.
         world: The former name of `mode`, with "local" for "real".
         mode: Sets the default for `--mode`: "simulated" or "real".
+        knobs: The integer settings that searches vary, each a `Knob`, by name.
     """
 
     name: str
     summary: str
-    deploy: Callable[[int, str | None], Deployment]
+    deploy: Callable[..., Deployment]
     fault_model: FaultModel
     workloads: tuple[str, ...]
     servers: int = 3
@@ -414,8 +417,11 @@ class System:
     own_workloads: Mapping[str, "NamedWorkload"] = field(default_factory=dict)
     world: str | None = None
     mode: str | None = None
+    knobs: Mapping[str, Knob] = field(default_factory=dict)
     # `dataclasses.replace` passes both `mode` and `world`. This copy of `world` shows which of them the caller changed.
     _previous_world: str | None = field(default=None, compare=False, kw_only=True)
+    # Likewise, this shows whether `knobs` were declared, or only copied from another system.
+    _previous_knobs: Mapping[str, Knob] | None = field(default=None, compare=False, kw_only=True)
 
     def __post_init__(self) -> None:
         """Accept a single workload or option value. Raises UsageError for an invalid fault model or monitor."""
@@ -431,6 +437,7 @@ class System:
         declared: dict[str, Any] = dict(self.options or {})
         options = {name: (values,) if isinstance(values, str) else values for name, values in declared.items()}
         object.__setattr__(self, "options", options)
+        self._reconcile_knobs()
         if not isinstance(self.fault_model, FaultModel):
             raise argument_error("System.fault_model must be a splitbrain.FaultModel", self.fault_model)
         for monitor in self.monitors:
@@ -456,6 +463,28 @@ class System:
     def __repr__(self) -> str:
         return f"<System: {self.name}, {self.summary}>"
 
+    def _reconcile_knobs(self) -> None:
+        """Raise UsageError for a declared knob that is unusable.
+
+        A copy such as `replace(raft, deploy=own_deploy)` declares none, and keeps only those that it can use.
+        """
+        require_knobs(self.knobs)
+        usable = {}
+        for name, knob in self.knobs.items():
+            if not (problem := self._knob_problem(name)):
+                usable[name] = knob
+            elif self.knobs is not self._previous_knobs:
+                raise UsageError(f"{self.name}: {problem}")
+        object.__setattr__(self, "knobs", usable)
+        object.__setattr__(self, "_previous_knobs", usable)
+
+    def _knob_problem(self, name: str) -> str:
+        if name in self.options:
+            return f"{name} is both a knob and an option: rename one"
+        if self.database is None and not takes_keyword(self.deploy, name, positional_count=2):
+            return f"deploy cannot receive the knob {name}: add a parameter of that name after `servers` and `bug`"
+        return ""
+
     def _reconcile_mode(self) -> None:
         """Set both `mode` and `world` from the one that was passed. Raises UsageError if they conflict."""
         world = self.world
@@ -470,3 +499,15 @@ class System:
         object.__setattr__(self, "mode", world and to_public_mode(world))
         object.__setattr__(self, "world", world)
         object.__setattr__(self, "_previous_world", world)
+
+
+def deployment_of(system: System, servers: int, bug: str | None, options: Iterable[tuple[str, str]] = ()) -> Deployment:
+    """Call the system's `deploy` with the knob values of a test's options. An adapter gets them from its `Site`."""
+    knobs = knob_values(system.knobs, options) if system.database is None else {}
+    return system.deploy(servers, bug, **knobs)
+
+
+def default_options(system: System) -> dict[str, str]:
+    """Return the default of each option and knob."""
+    knobs = {name: str(knob.default) for name, knob in system.knobs.items()}
+    return {name: values[0] for name, values in system.options.items()} | knobs

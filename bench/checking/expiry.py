@@ -5,7 +5,7 @@ from dataclasses import asdict, dataclass
 
 from splitbrain.reports.model.failure import Failure
 from splitbrain.reports.model.record import Crash
-from splitbrain.systems.system import System, Tolerance
+from splitbrain.systems.system import System, Tolerance, deployment_of
 
 from ..definition import catalogue
 from ..definition.test import Test
@@ -22,7 +22,7 @@ class ExpiryDeclarations:
     @classmethod
     def of(cls, test: Test) -> "ExpiryDeclarations":
         system = catalogue.system(test.system, test.world, test.workload, test.options)
-        return cls(test, system, system.deploy(test.servers, test.bug).groups)
+        return cls(test, system, deployment_of(system, test.servers, test.bug, test.options).groups)
 
     def of_server(self, name: str) -> bool | None:
         return self.system.fault_model.tolerance(self.groups[name]).expiry

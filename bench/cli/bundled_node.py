@@ -27,7 +27,7 @@ from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.systems.node import Node
-from splitbrain.systems.system import System
+from splitbrain.systems.system import System, deployment_of
 
 from ..runtimes.local.boot import codec_of
 from ..runtimes.local.disk import FileDisk
@@ -186,7 +186,7 @@ class _NodeProcess:
 
     def _create_nodes(self, node_id: str, ids: list[str]) -> None:
         self._id, self._ids = node_id, ids
-        deployment = self._system.deploy(len(ids), self._bug)
+        deployment = deployment_of(self._system, len(ids), self._bug)
         self._clock = MonotonicClock(0)
         self._codec = codec_of(deployment)
         model = self._system.fault_model

@@ -170,6 +170,7 @@ def _origin(name: str) -> str:
 
 def options(name: str) -> list[Document]:
     """Show the options of a system, and return them as items."""
+    from splitbrain.systems.knobs import describe_range
     from splitbrain.systems.running.clients import ALIASES, CLIENTS, client_named
     from splitbrain.systems.running.description import WORKLOADS, options_of
     from splitbrain.systems.running.settings import COMMON, variables_of
@@ -179,12 +180,20 @@ def options(name: str) -> list[Document]:
     client = client_named(kind) if kind in CLIENTS else None
     system = client.system if client and not catalogue.bundled(name) else catalogue.system(name)
     click.echo(f"Workloads (--workload NAME): {', '.join(catalogue.supported_workloads(system))}\n")
-    click.echo("Options (-o NAME=VALUE; the first value is the default)" if system.options else "No options")
+    if system.options:
+        click.echo("Options (-o NAME=VALUE; the first value is the default)")
+    elif not system.knobs:
+        click.echo("No options")
     for option, values in system.options.items():
         # A cluster that is already running may support fewer values than one that Splitbrain starts.
         running = options_of(client).get(option, ()) if client else values
         note = "" if running == values else f"  (in a running cluster: {' | '.join(running) or 'not available'})"
         click.echo(printable(f"  {option} = {' | '.join(values)}{note}"))
+    if system.knobs:
+        click.echo("Knobs (searches and campaigns vary them, unless you pass -o NAME=VALUE)")
+    for option, knob in system.knobs.items():
+        note = "  (in a running cluster: not available)" if client else ""
+        click.echo(f"  {option} = {describe_range(knob)} (default {knob.default}){note}")
     if client is not None:
         click.echo(f"\nA running cluster: {kind}://USER@HOST:{client.port},HOST:{client.port}?SETTING=VALUE")
         if unsafe := ", ".join(each for each in system.workloads if each not in WORKLOADS):
@@ -195,7 +204,10 @@ def options(name: str) -> list[Document]:
         print_columns(
             [(f"  {each}", f"{about} ({', '.join(variables_of(client, each))})") for each, about in settings.items()]
         )
-    return [{"name": option, "values": values} for option, values in system.options.items()]
+    return [
+        *({"name": option, "values": values} for option, values in system.options.items()),
+        *({"name": option, "values": [str(knob.default)], "knob": vars(knob)} for option, knob in system.knobs.items()),
+    ]
 
 
 def workloads(chosen: Iterable[str] = catalogue.WORKLOADS) -> Iterable[Sequence[str]]:

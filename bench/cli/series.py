@@ -107,7 +107,8 @@ class Series:
     def on_result(self, row: ResultRow) -> None:
         """Buffer a result until all earlier seeds are shown. Raises ContractError if the first run did not start."""
         if row.grade == NOT_STARTED and row.number == 0:
-            raise ContractError(row.sentence)  # The next seed would not start either.
+            # The next seed would probably not start either.
+            raise ContractError(f"{row.seed_label}: {row.sentence}" if row.drawn_knobs else row.sentence)
         self._buffered[row.number] = row
         self.has_failed |= self.until_failure and row.exit_code == INVALID
         while self.count in self._buffered:
@@ -200,9 +201,9 @@ class Series:
 def row_lines(row: ResultRow) -> Iterator[Line]:
     """The lines that a series shows for one run."""
     if row.grade == NOT_STARTED:
-        yield Line(f"{'FAILED':8} seed {row.seed}  it did not start: {row.sentence}", "bad")
+        yield Line(f"{'FAILED':8} {row.seed_label}  it did not start: {row.sentence}", "bad")
         return
-    yield Line(f"{verdict_label(row.grade):8} seed {row.seed}  {row.sentence}", TONES.get(row.grade, "unsure"))
+    yield Line(f"{verdict_label(row.grade):8} {row.seed_label}  {row.sentence}", TONES.get(row.grade, "unsure"))
     yield from (Line(f"  note: {text}", "unsure") for text in row.warnings)
     if not is_certain(row):
         yield Line(f"  note: {CONTROL_PENDING_WARNING}", "unsure")

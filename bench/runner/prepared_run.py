@@ -5,7 +5,7 @@ from functools import partial
 
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.nemesis.plan import Plan
-from splitbrain.systems.system import Deployment, System
+from splitbrain.systems.system import Deployment, System, deployment_of
 
 from ..definition import catalogue
 from ..definition.test import TASK_ORDERS, Test
@@ -28,7 +28,7 @@ class PreparedRun:
 def deploy(system: System, test: Test) -> Deployment:
     """Create the test's nodes. Raises ContractError if the system's `deploy` fails or its result is invalid."""
     try:
-        deployment = system.deploy(test.servers, test.bug)
+        deployment = deployment_of(system, test.servers, test.bug, test.options)
     except Exception as error:
         raise ContractError(f"{test.system}: deploy failed: {type(error).__name__}: {error}") from error
     if not isinstance(deployment, Deployment):

@@ -43,7 +43,7 @@ from .keep_interval import (
     requests_before_fault,
 )
 from .many_faults import fault_subsets, unchained_faults, with_one_fault_less
-from .passes import READABILITY_REDUCTIONS, REMOVALS, SIZE_REDUCTIONS, Candidates, Reduction
+from .passes import READABILITY_REDUCTIONS, REMOVALS, SIZE_REDUCTIONS, Candidates, Reduction, default_knobs
 from .pinned_test import pinned_tests
 from .rejections import without_rejections
 from .resets import with_frequent_resets
@@ -113,10 +113,13 @@ def ordered_passes(seeds: int) -> list[Pass]:
 
 
 def run_final_passes(attempts: ShrinkAttempts) -> None:
-    """Let the smallest run come to its end, and try it without each of its faults."""
+    """Let the smallest run come to its end, and try it with the default knobs and without each of its faults."""
     attempts.set_budget(POLISH_BUDGET)
     if not attempts.original.test.stop_on_violation:
         _cuts(guided_passes.run_to_its_end)(attempts)
+    # Knobs are reset this late because a low threshold lets a much shorter run fail.
+    with attempts.separate_budget(POLISH_BUDGET):
+        _cuts(lambda hints: default_knobs(hints.run.test))(attempts)
     _until_stable(_cuts(guided_passes.without_each_fault))(attempts)
     _cuts(without_rejections)(attempts)
 

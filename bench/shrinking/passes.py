@@ -204,6 +204,16 @@ def rounder_times(test: Test) -> Candidates:
             test = proposal
 
 
+def default_knobs(test: Test) -> Candidates:
+    """Reset knobs to their defaults, so that only the values that the failure needs remain."""
+    knobs = resolve(test)[0].knobs
+
+    def with_only(kept: tuple[str, ...]) -> Test:
+        return replace(test, options=tuple(pair for pair in test.options if pair[0] in kept or pair[0] not in knobs))
+
+    yield from remove_chunks(tuple(name for name, _ in test.options if name in knobs), with_only)
+
+
 def numbered_faults(test: Test) -> Candidates:
     """Renumber faults by position, so that a regression test can omit their ids."""
     numbers = {fault.unit: index for index, fault in enumerate(test.schedule)}

@@ -168,6 +168,8 @@ class Campaign:
     counts: Counter[GroupKey] = field(default_factory=Counter)
     entries: list[Entry] = field(default_factory=list)
     known: set[GroupKey] = field(default_factory=set)
+    variants: dict[tuple[str, str], str] = field(default_factory=dict)
+    """Maps a system and options with drawn knobs, as a saved run has them, to the options without those knobs."""
 
     def section(self, saved: Sequence[Entry]) -> Section:
         """Combine the results so far with the saved runs, listing each run once."""
@@ -176,6 +178,8 @@ class Campaign:
         entries = []
         for entry in saved:
             kind = entry.kind
+            if kind not in self.counts:
+                kind = kind._replace(options=self.variants.get((kind.system, kind.options), kind.options))
             if kind not in self.counts:
                 kind = by_optionless_kind.get(kind._replace(options=""), kind)
             entries.append(replace(entry, kind=kind))
@@ -200,7 +204,9 @@ class Campaign:
                     self._add(msgspec.json.decode(line, type=ResultRow))
 
     def _add(self, row: ResultRow) -> None:
-        kind = GroupKey(row.system, variant(row.bug, row.options), row.name, row.grade, row.origin)
+        kind = GroupKey(row.system, row.variant, row.name, row.grade, row.origin)
+        if row.drawn_knobs:
+            self.variants[row.system, variant(row.bug, row.options)] = row.variant
         self.counts[kind] += 1
         if row.passed:
             return

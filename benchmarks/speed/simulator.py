@@ -37,6 +37,7 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import MemoryJournal
 from splitbrain.nemesis.plan import Outline, Plan
 from splitbrain.systems.random_streams import stream
+from splitbrain.systems.system import deployment_of
 
 OPERATIONS = 100
 CLIENTS = 5
@@ -66,7 +67,7 @@ class Options:
 def new_simulation(test: Test, options: Options) -> Simulation:
     system = catalogue.system(test.system)
     return Simulation(
-        system.deploy(test.servers, test.bug),
+        deployment_of(system, test.servers, test.bug, test.options),
         test.clients,
         test.seed,
         model=system.fault_model,

@@ -45,6 +45,8 @@ class Status(Enum):
 class PaxosReplica(Node):
     """One replica of the state machine. `peers` names all replicas of the group, including this one."""
 
+    snapshot_lag = BATCH  # A knob.
+
     def __init__(self, peers: Sequence[str], machine: StateMachine, service: Service) -> None:
         self.peers = tuple(peers)
         self.machine = machine
@@ -382,7 +384,7 @@ class PaxosReplica(Node):
 
     def on_Fetch(self, ctx: Context, src: str, msg: Fetch) -> None:
         slots = range(msg.slot, self.executed + 1)
-        if 0 < len(slots) <= BATCH and msg.slot in self.chosen:
+        if 0 < len(slots) <= self.snapshot_lag and msg.slot in self.chosen:
             ctx.send(src, Chosen(msg.slot, tuple(self.chosen[slot] for slot in slots)))
         elif slots:
             ctx.send(src, Snapshot(self.executed, self.machine.snapshot()))

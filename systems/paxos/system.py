@@ -9,21 +9,26 @@ from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND
 
 from ..key_value import KeyValueClient
+from ..knobs import Knob
 from ..node import Node
+from ..replica_knobs import with_replica_knobs
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, minority, one_of_many
 from .bugs import PLANTED
 from .invariants import MONITORS
+from .messages import BATCH
 from .server import Server
 
+KNOBS = {"snapshot_lag": Knob(default=BATCH, low=0, high=64)}
 
-def deploy(servers: int, bug: str | None) -> Deployment:
+
+def deploy(servers: int, bug: str | None, **knobs: int) -> Deployment:
     """Deploy the servers s1, s2, … Raise UsageError for an unknown bug."""
     if bug is not None and bug not in PLANTED:
         raise UsageError(f"paxos has no planted bug {bug!r}; it has {', '.join(sorted(PLANTED))}")
     server = Server if bug is None else PLANTED[bug][0]
     names = [f"s{number}" for number in range(1, servers + 1)]
     return Deployment(
-        servers=dict.fromkeys(names, partial(server, names)),
+        servers=dict.fromkeys(names, with_replica_knobs(partial(server, names), knobs)),
         groups=dict.fromkeys(names, "server"),
         client=partial(KeyValueClient, names),
     )
@@ -56,6 +61,7 @@ system = System(
     name="paxos",
     summary="key-value store replicated with Multi-Paxos (Lamport; MIT 6.824 and UW dslabs, lab 3)",
     deploy=deploy,
+    knobs=KNOBS,
     fault_model=FaultModel(
         groups={
             "server": Tolerance(

@@ -38,6 +38,8 @@ class Follower:
 class Replication(Snapshots):
     """Replicates commands as the leader, and appends the leader's entries as a follower."""
 
+    batch_size = BATCH  # A knob.
+
     def __init__(self, peers: Sequence[str], machine: StateMachine, service: Service) -> None:
         super().__init__(peers, machine, service)
         self.followers: dict[str, Follower] = {}
@@ -111,7 +113,7 @@ class Replication(Snapshots):
             return
         follower.awaited = self.sent + 1
         if follower.next > self.log.base:
-            self.send_append(ctx, name, follower.next - 1, self.log.since(follower.next, BATCH))
+            self.send_append(ctx, name, follower.next - 1, self.log.since(follower.next, self.batch_size))
         else:
             self.sent += 1
             ctx.send(name, InstallSnapshot(self.term, self.snapshot, self.sent))

@@ -8,9 +8,11 @@ from .state import State
 class Snapshots(State):
     """Takes snapshots of the state machine, and installs snapshots from the leader."""
 
+    compact_after = COMPACT  # A knob.
+
     def commit_upto(self, ctx: Context, index: int) -> None:
         super().commit_upto(ctx, index)
-        if self.applied - self.snapshot.index >= COMPACT:
+        if self.applied - self.snapshot.index >= self.compact_after:
             self.compact(ctx)
 
     def compact(self, ctx: Context) -> None:

@@ -7,14 +7,19 @@ from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND
 
 from ..key_value import KeyValueClient
+from ..knobs import Knob
+from ..replica_knobs import with_replica_knobs
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, minority, one_of_many
 from .admin import OPERATIONS, Administrator, opinion
 from .bugs import CLIENTS, PLANTED
 from .invariants import MONITORS
+from .messages import BATCH, COMPACT
 from .server import FEWEST, Server
 
+KNOBS = {"compact_after": Knob(default=COMPACT, low=1, high=64), "batch_size": Knob(default=BATCH, low=1, high=64)}
 
-def deploy(servers: int, bug: str | None, administered: bool = False) -> Deployment:
+
+def deploy(servers: int, bug: str | None, administered: bool = False, **knobs: int) -> Deployment:
     """Deploy the initial members s1, s2, … With `administered`, add an administrator that changes the membership.
 
     Raise UsageError for an unknown bug.
@@ -24,7 +29,7 @@ def deploy(servers: int, bug: str | None, administered: bool = False) -> Deploym
     server = Server if bug is None else PLANTED[bug][0]
     names = tuple(f"s{number}" for number in range(1, servers + 1))
     return Deployment(
-        servers=dict.fromkeys(names, partial(server, names)),
+        servers=dict.fromkeys(names, with_replica_knobs(partial(server, names), knobs)),
         groups=dict.fromkeys(names, "server"),
         client=partial(CLIENTS.get(bug or "", KeyValueClient), names),
         admin=partial(Administrator, names) if administered else None,
@@ -38,6 +43,7 @@ system = System(
     name="raft",
     summary="key-value store replicated with Raft (Ongaro and Ousterhout; MIT 6.5840, labs 3 and 4)",
     deploy=deploy,
+    knobs=KNOBS,
     fault_model=FaultModel(
         groups={"server": Tolerance(kill=everyone, pause=everyone, cut=True, crash=minority, drift=0.2, jump=SECOND)},
         liveness=5 * SECOND,

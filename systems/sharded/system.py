@@ -10,8 +10,11 @@ from splitbrain.support.units import SECOND
 
 from ..node import Node
 from ..paxos.replica import PaxosReplica
+from ..paxos.system import KNOBS as PAXOS_KNOBS
 from ..paxos.system import Disk, spare, spare_disk
 from ..raft.replica import RaftReplica
+from ..raft.system import KNOBS as RAFT_KNOBS
+from ..replica_knobs import with_replica_knobs
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, minority, one_of_many
 from .bugs import PLANTED
 from .client import ShardClient
@@ -25,7 +28,7 @@ GROUPS = ("g1", "g2", "g3")
 """The replica groups. At first all but the last have joined."""
 
 
-def deploy(servers: int, bug: str | None, replica: type[Log] = PaxosReplica) -> Deployment:
+def deploy(servers: int, bug: str | None, replica: type[Log] = PaxosReplica, **knobs: int) -> Deployment:
     """Deploy `servers` replicas for the shard master (m1, m2, …) and for each group (g1s1, g1s2, …).
 
     `replica` selects the consensus protocol. Raise UsageError for an unknown bug.
@@ -38,9 +41,9 @@ def deploy(servers: int, bug: str | None, replica: type[Log] = PaxosReplica) -> 
     master = partial(master_server, masters, first_two(groups), replica=replica)
     return Deployment(
         servers={
-            **dict.fromkeys(masters, master),
+            **dict.fromkeys(masters, with_replica_knobs(master, knobs)),
             **{
-                name: partial(group_server, group, names, masters, replica=replica)
+                name: with_replica_knobs(partial(group_server, group, names, masters, replica=replica), knobs)
                 for group, names in groups.items()
                 for name in names
             },
@@ -82,6 +85,7 @@ system = System(
     name="sharded",
     summary="sharded key-value store: a shard master and replica groups on Paxos (MIT 6.824 and UW dslabs, lab 4)",
     deploy=deploy,
+    knobs=PAXOS_KNOBS,
     fault_model=FaultModel(
         groups=tolerance(crash=minority, lose=one_of_many, torn=True),
         liveness=5 * SECOND,
@@ -106,6 +110,7 @@ on_raft = replace(
     name="sharded_raft",
     summary="the sharded store, replicated with Raft (MIT 6.5840, lab 5)",
     deploy=partial(deploy, replica=RaftReplica),
+    knobs=RAFT_KNOBS,
     fault_model=replace(
         system.fault_model,
         groups=tolerance(crash=minority),

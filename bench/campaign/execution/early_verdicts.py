@@ -37,5 +37,5 @@ def is_certain(row: ResultRow) -> bool:
 
 def early_sentence(row: ResultRow) -> str:
     if is_certain(row):
-        return f"{row.grade.upper():8} seed {row.seed}  {row.sentence}"
-    return f"seed {row.seed}: {row.sentence}; rerunning with default timing and sizes to confirm"
+        return f"{row.grade.upper():8} {row.seed_label}  {row.sentence}"
+    return f"{row.seed_label}: {row.sentence}; rerunning with default timing and sizes to confirm"

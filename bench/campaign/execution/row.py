@@ -9,6 +9,7 @@ from splitbrain.compat import stored_text
 from splitbrain.nemesis.cluster.suspension_points import STALL
 from splitbrain.nemesis.injection.point_kinds import kind_of
 from splitbrain.nemesis.plan import Plan
+from splitbrain.reports.formatting.text import variant
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.assertions import Assertion
@@ -148,6 +149,8 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     unconfirmed_failure: str = ""  # the name of a failure that an inconclusive run observed
     further_failures: tuple[FailureFields, ...] | msgspec.UnsetType = msgspec.UNSET
     """The other crashes and the consistency violations of a crashed run. They are not stored."""
+    drawn_knobs: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """The names of the `options` that the search has drawn."""
 
     def named_after(self, failure: FailureFields) -> Self:
         return replace(self, formerly="", **asdict(failure))
@@ -156,7 +159,25 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         """Return the planned test with the search's choices for this run applied."""
         sizes = dict(self.effort.sizes) if self.effort else {}
         test = replace(planned, workload=self.workload, **sizes)
+        if self.drawn_knobs:
+            test = replace(test, options=self.options)
         return test if self.plan is None else replace(test, seed=self.seed, options=self.options, plan=self.plan)
+
+    @property
+    def drawn_options(self) -> tuple[tuple[str, str], ...]:
+        """The knobs that the search has drawn, with their values."""
+        return tuple(option for option in self.options if option[0] in (self.drawn_knobs or ()))
+
+    @property
+    def variant(self) -> str:
+        """The label by which runs are grouped: the bug and the options, without drawn knobs."""
+        return variant(self.bug, [option for option in self.options if option not in self.drawn_options])
+
+    @property
+    def seed_label(self) -> str:
+        """For example: seed 7 with compact_after=2."""
+        knobs = variant(None, self.drawn_options)
+        return f"seed {self.seed} with {knobs}" if knobs else f"seed {self.seed}"
 
     @property
     def exit_code(self) -> int:

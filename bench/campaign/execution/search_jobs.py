@@ -15,12 +15,14 @@ from typing import get_args
 
 from msgspec.structs import replace
 
+from splitbrain.errors import ContractError
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import RunKind
 
 from ...definition.test import Test, run_id
 from ...search.coverage_table import CoverageTable, key_of, read_table, write_tables
 from ...search.crash_points.planning import is_traced
+from ...search.knob_choice import draw_knobs, open_knobs, with_knobs
 from ...search.scheduler import Scheduler, kinds_of
 from ...search.workload_choice import may_choose_workload, workload_of_run
 from ...storage.file_names import SITES
@@ -46,6 +48,7 @@ class SearchJobs:
         self._runs_dir = runs
         self._test_count = len(tests) or 1
         self._chooses_workload = {index for index, job in enumerate(tests) if may_choose_workload(job.test, job.fixed)}
+        self._knobs = {index: open_knobs(job.test) for index, job in enumerate(tests)}
         # A test that can have only random faults needs no scheduler, and only a traced test has a coverage table.
         kinds = [kinds_of(job.test) for job in tests]
         searched = {index: job for index, job in enumerate(tests) if kinds[index] != ("drawn",)}
@@ -71,9 +74,16 @@ class SearchJobs:
         run_number, test_index = divmod(job.number, self._test_count)
         if test_index in self._chooses_workload:
             job = _with_test(job, replace(job.test, workload=workload_of_run(run_number)))
+        if knobs := draw_knobs(self._knobs.get(test_index, {}), job.test.seed):
+            job = replace(_with_test(job, with_knobs(job.test, knobs)), drawn_knobs=tuple(knobs))
         if test_index not in self._schedulers:
             return job
-        planned_run = self._schedulers[test_index].next_test(run_number, job.test)
+        try:
+            planned_run = self._schedulers[test_index].next_test(run_number, job.test)
+        except ContractError:
+            if not knobs:
+                raise
+            return job  # The system cannot be deployed with these values, which the job's row will report.
         # Only faults that the search chose are narrowed down after a failure.
         localizes = planned_run.test.plan is not None
         return replace(

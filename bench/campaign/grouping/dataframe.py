@@ -12,6 +12,7 @@ from msgspec.structs import asdict
 from splitbrain.histories.argument_errors import argument_error
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.model.run_counts import RunCounts
+from splitbrain.systems.system import default_options
 
 from ...definition import catalogue
 from ...definition.project import project_table
@@ -69,7 +70,8 @@ def _frame_of(campaign: Path) -> pd.DataFrame:
     planned = [job.test for job in read_metadata(campaign).plan.tests]
     tests = [_columns_of(test) for test in planned]
     rows = sorted(read_rows(campaign), key=lambda row: row.number)
-    test_columns = (name for test in tests for name in test)
+    test_columns = [name for test in tests for name in test]
+    test_columns += sorted({f"options.{name}" for row in rows for name, _ in row.drawn_options})
     names = dict.fromkeys(
         (*ResultRow.__struct_fields__, "passed", *TESTED, *test_columns, "verdict", "mode", "fail_on")
     )
@@ -85,13 +87,13 @@ def _frame_of(campaign: Path) -> pd.DataFrame:
 def _outcome(row: ResultRow) -> dict[str, object]:
     fields = {name: None if value is UNSET else value for name, value in asdict(row).items()}
     counters = {column: getattr(row.tested, name, None) for column, name in TESTED.items()}
-    return fields | counters | {"passed": row.passed, "verdict": verdict_name(row.grade)}
+    knobs = {f"options.{name}": value for name, value in row.drawn_options}
+    return fields | counters | knobs | {"passed": row.passed, "verdict": verdict_name(row.grade)}
 
 
 def _columns_of(test: Test) -> dict[str, object]:
     """Options that the test leaves out have their defaults, unless a user's code would have to be loaded for that."""
     fields = {RENAMED.get(name, name): value for name, value in asdict(test).items() if name != "options"}
-    known = catalogue.system(test.system).options if catalogue.bundled(test.system) else {}
-    # The first value is the default.
-    options = {name: values[0] for name, values in known.items()} | dict(test.options)
+    defaults = default_options(catalogue.system(test.system)) if catalogue.bundled(test.system) else {}
+    options = defaults | dict(test.options)
     return fields | {f"options.{name}": value for name, value in options.items()}

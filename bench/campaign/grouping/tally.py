@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.normalize import normalize_message
-from splitbrain.reports.formatting.text import pluralize, variant
+from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.metrics.branches import Branches
 from splitbrain.reports.metrics.crash_points import RunCoverage, SiteCoverage
 from splitbrain.reports.metrics.search_cost import SearchTotals
@@ -321,7 +321,7 @@ class Tally:
     def _configuration_of(self, row: ResultRow) -> tuple[int, ConfigurationKey]:
         """Return the plan index and the configuration of a row's test."""
         index = row.number % (len(self._variants) or 1)  # The plan runs its tests round-robin.
-        options = self._variants[index] if self._variants else variant(row.bug, row.options)
+        options = self._variants[index] if self._variants else row.variant
         return index, ConfigurationKey(row.system, row.workload, row.faults, options)
 
     def _add_to_bucket(self, row: ResultRow, *, is_test: bool) -> SignatureBucket | None:

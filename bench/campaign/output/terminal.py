@@ -99,7 +99,7 @@ def first_occurrence_lines(bucket: SignatureBucket) -> list[Line]:
     is_rerun = isinstance(row, RerunRow)
     labels = (("known", bucket.known), ("still there", bucket.is_old), ("new", bucket.new and not is_rerun))
     status = next((word for word, applies in labels if applies), "found")
-    seed = f"seed {row.seed}, rerun" if is_rerun else f"seed {row.seed}"
+    seed = f"seed {row.seed}, rerun" if is_rerun else row.seed_label
     text = (
         f"{status}: {verdict_label(row.grade)} {sanitize_text(bucket.system_name)}: "
         f"{sanitize_text(group_name(bucket.name))} ({seed})"
@@ -340,7 +340,7 @@ def _brief_group_lines(group: FailureGroup, label: str) -> Iterator[Line]:
         text += f"; required faults: {required_faults_text(group)}"
     yield Line(prefix + text, "dim" if group.known else TONES.get(example.row.grade, "unsure"))
     if not group.failed or example.report is None:
-        yield Line(f"{indent}seed {example.row.seed}: {sanitize_text(example.sentence, 1_000)}")
+        yield Line(f"{indent}{example.row.seed_label}: {sanitize_text(example.sentence, 1_000)}")
     if example.location:
         yield Line(f"{indent}location: {sanitize_text(example.location, 1_000)}")
     command = example.command if example.report is None else replay_command(example.report.parent, "show")
@@ -359,7 +359,7 @@ def _verbose_group_lines(group: FailureGroup, label: str) -> Iterator[Line]:
         yield Line(f"  also seen as {sanitize_text('; '.join(group.other_names))}", "dim")
     if example.sentence:
         shrunk = ", shrunk" if example.is_shrunk else ""
-        yield Line(f"  seed {example.row.seed}{shrunk}: {sanitize_text(example.sentence, 1_000)}")
+        yield Line(f"  {example.row.seed_label}{shrunk}: {sanitize_text(example.sentence, 1_000)}")
     if example.location:
         yield Line(f"  location: {sanitize_text(example.location, 1_000)}")
     if example.required_fault_types is not None:

@@ -138,6 +138,7 @@ def _examples(tracker: FailureTracker) -> Iterator[_Rerun]:
             continue
         if not is_open and Job(test=test).is_real_time:
             continue
+        test = tracker.with_knobs_of(example, test)
         from_seed_only = replace(test, plan=None)
         if with_plan(from_seed_only) == test:
             test = from_seed_only  # The seed generates the same faults, so a command line can reproduce the run.
@@ -162,13 +163,13 @@ def _other_seeds(tracker: FailureTracker) -> Iterator[_Rerun]:
     is_first_round = seeds_done < FIRST_ROUND_SEEDS
     if example_test is None or tracker.is_stuck:  # The example cannot run, or gives no verdict.
         if not nearest_job.is_real_time:
+            current = tracker.with_knobs_of(example, nearest_job.test)
             yield from (
-                _Rerun(example.key, "test", test_index, _substitute_test(nearest_job.test, seed, example.test))
-                for seed in seeds
+                _Rerun(example.key, "test", test_index, _substitute_test(current, seed, example.test)) for seed in seeds
             )
     elif not Job(test=example_test).is_real_time or (is_first_round and not tracker.equivalent_tests(group.samples[0])):
         # Real-time reruns are slow: they get one round, and only if the campaign no longer has the test that failed.
-        pinned = with_plan(example_test)
+        pinned = with_plan(tracker.with_knobs_of(example, example_test))
         yield from (_Rerun(example.key, "plan", test_index, replace(pinned, seed=seed)) for seed in seeds)
 
 

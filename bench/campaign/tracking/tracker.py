@@ -24,6 +24,7 @@ from splitbrain.systems.running.names import is_cluster
 
 from ...definition.test import OPTIONS, Test, as_data
 from ...exit_codes import INVALID
+from ...search.knob_choice import nearest_values, open_knobs, with_knobs
 from ..execution.job import Job
 from ..execution.row import RerunRow
 from ..execution.store import CampaignMetadata
@@ -120,10 +121,12 @@ class FailureTracker:
         """Return the index of the current test that differs least from a stored test, comparing system fields first."""
         stored = _without_search_options(stored)
 
-        def distance(index: int) -> tuple[int, int]:
+        def distance(index: int) -> tuple[int, int, int]:
             current = stored_test(self._test_at(index))
-            differing_fields = {name for name in OPTIONS if current.get(name) != stored.get(name)}
-            return len(differing_fields.intersection(SYSTEM_FIELDS)), len(differing_fields)
+            knobs = self._knob_values(index, stored)  # This test could have drawn them.
+            planned = {**stored, "options": [pair for pair in stored.get("options", ()) if pair[0] not in knobs]}
+            differing_fields = {name for name in OPTIONS if current.get(name) != planned.get(name)}
+            return len(differing_fields.intersection(SYSTEM_FIELDS)), len(differing_fields), len(knobs)
 
         return min(self.test_indices, key=distance)
 
@@ -148,6 +151,10 @@ class FailureTracker:
             return test
         return replace(current, seed=test.seed) if equivalence_key(test) == equivalence_key(current) else None
 
+    def with_knobs_of(self, example: Example, test: Test) -> Test:
+        """Give a rerun the example's knob values, except for the knobs that the current plan sets."""
+        return with_knobs(test, self._knob_values(self.nearest(example.test), example.test))
+
     def equivalent_tests(self, sample: Sample) -> list[int]:
         """Return the indices of the current tests that are equivalent to the sample's test.
 
@@ -161,6 +168,11 @@ class FailureTracker:
             if indices:
                 return indices
         return [self.nearest(sample.test)] if self.is_stuck else []
+
+    def _knob_values(self, index: int, stored: Mapping[str, Any]) -> dict[str, int]:
+        """Return a stored test's values for the knobs that the current test at `index` leaves to the search."""
+        options = stored.get("options")
+        return nearest_values(open_knobs(self._test_at(index)), options) if options else {}
 
     def _test_at(self, index: int) -> Test:
         return self.metadata.plan.tests[index].test

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.fault import Fault
 from splitbrain.systems.database import Site, ports_of, programs_of
-from splitbrain.systems.system import Deployment, System
+from splitbrain.systems.system import Deployment, System, default_options
 
 from ...definition.hosts import parse_host
 from ...definition.test import Test
@@ -122,7 +122,7 @@ class RemoteBackend(Backend):
         agent, connection = self._agents[name], self._connections[name]
         addresses = {server: peer.listen_address for server, peer in self._agents.items()}
         # An option's first value is its default.
-        options = {option: values[0] for option, values in system.options.items()} | dict(test.options)
+        options = default_options(system) | dict(test.options)
         response = connection.request(
             Setup(
                 system=self._relocations.get(test.system, test.system),

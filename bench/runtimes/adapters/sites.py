@@ -6,6 +6,7 @@ from typing import NoReturn
 from splitbrain.support.units import SECOND
 from splitbrain.systems import large_values
 from splitbrain.systems.database import Adapter, Site, ports_of
+from splitbrain.systems.system import default_options
 
 from ..kind import RuntimeConfig
 from .backend import Backend
@@ -15,7 +16,7 @@ from .localhost_ports import localhost_ports
 def sites_of(config: RuntimeConfig, database: Adapter, backend: Backend, binaries: Mapping[str, str]) -> list[Site]:
     test = config.test
     names = tuple(config.deployment.servers)
-    defaults = {name: values[0] for name, values in config.system.options.items()}
+    defaults = default_options(config.system)
     # `-o values=large` makes clients write long strings, unless the system has its own option of that name.
     has_large_values = large_values.OPTION not in defaults and (large_values.OPTION, "large") in test.options
     return [

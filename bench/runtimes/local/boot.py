@@ -33,6 +33,7 @@ class Boot(msgspec.Struct, frozen=True, kw_only=True, tag=True):
     disk: str  # The path of the file that backs its disk.
     killed_by: Family | None
     secret: bytes
+    options: tuple[tuple[str, str], ...] = ()
 
 
 def codec_of(deployment: Deployment) -> Codec:

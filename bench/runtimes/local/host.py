@@ -23,6 +23,7 @@ from splitbrain.nemesis.fault import TriggerEvent
 from splitbrain.nemesis.injection.disk_after_kill import after_kill
 from splitbrain.reports.formatting.text import printable
 from splitbrain.support.standard_output import ignore_output_errors
+from splitbrain.systems.system import deployment_of
 
 from ...definition.catalogue import system as system_called
 from ..crash import message_with_line, origin_of
@@ -58,7 +59,7 @@ class NodeProcess:
         self._reported_role = ""
         system = system_called(boot.system)
         self._model = system.fault_model
-        deployment = system.deploy(boot.servers, boot.bug)
+        deployment = deployment_of(system, boot.servers, boot.bug, boot.options)
         clock = self._clock = MonotonicClock(0)  # `Start` sets the origin.
         host = LoggingHost(boot.name, deployment.servers[boot.name], boot.seed, clock, is_client=False)
         host.epoch = boot.epoch - 1  # Starting the node increments it.

@@ -230,6 +230,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
             system=self._test.system,
             servers=self._test.servers,
             bug=self._test.bug,
+            options=self._test.options,
             name=server.name,
             address=self._machines.listen_address(server.name),
             epoch=server.epoch,

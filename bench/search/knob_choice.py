@@ -1,0 +1,60 @@
+"""Chooses the values of a system's knobs for the runs of a search.
+
+The choice depends only on the run's seed, so it is independent of the rotation of strategies and workloads.
+"""
+
+from collections.abc import Iterable, Mapping
+from random import Random
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.systems.knobs import Knob, parse_integer
+from splitbrain.systems.random_streams import stream
+
+from ..definition.test import Test
+from ..runner.preparation import resolve
+
+DRAWN_SHARE: Final = 2 / 3
+"""The share of runs that draw their knobs. The others use the defaults."""
+
+
+def open_knobs(test: Test) -> dict[str, Knob]:
+    """Return the knobs that a search may vary: those that the test does not set, unless it is a recorded run."""
+    if not test.rules.has_dense_search or test.plan or test.requests or test.trace:
+        return {}
+    return {name: knob for name, knob in resolve(test)[0].knobs.items() if name not in dict(test.options)}
+
+
+def draw_knobs(knobs: Mapping[str, Knob], seed: int) -> dict[str, int]:
+    """Return the values of a run that differ from the defaults."""
+    if not knobs or stream(seed, "knobs").random() >= DRAWN_SHARE:
+        return {}
+    # Each knob has its own stream, so that setting or adding one does not change the others.
+    values = {name: _log_uniform(knob, stream(seed, "knobs", name)) for name, knob in knobs.items()}
+    return {name: value for name, value in values.items() if value != knobs[name].default}
+
+
+def nearest_values(knobs: Mapping[str, Knob], options: Iterable[tuple[str, str]]) -> dict[str, int]:
+    """Return the knob values among an earlier run's options, limited to the current ranges."""
+    return {
+        name: _clamp(knobs[name], value)
+        for name, text in options
+        if name in knobs and (value := parse_integer(text)) is not None and value != knobs[name].off
+    }
+
+
+def with_knobs(test: Test, values: Mapping[str, int]) -> Test:
+    """Add the values to the test's options. They are sorted as on the command line, which gives the same run id."""
+    added = [(name, str(value)) for name, value in values.items()]
+    return replace(test, options=tuple(sorted((*test.options, *added)))) if added else test
+
+
+def _log_uniform(knob: Knob, random: Random) -> int:
+    shift = 1 if knob.low == 0 else 0  # 0 has no logarithm.
+    start, stop = knob.low + shift, knob.high + shift + 1
+    return _clamp(knob, int(start * (stop / start) ** random.random()) - shift)
+
+
+def _clamp(knob: Knob, value: int) -> int:
+    return max(knob.low, min(value, knob.high))

@@ -1,0 +1,93 @@
+"""Knobs: integer settings of a system, such as a compaction threshold, that a search varies (as in FoundationDB).
+
+A test holds a knob's value as text in `Test.options`. A knob that is absent there has its default.
+"""
+
+import re
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from inspect import signature
+from typing import Final
+
+from splitbrain.errors import UsageError
+
+RESERVED_NAMES: Final = ("values", "consistency", "isolation", "availability")
+"""The options that Splitbrain itself interprets."""
+MAX_VALUE: Final = 2**63 - 1
+
+
+@dataclass(frozen=True, kw_only=True)
+class Knob:
+    """An integer setting, and the range in which the system must work: `Knob(default=1000, low=1, high=1000)`.
+
+    Searches and campaigns draw it log-uniformly in two of three runs. `-o NAME=VALUE` sets it for all runs.
+
+    Args:
+        default: The value in all other runs.
+        low: The smallest value, which is 0 or more.
+        high: The largest value.
+        off: A value outside the range that turns the feature off, such as -1. It is never drawn, but `-o` and
+            `default` accept it.
+    """
+
+    default: int
+    low: int
+    high: int
+    off: int | None = None
+
+    def __post_init__(self) -> None:
+        for name, value in vars(self).items():
+            if type(value) is not int and (name, value) != ("off", None):
+                raise UsageError(f"Knob: {name} is {value!r:.80}: pass an integer, in a smaller unit if necessary")
+        if not 0 <= self.low <= self.high <= MAX_VALUE:
+            raise UsageError(f"Knob: the range is {self.low} to {self.high}: choose 0 <= low <= high < 2**63")
+        if self.off is not None and self.low <= self.off <= self.high:
+            raise UsageError(f"Knob: off={self.off} is within the range: remove it, or narrow the range")
+        if not _accepts(self, self.default):
+            raise UsageError(f"Knob: default={self.default} is outside {self.low} to {self.high}: widen the range")
+
+
+def describe_range(knob: Knob) -> str:
+    """For example: 1 to 1000, or -1 for off."""
+    return f"{knob.low} to {knob.high}" + ("" if knob.off is None else f", or {knob.off} for off")
+
+
+def parse_integer(text: str) -> int | None:
+    """Parse a plain decimal integer. Programs receive the text, and may misread `010` or `1_000`."""
+    return int(text) if re.fullmatch(r"0|-?[1-9][0-9]{0,18}", text) else None
+
+
+def knob_values(knobs: Mapping[str, Knob], options: Iterable[tuple[str, str]]) -> dict[str, int]:
+    """Return the value of every knob under a test's options. Raises UsageError for an invalid value."""
+    values = {name: knob.default for name, knob in knobs.items()}
+    for name, text in options:
+        if name in knobs:
+            value = parse_integer(text)
+            if value is None or not _accepts(knobs[name], value):
+                raise UsageError(f"{name} must be an integer from {describe_range(knobs[name])}, not {text!r:.80}")
+            values[name] = value
+    return values
+
+
+def require_knobs(knobs: object) -> None:
+    """Raise UsageError unless the argument maps valid names to knobs."""
+    if not isinstance(knobs, Mapping) or not all(isinstance(knob, Knob) for knob in knobs.values()):
+        raise UsageError("knobs must map names to knobs, as in {'batch_size': Knob(default=64, low=1, high=64)}")
+    for name in knobs:
+        if not (isinstance(name, str) and name.isidentifier()):
+            raise UsageError(f"{name!r:.80} is not a valid knob name: use an identifier, such as batch_size")
+        if name in RESERVED_NAMES:
+            raise UsageError(f"the knob {name} has the name of a built-in option: rename it")
+
+
+def takes_keyword(function: Callable[..., object], name: str, positional_count: int) -> bool:
+    """Return whether the function accepts this keyword argument after its positional ones."""
+    try:
+        signature(function).bind_partial(*[None] * positional_count, **{name: None})
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
+def _accepts(knob: Knob, value: int) -> bool:
+    return knob.low <= value <= knob.high or value == knob.off
