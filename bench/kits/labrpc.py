@@ -25,8 +25,8 @@ ANNOTATIONS: Final = {
     "splitbrain/host/annotations.go": "labrpc/versioned/discard_annotations.go",
 }
 """Since 2026, a solution's calls to `tester.Annotate` go to another process."""
-WITH_SNAPSHOTS: Final = {"thresholds": ("1000", "-1")}
-WITHOUT_SNAPSHOTS: Final = {"thresholds": ("-1", "1000")}
+WITH_SNAPSHOTS: Final = {"threshold": 1000}
+WITHOUT_SNAPSHOTS: Final = {"threshold": -1}
 
 
 def detect(project: Path) -> Installation | None:
@@ -67,8 +67,8 @@ def _classic(go: GoProject) -> Installation | None:
     labs = []
     if kvraft := go.source("kvraft"):
         omits_snapshots = "func TestPersist" in kvraft and "func TestSnapshot" not in kvraft  # As COS 418 does.
-        thresholds = WITHOUT_SNAPSHOTS if omits_snapshots else WITH_SNAPSHOTS
-        labs.append(Lab("labrpc/classic/raft.go", "labrpc/raft.py", thresholds))
+        threshold = WITHOUT_SNAPSHOTS if omits_snapshots else WITH_SNAPSHOTS
+        labs.append(Lab("labrpc/classic/raft.go", "labrpc/raft.py", threshold))
     if go.import_prefix("shardkv", "labrpc") is not None:
         values = {"controller": "shardctrler" if go.source("shardctrler") else "shardmaster"}
         labs.append(Lab("labrpc/classic/sharded.go", "labrpc/sharded.py", {"config_servers": 3}, values))

@@ -12,6 +12,7 @@ from splitbrain.support.units import SECOND, Duration, seconds_of
 from ..admin import operations_of
 from ..database import SERVER, Adapter, Check, Group, Site, supports_membership_changes
 from ..groups import defines, is_application
+from ..knobs import Knob
 from ..node import ClientNode, Node
 from ..system import Deployment, FaultModel, NamedWorkload, System, Tolerance, everyone, one_of_many, one_or_minority
 
@@ -35,6 +36,7 @@ def external(
     note: str = "",
     workloads: Sequence[str | NamedWorkload],
     options: Mapping[str, tuple[str, ...]] = MappingProxyType({}),
+    knobs: Mapping[str, Knob] = MappingProxyType({}),
     tolerance: Tolerance = MINORITY,
     liveness: Duration | None = 30 * SECOND,
     failover: Duration | None = None,
@@ -57,6 +59,7 @@ def external(
         note: One sentence on the limits of the system's guarantees, shown in reports.
         workloads: The workloads that the clients support, by name or as `Workload` objects. The first is the default.
         options: The settings that `-o` can choose, each with its possible values. The first value is the default.
+        knobs: The integer settings that searches vary, each a `Knob`. `Site.options` has their values, as text.
         tolerance: The faults that the servers tolerate. By default, a minority (at least one server) may be killed or
             paused, all may lose power, and links may be cut.
         liveness: The time after the faults within which every client must be served again. None disables this check.
@@ -105,6 +108,7 @@ def external(
         servers=servers,
         database=database,
         options=options,
+        knobs=knobs,
         isolation=isolation,
         defaults={**DEFAULTS, **defaults},
         world="local" if mode == "real" else mode,  # `System` stores the mode under its former names.

@@ -88,6 +88,7 @@ def system_of(name: str) -> System:
         workloads=tuple(workload for workload in client.system.workloads if workload in WORKLOADS),
         database=None,
         options=options,
+        knobs={},  # The servers are already configured.
         defaults={**client.system.defaults, **DEFAULTS, "clients": max(6, 2 * len(cluster.nodes))},
         cluster=cluster,
     )

@@ -16,10 +16,11 @@ from splitbrain.support.units import SECOND, Duration
 from ..admin import steps_of
 from ..database import SERVER, Adapter, AdminStep, Group, Program, Site
 from ..external.declare import MINORITY, deploy, external
+from ..knobs import Knob, require_knobs
 from ..system import NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
 from .command import split_command
-from .fields import CLUSTER_FIELDS, SERVER_FIELDS, FieldSettings, require_known_fields
+from .fields import CLUSTER_FIELDS, SERVER_FIELDS, FieldSettings, fields_in, require_known_fields
 from .process import TIMEOUT_NS, Process
 from .protocol import Arguments, Kind, StoreProtocol
 
@@ -58,6 +59,7 @@ def store(
     name: str = "",
     workloads: Sequence[str | NamedWorkload] = (),
     options: Mapping[str, tuple[str, ...]] = {},
+    knobs: Mapping[str, Knob] = {},
     tolerance: Tolerance = MINORITY,
     liveness: Duration | None = 30 * SECOND,
     failover: Duration | None = None,
@@ -95,6 +97,7 @@ def store(
         name: The name in reports. By default, that of the calling file.
         workloads: The first is the default. These follow: `register` with `cas`, `kv` with `append`, and `read_write`.
         options: As for `external`. Each option is also a field.
+        knobs: As for `external`. Each knob is also a field.
         tolerance: As for `external`.
         liveness: As for `external`.
         failover: As for `external`. Pass 0 if no server takes over from another.
@@ -122,8 +125,10 @@ def store(
         after_start=set_up,
         admin=admin,
     )
-    _require_valid_templates(adapter, options, groups)
+    require_knobs(knobs)
+    _require_valid_templates(adapter, [*options, *knobs], groups)
     _require_port(port, groups, bool(localhost_ports))
+    _require_usable_knobs(adapter, knobs, groups)
     if writes_to and writes_to not in (known := [*groups, *deploy(servers, None, groups).servers]):
         raise UsageError(f"store(): writes_to is {writes_to!r:.80}: choose from {', '.join(known)}")
     adapter.ports = (port,) if port else ()
@@ -138,6 +143,7 @@ def store(
         note="" if durable else "the store keeps nothing on disk, so servers are not restarted",
         workloads=_workloads(workloads, kinds),
         options=options,
+        knobs=knobs,
         tolerance=tolerance if durable else replace(tolerance, kill=0, power=0),
         liveness=liveness,
         failover=failover,
@@ -210,6 +216,32 @@ def _require_port(port: object, groups: Mapping[str, Group], has_localhost_ports
     each_group_has_one = groups and all(group.port or not group.clients for group in groups.values())
     if not (port or has_localhost_ports or each_group_has_one):
         raise UsageError("store(): pass `port`, the port at which a server listens for clients")
+
+
+def _require_usable_knobs(adapter: StoreAdapter, knobs: Iterable[str], groups: Mapping[str, Group]) -> None:
+    other_fields = (*SERVER_FIELDS, *CLUSTER_FIELDS, *Arguments._fields, "join", "client", *adapter.settings.custom)
+    # A function, a client class or a group's own adapter can read any knob from `Site.options`.
+    has_code = any(map(callable, _templates_of(adapter))) or any(group.database for group in groups.values())
+    for name in knobs:
+        if name in other_fields or name in groups:
+            raise UsageError(f"store(): the knob {name} has the name of another field: rename it")
+        texts = (template for template in _templates_of(adapter) if isinstance(template, str))
+        if not has_code and all({name, f"first.{name}"}.isdisjoint(fields_in(text)) for text in texts):
+            raise UsageError(f"store(): nothing uses the knob {name}: put {{{name}}} in command, env or files")
+
+
+def _templates_of(adapter: StoreAdapter) -> list[object]:
+    """Return the store's template strings, and the user's functions and classes that receive a `Site`."""
+    client, settings = adapter.client, adapter.settings
+    templates: list[object] = [settings.peer, adapter.bootstrap, adapter.join, adapter.after_start, *adapter.files]
+    for mapping in (adapter.command, adapter.env, adapter.files, settings.custom):
+        templates += mapping.values()
+    templates += steps_of(adapter)
+    if not isinstance(client, StoreProtocol):
+        return [*templates, client]
+    if isinstance(client, Process):
+        templates.append(client.command)
+    return [*templates, *client.templates.values(), *getattr(client, "headers", {}).values()]
 
 
 def _require_valid_templates(adapter: StoreAdapter, options: Iterable[str], groups: Iterable[str]) -> None:

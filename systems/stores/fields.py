@@ -95,13 +95,18 @@ def require_known_fields(argument: str, template: object, known: Collection[str]
     if not isinstance(template, str):
         raise UsageError(f"store(): {argument} is {template!r:.80}: pass a string or a function")
     try:
-        used = [name for _, name, _, _ in Formatter().parse(_format_string(template)) if name is not None]
+        used = fields_in(template)
     except ValueError as error:
         raise UsageError(f"store(): {argument}: {error}: double all literal braces, or none") from None
     for name in used:
         field = name.removeprefix("first.") if "first" in known else name
         if field not in known:
             raise UsageError(f"store(): {argument} has the unknown field {{{name}}}: choose from {', '.join(known)}")
+
+
+def fields_in(template: str) -> list[str]:
+    """Return the names of a template's fields. Raises ValueError for unbalanced braces."""
+    return [name for _, name, _, _ in Formatter().parse(_format_string(template)) if name is not None]
 
 
 @lru_cache(256)

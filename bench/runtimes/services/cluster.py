@@ -60,6 +60,7 @@ class Cluster:
     misaddressed: dict[str, str] = field(default_factory=dict)
     linked: bool = False
     assertions: Collector | None = None
+    knobs: dict[str, int] = field(default_factory=dict)  # The keyword arguments of `main`.
 
     @property
     def loopback_advice(self) -> str:

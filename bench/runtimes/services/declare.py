@@ -7,11 +7,12 @@ from functools import partial
 from importlib.util import find_spec
 from inspect import iscoroutinefunction
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Concatenate
 
 from splitbrain.errors import UsageError
 from splitbrain.support.units import Duration
 from splitbrain.systems.external.declare import MINORITY
+from splitbrain.systems.knobs import Knob, require_knobs, takes_keyword
 from splitbrain.systems.system import Deployment, FaultModel, System, Tolerance
 
 from ..capabilities import USE_LINUX_ADVICE
@@ -22,7 +23,7 @@ from .session import Ready, Session
 if TYPE_CHECKING:
     from .cluster import Declaration
 
-Main = Callable[[str, int, tuple[str, ...], str], Coroutine[Any, Any, object] | None]
+Main = Callable[Concatenate[str, int, tuple[str, ...], str, ...], Coroutine[Any, Any, object] | None]
 """`main(name, port, peers, directory)`: runs a server, and does not return. If it is no coroutine it calls
 `asyncio.run`."""
 
@@ -45,6 +46,7 @@ def service(
     retries: bool = False,
     leads: Callable[[], object] | None = None,
     defaults: Mapping[str, int] = MappingProxyType({}),
+    knobs: Mapping[str, Knob] = MappingProxyType({}),
 ) -> System:
     """Declare an asyncio service as a system under test.
 
@@ -74,6 +76,7 @@ def service(
         leads: A function without arguments that is called inside each server, and returns whether that server is the
             leader.
         defaults: Defaults for `time`, `operations`, `rate`, `timeout`, `clients` and `keys`. Times are nanoseconds.
+        knobs: The integer settings that searches vary, each a `Knob`. `main` receives them as keyword arguments.
     """
     if not sys.platform.startswith("linux"):
         raise UsageError(f"simulating an asyncio service needs Linux, but this is {sys.platform}: {USE_LINUX_ADVICE}")
@@ -84,6 +87,10 @@ def service(
         raise UsageError("ready must be a coroutine function: write `async def ready(site) -> bool`")
     if iscoroutinefunction(leads):
         raise UsageError("leads is called inside each server and must not block: write `def leads() -> bool`")
+    require_knobs(knobs)
+    for knob in knobs:
+        if not takes_keyword(main, knob, positional_count=4):
+            raise UsageError(f"main cannot receive the knob {knob}: add a parameter of that name after `directory`")
 
     leads_path = None if leads is None else import_path_of(leads, "leads")
     ready_path = None if ready is None else import_path_of(ready, "ready")
@@ -119,6 +126,7 @@ def service(
         workloads=workloads,  # type: ignore[arg-type]  # `System` also accepts a single name.
         servers=servers,
         defaults=defaults,
+        knobs=knobs,
     )
     return replace(simulated, processes=as_processes(simulated, declared))  # `processes` is the variant for real mode.
 
@@ -134,14 +142,14 @@ def _per_server_ports(port: int | Sequence[int], servers: int) -> tuple[int, ...
     return ports
 
 
-def _deploy(declared: "Declaration", servers: int, bug: str | None) -> Deployment:
+def _deploy(declared: "Declaration", servers: int, bug: str | None, **knobs: int) -> Deployment:
     from .cluster import Cluster
     from .nodes import ServerNode, SessionNode
     from .platform import ServicePlatform
 
     declared.require_ports(servers)
     names = tuple(f"s{number}" for number in range(1, servers + 1))
-    cluster = Cluster(declared, names)
+    cluster = Cluster(declared, names, knobs=knobs)
     return Deployment(
         servers=dict.fromkeys(names, partial(ServerNode, cluster)),
         groups=dict.fromkeys(names, "server"),

@@ -155,7 +155,7 @@ class ServerNode(Service):
             if self.cluster.service.leads is not None:
                 self.scheduler.after_handler = partial(self._note_role, self.load(self.cluster.service.leads))
             port = self.cluster.service.ports_of(self.servers)[machine.name]
-            running = main(machine.name, port, self.servers, str(machine.files.root))
+            running = main(machine.name, port, self.servers, str(machine.files.root), **self.cluster.knobs)
             if iscoroutine(running):
                 asyncio.run(running)
             self.scheduler.wait(None, self._has_no_threads)

@@ -45,6 +45,7 @@ class Server(msgspec.Struct, frozen=True):
     directory: str
     leads: ImportPath | None = None
     ports: tuple[int, ...] = ()
+    knobs: dict[str, int] = {}
 
 
 def lookups(addresses: Mapping[Any, str]) -> dict[str, Any]:
@@ -144,7 +145,7 @@ def main() -> None:
         marker = leader_marker(server.directory)
         marker.write_text("")
         threading.Thread(target=publish_role, args=(server.leads.load(), marker), daemon=True).start()
-    running = run(server.name, server.port, tuple(server.addresses), server.directory)
+    running = run(server.name, server.port, tuple(server.addresses), server.directory, **server.knobs)
     if iscoroutine(running):  # else it has called `asyncio.run` itself
         asyncio.run(running)
 

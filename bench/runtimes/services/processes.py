@@ -28,14 +28,18 @@ T = TypeVar("T")
 class ServiceProcesses(Adapter):
     """Runs `main` in a process for each server."""
 
-    def __init__(self, service: Declaration) -> None:
+    def __init__(self, service: Declaration, knob_names: Sequence[str] = ()) -> None:
         self.service = service
+        self._knob_names = knob_names
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         service = self.service
         port = self._with_port(site).port
         addresses = dict(site.addresses)
-        server = Server(service.main, site.name, port, addresses, str(site.directory), service.leads, service.ports)
+        knobs = {name: int(site.options[name]) for name in self._knob_names}
+        server = Server(
+            service.main, site.name, port, addresses, str(site.directory), service.leads, service.ports, knobs
+        )
         return [[sys.executable, "-m", f"{__package__}.process", msgspec.json.encode(server).decode()]]
 
     def environment(self, site: Site) -> Mapping[str, str]:
@@ -107,10 +111,11 @@ def _resolve_names(site: Site) -> None:
 def as_processes(system: System, service: Declaration) -> System:
     """Return the real-mode variant of a simulated service."""
     model = system.fault_model
+    adapter_class = ServiceProcesses if service.leads is None else ProcessesWithLeader
     real_system = external(
         system.name,
         system.summary,
-        ServiceProcesses(service) if service.leads is None else ProcessesWithLeader(service),
+        adapter_class(service, tuple(system.knobs)),
         note=model.note,
         workloads=system.workloads,
         tolerance=model.groups["server"],
@@ -118,6 +123,7 @@ def as_processes(system: System, service: Declaration) -> System:
         failover=model.failover,
         servers=system.servers,
         defaults=system.defaults,
+        knobs=system.knobs,
     )
     return replace(real_system, deploy=partial(_deploy, service))
 

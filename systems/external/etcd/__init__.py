@@ -2,7 +2,7 @@
 
 from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..watches.watcher import with_watches
-from .server import Etcd
+from .server import SNAPSHOT_COUNT, Etcd
 from .watch import WatchedEtcd
 
 unwatched = external(
@@ -13,6 +13,7 @@ unwatched = external(
     tolerance=MINORITY_WITHOUT_EXPIRY,
     workloads=("register", "set"),
     options={"reads": ("linearizable", "serializable"), "adds": ("plain", "guarded")},
+    knobs={"snapshot_count": SNAPSHOT_COUNT},
 )
 """The system without the `watch` workload, which must not run on an existing cluster."""
 system = with_watches(unwatched, WatchedEtcd())

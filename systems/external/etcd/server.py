@@ -7,10 +7,13 @@ from types import MappingProxyType
 from typing import Any
 
 from ...database import Adapter, Connection, Program, Refused, Site
+from ...knobs import Knob
 from ..kept_connections import query_on_cached_connection
 from .connection import CLIENT_PORT, Gateway
 
 PEER_PORT = 2380
+SNAPSHOT_COUNT = Knob(default=100_000, low=10, high=100_000)
+"""The number of entries between snapshots. The default is that of etcd 3.4 and 3.5."""
 
 
 def defragment(site: Site) -> None:
@@ -59,6 +62,7 @@ class Etcd(Adapter):
                 # A server `joins` when a membership fault has removed it and added it again.
                 *("--initial-cluster-state", "existing" if site.joins else "new"),
                 *("--heartbeat-interval", "100", "--election-timeout", "1000"),
+                *_snapshot_arguments(site),
             ]
         ]
 
@@ -104,6 +108,13 @@ class Etcd(Adapter):
         if revision < target:
             raise TimeoutError(f"a member has reached only revision {revision} of {target}")
         return ""
+
+
+def _snapshot_arguments(site: Site) -> tuple[str, ...]:
+    """The default is left to etcd, because another command line would change recorded runs."""
+    default = str(SNAPSHOT_COUNT.default)
+    count = site.options.get("snapshot_count", default)
+    return () if count == default else ("--snapshot-count", count)
 
 
 def _revisions(gateways: Iterable[Gateway]) -> list[int]:

@@ -108,7 +108,7 @@ def test_a_clerk_without_append_gets_no_appends(tmp_path: Path) -> None:
 def test_snapshots_are_off_if_the_course_omits_them(tmp_path: Path) -> None:
     Solution(tmp_path, "classic")
     (tmp_path / "src/kvraft/test_test.go").write_text("func TestPersist() {}")
-    assert "maxraftstate=('-1', " in labrpc.detect(tmp_path).files[Path("splitbrain_raft.py")]
+    assert "maxraftstate=-1" in labrpc.detect(tmp_path).files[Path("splitbrain_raft.py")]
 
 
 @needs_go

@@ -5,6 +5,7 @@ from pathlib import Path
 from splitbrain import (
     SECOND,
     Group,
+    Knob,
     Process,
     Site,
     System,
@@ -31,10 +32,14 @@ def lab(
     groups: dict[str, Group],
     *,
     has_append: bool = True,
-    maxraftstate: tuple[str, ...] = (),
+    maxraftstate: int | None = None,
     **settings: object,
 ) -> System:
-    """Declare a lab. `settings` are further arguments of `store`."""
+    """Declare a lab. `settings` are further arguments of `store`.
+
+    `maxraftstate` is the default snapshot threshold in bytes. Searches also try lower
+    ones, unless it is -1, which turns snapshots off.
+    """
     clerk = Process(
         command="{host} -role clerk -number {client} {endpoints}",
         read="get {key}",
@@ -46,6 +51,11 @@ def lab(
     server = "{host} -role {role} -number {number} -listen {endpoint}"
     if maxraftstate:
         server += " -maxraftstate {maxraftstate}"
+    if maxraftstate == -1:
+        settings["options"] = {"maxraftstate": ("-1", "1000")}
+    elif maxraftstate:
+        knob = Knob(default=maxraftstate, low=1, high=maxraftstate, off=-1)
+        settings["knobs"] = {"maxraftstate": knob}
     return store(
         server + " {endpoints}",
         name=name,
@@ -55,7 +65,6 @@ def lab(
         tolerance=TOLERANCE,
         failover="2s",
         fields={"host": lambda site: host(name), "role": role, "endpoints": endpoints},
-        options={"maxraftstate": maxraftstate} if maxraftstate else {},
         defaults={"clients": 3, "rate": 15, "time": 10 * SECOND},
         **settings,
     )

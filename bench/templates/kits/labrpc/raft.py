@@ -3,5 +3,5 @@
 from splitbrain import Group
 from splitbrain_go import lab
 
-# The first snapshot threshold is the default. -1 turns snapshots off.
-system = lab("raft", {"server": Group()}, maxraftstate="@@thresholds@@")
+# Searches also try lower snapshot thresholds. -1 turns snapshots off.
+system = lab("raft", {"server": Group()}, maxraftstate="@@threshold@@")

@@ -15,5 +15,5 @@ system = lab(
         "g2": Group(3),
         "admin": Group(1, clients=False, tolerance=Tolerance()),
     },
-    maxraftstate=("1000", "-1"),  # The first is the default. -1 turns snapshots off.
+    maxraftstate=1000,  # Searches also try lower values. -1 turns snapshots off.
 )
