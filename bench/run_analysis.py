@@ -268,6 +268,7 @@ class RunAnalysis:
             plan=self._prepared.plan,
             moments=finished.runtime.moments,
             file_operations=finished.runtime.file_operations,
+            handlers=finished.runtime.handlers,
             files_read=finished.files_read,
             rejected=rejected_operations(finished.summary.exchanges),
         )

@@ -14,6 +14,7 @@ from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Trigger
 from splitbrain.nemesis.plan import Outline, Plan
+from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.record import Grade, RunRecord
 from splitbrain.reports.model.trace_summary import TraceSummary
@@ -50,6 +51,7 @@ class RunResult:
         cpu_seconds: The CPU time of all processes up to the verdict.
         files_read: The files of this machine that simulated programs have read.
         rejected: The indices of the operations to which a `store()` responded with an error.
+        handlers: For simulated Python nodes, the names of the `reached` and `unreached` message handlers.
     """
 
     test: Test
@@ -68,6 +70,7 @@ class RunResult:
     cpu_seconds: float = field(default=0.0, compare=False)
     files_read: tuple[str, ...] = field(default=(), compare=False)
     rejected: frozenset[int] = frozenset()
+    handlers: HandlerCoverage | None = field(default=None, compare=False)
 
     def __bool__(self) -> bool:
         """Whether the run is valid, so that `assert run(test)` works."""

@@ -240,7 +240,7 @@ class CampaignSession:
         # To keep the results file small, a row stores only the inputs and coverage that no earlier row has.
         new_inputs = {path: digest for path, digest in (row.inputs or {}).items() if path not in self.inputs}
         self.inputs |= new_inputs
-        row = replace(row, inputs=new_inputs or UNSET)
+        row = replace(row, inputs=new_inputs or UNSET, handlers=self._tally.new_handlers(row))
         self._count(self._store, replace(row, sites=self._tally.new_sites(row), arcs=self._tally.new_arcs(row)))
         if all(example.number != row.number for example in self._tally.passing_examples.values()):
             self._jobs.pop(row.number, None)

@@ -13,6 +13,7 @@ from pathlib import Path
 from time import monotonic
 from typing import Final
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
@@ -165,7 +166,8 @@ class Series:
         """Count a run and print it if it is listed. Seeds after the one that ends --until-failure are ignored."""
         if self.failure is not None:
             return
-        self.tally.add(replace(row, at=self.seconds))
+        # Only a search lists unreached handlers, because other series do not vary knobs.
+        self.tally.add(replace(row, at=self.seconds, handlers=row.handlers if self.until_failure else UNSET))
         failed = row.exit_code == INVALID
         if self.until_failure and failed:
             self.failure = row

@@ -14,6 +14,7 @@ from splitbrain.histories.operation import Value
 from splitbrain.nemesis.affected_message import AffectedMessage
 from splitbrain.nemesis.fault import Effect, Trigger
 from splitbrain.reports.events.schema import FinalState
+from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.model.assertions import Assertion
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.record import Doubt, Finding, Grade
@@ -104,6 +105,8 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     """The disk events of traced servers, as triggers that could start a fault (nemesis/injection/points.py)."""
     file_operations: tuple[str, ...] = ()
     """The file system calls of traced servers."""
+    handlers: HandlerCoverage | None = None
+    """The message handlers of simulated Python nodes."""
     files: FileUsage = FileUsage()
     network_bypass: str = ""
     """The warning about servers that communicate outside the simulated network, if they do."""

@@ -11,6 +11,7 @@ from splitbrain.nemesis.injection.point_kinds import kind_of
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.formatting.text import variant
 from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.assertions import Assertion
 from splitbrain.reports.model.caveat import Caveat
@@ -151,6 +152,8 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     """The other crashes and the consistency violations of a crashed run. They are not stored."""
     drawn_knobs: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
     """The names of the `options` that the search has drawn."""
+    handlers: HandlerCoverage | msgspec.UnsetType = msgspec.UNSET
+    """The message handlers of Python nodes. A stored row omits the entries of its system's earlier rows."""
 
     def named_after(self, failure: FailureFields) -> Self:
         return replace(self, formerly="", **asdict(failure))

@@ -75,7 +75,7 @@ def _frame_of(campaign: Path) -> pd.DataFrame:
     names = dict.fromkeys(
         (*ResultRow.__struct_fields__, "passed", *TESTED, *test_columns, "verdict", "mode", "fail_on")
     )
-    del names["version"], names["tested"], names["arcs"], names["sites"], names["shrinking"]
+    del names["version"], names["tested"], names["arcs"], names["sites"], names["shrinking"], names["handlers"]
     for columns, test in zip(tests, planned, strict=True):
         columns.update(mode=test.mode, fail_on=test.fail_on)
     # The plan runs its tests round-robin, so a row's number identifies its test.

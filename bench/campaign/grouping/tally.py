@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Final, NamedTuple
 
+from msgspec import UNSET, UnsetType
 from msgspec.structs import replace
 
 from splitbrain.reports.formatting.labels import verdict_name
@@ -19,11 +20,13 @@ from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.metrics.branches import Branches
 from splitbrain.reports.metrics.crash_points import RunCoverage, SiteCoverage
+from splitbrain.reports.metrics.handlers import KNOB_ADVICE, HandlerCoverage
 from splitbrain.reports.metrics.search_cost import SearchTotals
 from splitbrain.reports.model.assertions import AssertionCoverage, Share
 from splitbrain.reports.model.pass_rule import blocks_pass
 from splitbrain.reports.model.run_counts import RunCounts
 
+from ...definition.catalogue import SYSTEMS
 from ...exit_codes import INVALID, VALID
 from ..execution.row import INCONCLUSIVE, Arcs, ResultRow
 from .caveats import CaveatCounts
@@ -156,6 +159,8 @@ class Tally:
         self.efforts: dict[str, SearchTotals] = {}
         """The total search effort of each system."""
         self._arcs: dict[str, dict[str, set[tuple[int, int]]]] = {}
+        self._handlers: dict[str, HandlerCoverage] = {}
+        self._lacks_handlers: set[str] = set()  # The systems with a run that recorded none, so that any may have run.
         self._assertion_counts: dict[str, AssertionCoverage] = {}
         self._max_examples = max(1, keep)
         self._earlier_keys = before
@@ -180,6 +185,7 @@ class Tally:
             self.sites.setdefault(row.system, SiteCoverage()).add(row.sites)
         if row.effort and row.grade != "interrupted":
             self.efforts.setdefault(row.system, SearchTotals()).add(row.effort)
+        self._add_handlers(row)
         if row.arcs is not None:
             files = self._arcs.setdefault(row.system, {})
             for file, arcs in row.arcs.items():
@@ -204,6 +210,7 @@ class Tally:
     def add_rerun(self, row: ResultRow) -> SignatureBucket | None:
         """Like `add`, for a rerun. One that merely tested too little gets no bucket."""
         self.elapsed_seconds = max(self.elapsed_seconds, row.at)
+        self._add_handlers(row)
         self.rerun_counts[{VALID: "passed", INVALID: "failed"}.get(row.exit_code, "inconclusive")] += 1
         return self._add_to_bucket(row, is_test=False) if blocks_pass(row) else None
 
@@ -225,6 +232,20 @@ class Tally:
     def caveat_sentences(self) -> list[str]:
         """One line for each system and each type of caveat that applies to its runs as a whole."""
         return [f"{self.name_of(each.system)}: {each.sentence}" for each in self.caveats.warnings()]
+
+    @property
+    def handler_sentences(self) -> list[str]:
+        """One line for each system without failures that has message handlers which no run reached."""
+        failing = {bucket.signature.system for bucket in self.buckets.values() if bucket.failed and not bucket.known}
+        return [
+            f"{self.name_of(system)}: {handlers.sentence}{'' if system in SYSTEMS else KNOB_ADVICE}"
+            for system, handlers in sorted(self._handlers.items())
+            if handlers.unreached and system not in failing | self._lacks_handlers
+        ]
+
+    def new_handlers(self, row: ResultRow) -> HandlerCoverage | UnsetType:
+        """Return the part of the row's handler coverage that is new for its system."""
+        return UNSET if row.handlers is UNSET else row.handlers - self._handlers.get(row.system, HandlerCoverage())
 
     def new_arcs(self, row: ResultRow) -> Arcs | None:
         """Return the row's coverage arcs that are new for its system."""
@@ -312,6 +333,12 @@ class Tally:
     def sorted(self) -> Iterator[SignatureBucket]:
         """Return the buckets in display order."""
         return iter(sorted(self.buckets.values(), key=lambda bucket: bucket.rank))
+
+    def _add_handlers(self, row: ResultRow) -> None:
+        if row.handlers is UNSET:
+            self._lacks_handlers.add(row.system)
+        else:
+            self._handlers[row.system] = row.handlers | self._handlers.get(row.system, HandlerCoverage())
 
     def _is_known(self, row: ResultRow) -> bool:
         systems = row.system, self._names.get(row.system, row.system)

@@ -221,6 +221,7 @@ def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
         for text in example.other_warnings:
             yield Line(f"warning: {name(system)}, seed {example.seed}: {sanitize_text(text, 1_000)}{others}", "unsure")
     yield from (Line(text, "unsure") for text in tally.caveat_sentences)
+    yield from (Line(sanitize_text(text, 1_000), "dim") for text in tally.handler_sentences)
     yield from ignored_lines(tally)
     for system, shares in tally.assertions.items():
         yield from _assertion_lines(tally.name_of(system), shares)

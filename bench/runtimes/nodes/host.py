@@ -135,6 +135,8 @@ class Host:
         self.let_go: Callable[[], None] = _nothing
         """Releases the current handler's outputs before it returns, if the runtime supports that."""
         self.context = NodeContext  # The class of its parts' contexts.
+        self.node_classes: set[type[Node]] = set()
+        """The classes of its parts in all epochs."""
         self._seed = seed
         self.stop()  # Defines the remaining attributes.
 
@@ -192,6 +194,7 @@ class Host:
             self.make.configure(self)
         instance = construct_node(self.name, self.make)
         self.parts = {path: Part(self, path, node) for path, node in nested_nodes("", instance)}
+        self.node_classes.update(type(part.instance) for part in self.parts.values())
         return list(reversed(self.parts.values()))
 
     def restore(self) -> None:
