@@ -24,6 +24,7 @@ from splitbrain.compat.crash_wording import released_wording
 from splitbrain.errors import ContractError
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import cause, cause_formerly, failure_of_crash, failures_of, underlying_failure
 from splitbrain.reports.model.record import Crash
@@ -132,6 +133,7 @@ class _JobRunner:
         self._start_monotonic = time.monotonic()
         self._start_cpu = processor_time()
         self._result: RunResult | None = None
+        self._handlers: HandlerCoverage | None = None  # of all its runs, including those that the search discards
         self._search_run: SearchRun | None = None
         self._investigation = Investigation(progress=progress, budget=Budget(*job.budget))
 
@@ -184,7 +186,13 @@ class _JobRunner:
 
     def _run_unsaved(self, test: Test) -> RunResult:
         """Run a test for the search. After a failure, this is a control run without the search's risky settings."""
-        return run(test, None, self._progress_of("without skipped time or larger sizes"), Budget(*self._job.budget))
+        result = run(test, None, self._progress_of("without skipped time or larger sizes"), Budget(*self._job.budget))
+        self._add_handlers(result.handlers)
+        return result
+
+    def _add_handlers(self, handlers: HandlerCoverage | None) -> None:
+        if handlers is not None:
+            self._handlers = handlers | (self._handlers or HandlerCoverage())
 
     def _rerun_and_save(self, result: RunResult, directory: Path) -> RunResult:
         record = result.record
@@ -241,6 +249,8 @@ class _JobRunner:
         job, search = self._job, self._search_run
         row = _row(job, result, search.coverage if search else coverage_of(result))
         row = replace(row, inputs=input_hashes(result.test, result.files_read) or msgspec.UNSET)
+        self._add_handlers(result.handlers)
+        row = replace(row, handlers=self._handlers or msgspec.UNSET)
         if job.effort:
             row = replace(row, effort=search.effort if search else replace(job.effort, work=work_of(result)))
         return self._timed(row)

@@ -20,6 +20,7 @@ from splitbrain.nemesis.faults.admin import ADMIN
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.reports.events.schema import FinalState
+from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.model.record import Finding
 from splitbrain.reports.model.server_record import role_spans
 from splitbrain.reports.trace.steps import MAX_UNCOMPRESSED_EVENTS, RecordedSteps
@@ -36,6 +37,7 @@ from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
 from ..nodes.determinism_guard import Guard, hold, release
+from ..nodes.handler_coverage import handler_coverage
 from ..nodes.host import Host, nested_nodes
 from ..nodes.links import Link, NetworkProfile
 from ..runtime import RuntimeLog, RuntimeRecord
@@ -267,8 +269,14 @@ class Simulation(BaseRuntime[FaultInjector]):
             roles=roles,
             trace=trace,
             affected_messages=affected,
+            handlers=self.handlers,
         )
         return record if self._assertions is None else self._assertions.added_to(record, self.now)
+
+    @property
+    def handlers(self) -> HandlerCoverage | None:
+        """The message handlers reached so far. None on a platform, whose nodes are not the user's classes."""
+        return handler_coverage(self._hosts.values()) if self._platform is None else None
 
     @property
     def logs(self) -> dict[str, list[str]]:
