@@ -67,6 +67,7 @@ nav:
       - reference/histories.md
       - reference/api.md
       - reference/nodes.md
+      - reference/knobs.md
       - reference/stores.md
       - reference/adapters.md
       - reference/applications.md

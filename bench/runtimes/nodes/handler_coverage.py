@@ -22,7 +22,8 @@ def handler_coverage(hosts: Collection[Host]) -> HandlerCoverage:
     for host in hosts:
         for link in host.links.values():
             sent_to[link.dst].update(link.keys)
-    messages_by_class: defaultdict[type[Node], set[type[Message]]] = defaultdict(set)
+    messages_by_class: defaultdict[type, set[type[Message]]] = defaultdict(set)
+    node_class: type  # mypy does not consider `type[Node]` hashable.
     for host in hosts:
         for node_class in host.node_classes:
             messages_by_class[node_class] |= sent_to[host.name]
