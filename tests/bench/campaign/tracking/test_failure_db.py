@@ -233,7 +233,7 @@ def test_a_change_of_the_planted_bug_or_of_an_option_may_be_the_fix(
     run_nightly: NightlyCampaigns, broken: str, fixed: str
 ) -> None:
     def script(test: Test) -> str:
-        return "x" if test.bug or test.options else "."
+        return "x" if test.bug or "isolation" in dict(test.options) else "."
 
     assert [run_nightly(script, 3, broken), run_nightly(script, 3, fixed)] == [NEW, GONE]
 
