@@ -1,8 +1,10 @@
 """The search's probabilities and limits, each with its reason. Times are nanoseconds.
 
-A search mixes four types of runs: random faults (`drawn`), crash-point injection (`aimed`), quorum churn (`walk`) and
-thread suspension (`stall`). A churn run consists of *steps* (`Scene`), in each of which one server leaves and another
-returns. A *stranded* write is sent to a server that is cut off. A *move* drives servers towards rare crash points.
+A search mixes five types of runs: random faults (`drawn`), crash-point injection (`aimed`), quorum churn (`walk`),
+thread suspension (`stall`) and dense walks (`dense`), whose own probabilities are in bench/dense/themes.py.
+
+A churn run consists of *steps* (`Scene`), in each of which one server leaves and another returns. A *stranded* write is
+sent to a server that is cut off. A *move* drives servers towards rare crash points.
 
 A *stall* suspends one thread at a *point*, a code location. *Localization* reruns a failure to find the steps or the
 point that it needs. A value that a tuple of choices repeats is picked more often.
@@ -18,7 +20,7 @@ from .scene import DepartureFault, Ending, MessageFault, Restarted, Rule
 
 # Dividing the work (bench/search/scheduler.py)
 
-SHARES: Final = {"aimed": 1, "drawn": 1, "walk": 2, "stall": 1.5}
+SHARES: Final = {"aimed": 1, "drawn": 1, "walk": 2, "dense": 24, "stall": 1.5}
 """The relative work per run type. Most storage bugs show in the first few runs; an election bug takes 100 steps."""
 NO_NEW_SITES_COST: Final = 3
 """The cost factor of a crash-point run with few new points. Retrying a point finds much less than the first try."""
@@ -30,6 +32,8 @@ MAX_RUNS_WITHOUT_SITES: Final = 2
 """Crash-point injection stops if this many runs have changed no file."""
 WORK_OF_START, WORK_OF_SECOND = 25, 4
 """The cost of a server start and of one virtual second, in operations. It fits servers written in C and Go."""
+WORK_OF_STEP: Final = 4
+"""The cost of one step of a dense walk."""
 OVERLAP, MIN_OVERLAP = 4, 2
 """A run ignores the latest 1/OVERLAP of the earlier runs, and at least MIN_OVERLAP. They may still be running."""
 FIRST_INDEPENDENT, INDEPENDENT_EVERY = 40, 16
@@ -145,6 +149,12 @@ RANDOM_RUNS_FIRST: Final = 20
 """A search starts with this many random-fault runs. They find shallow bugs, and a seed alone reproduces them."""
 NODE_CHURN_EVERY: Final = 8
 """After those, at most one run in this many is a churn run, because it costs as much as many random-fault runs."""
+DENSE_EVERY: Final = 4
+"""If the search has dense walks, they share one run in this many with quorum churn."""
+DENSE_SERVERS: Final = (3, 5, 3, 3, 5, 3, 4)
+"""The cluster sizes of dense walks, in rotation. Most bugs show several times as often with three servers."""
+FIRST_RESIZED, RESIZED_EVERY = 22, 4
+"""From this run on, one in this many has random faults and MORE_SERVERS."""
 NODE_SERVERS: Final = (3, 5, 3, 4)
 NODE_KEYS, NODE_CLIENTS = 32, 10
 """The cluster sizes used in rotation, and the numbers of keys and clients. A stranded write occupies one of each."""

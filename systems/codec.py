@@ -75,7 +75,8 @@ def check_value(value: object, what: str) -> None:
             raise ContractError(f"{what} is {value}, which does not fit into 64 bits")
     elif kind is tuple:
         for item in value:  # type: ignore[attr-defined]
-            check_value(item, what)
+            if not isinstance(item, Message):  # This saves a call for each entry of a stored log.
+                check_value(item, what)
     elif kind not in _SCALARS and not isinstance(value, Message):
         raise ContractError(f"{what} is a {kind.__qualname__}; allowed types: {_ALLOWED}")
 

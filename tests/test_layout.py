@@ -45,7 +45,7 @@ ORDERS = {
             "investigation",
             "date_fallback",
         ),
-        *("shrinking", "search", "model_checking", "campaign", "labs", "kits", "testing", "web", "cli"),
+        *("dense", "shrinking", "search", "model_checking", "campaign", "labs", "kits", "testing", "web", "cli"),
     ),
     "bench.campaign": ("execution", "grouping", "tracking", "output", "seed_series", "session", "orchestration"),
     "bench.runtimes": (

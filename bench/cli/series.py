@@ -121,8 +121,10 @@ class Series:
             link_latest(self.runs, Path(row.directory))
         if self._announced is None or (is_certain(row) and not is_certain(self._announced)):
             self._announced = row
-            # If a search strategy chose the faults (they were not "drawn" at random), reruns will look for the cause.
-            will_rerun = is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind != "drawn"
+            # Reruns will look for the cause, except after random faults ("drawn") and dense walks.
+            will_rerun = (
+                is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind not in ("drawn", "dense")
+            )
             is_brief = is_certain(row) and not self._verbose
             notice = failure_notice(row.seed, row.found_by) if is_brief else early_sentence(row)
             announce(notice)

@@ -21,7 +21,7 @@ from splitbrain.nemesis.planning.parameters import Parameters
 from splitbrain.nemesis.planning.planner import generate_plan, plan_with
 from splitbrain.nemesis.schedule_file import is_schedule_file, load_schedule
 from splitbrain.nemesis.schedule_validation import validate_schedule
-from splitbrain.nemesis.selection import SWARM, is_swarm, parse, primitive_of
+from splitbrain.nemesis.selection import SWARM, allowed, demanded, is_swarm, parse, primitive_of
 from splitbrain.systems.groups import defines, reports_roles
 from splitbrain.systems.system import Deployment, FaultModel, System
 
@@ -117,6 +117,22 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
     if "stall" in in_schedule:
         expand("stall")  # Raises if the fault model excludes it.
     return names
+
+
+def selected_families(test: Test) -> set[str]:
+    """Return the fault types that a search may inject: the test selects them, and the system tolerates them."""
+    system, _ = resolve(test)
+    model = system.fault_model.among(deploy(system, test).groups)
+    selected = set(parse(test.faults, model))
+    if is_swarm(test.faults):  # The test has the default `--faults`.
+        selected.update(("kill", "pause", "power"))
+    if not model.traced:
+        # Add the selected fault types that test stronger guarantees, such as `old-messages`.
+        selected.update(demanded(test.faults, model))
+    # A Maelstrom program needs no power failures: a kill already loses its unsynced writes.
+    if system.database is None:
+        selected.discard("power")
+    return selected.intersection(allowed(model))
 
 
 def provenance_of(test: Test) -> Provenance:

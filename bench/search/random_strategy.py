@@ -4,9 +4,6 @@ Some runs also get *stalls* (thread suspensions). Only the failures of those run
 fewer stalls, to find the code location at which a suspension causes the failure.
 """
 
-from collections.abc import Mapping
-from typing import Any
-
 from msgspec.structs import replace
 
 from splitbrain.nemesis import search_tuning
@@ -14,11 +11,14 @@ from splitbrain.reports.metrics.search_cost import SearchCost
 
 from ..definition.test import Test
 from . import sizes
+from .resized_run import ResizedRun
 from .search_strategy import PlannedRun, SearchState, SearchStrategy
 from .suspension.planning import with_background_stalls
 
 
 class RandomFaults(SearchStrategy):
+    search_run = ResizedRun
+
     def applies(self, test: Test) -> bool:
         return True
 
@@ -31,9 +31,6 @@ class RandomFaults(SearchStrategy):
         # Do not try again to localize the failures for which no location was found.
         skip_localization = tuple(sorted(state.ledger.stalls.unlocalized))
         return PlannedRun(test, SearchCost("drawn", tuple(chosen.items())), skip_localization)
-
-    def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
-        return test
 
 
 def _adds_stalls(test: Test, state: SearchState) -> bool:

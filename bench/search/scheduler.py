@@ -50,6 +50,8 @@ class Scheduler:
         self._ledger = WorkLedger(kinds, table.tried, table.take_stall_points(), is_application=not is_store(test))
         self._has_independent_runs = "drawn" in kinds
         self._is_traced = is_traced(test)  # external programs, as opposed to Python nodes or services
+        self._has_resized_runs = "drawn" in kinds and test.rules.has_dense_search and not self._is_traced
+        self._planned_every = search_tuning.DENSE_EVERY if "dense" in kinds else search_tuning.NODE_CHURN_EVERY
         self._kinds: list[RunKind] = []
         """The kind of each run so far."""
         self._runs: dict[RunKind, list[int]] = {kind: [] for kind in ("drawn", *kinds)}
@@ -107,7 +109,8 @@ class Scheduler:
             for known in range(ledger.runs.total(), _known_run_count(undecided)):
                 ledger.add(self._kinds[known], *self._outcome(known))
             started_runs = {kind: len(runs) for kind, runs in self._runs.items()}
-            self._kinds.append("drawn" if self._is_independent(undecided) else ledger.next_strategy(started_runs))
+            is_random = self._is_independent(undecided) or self._is_resized(undecided)
+            self._kinds.append("drawn" if is_random else ledger.next_strategy(started_runs))
             self._runs[self._kinds[-1]].append(undecided)
         return self._kinds[number]
 
@@ -119,7 +122,12 @@ class Scheduler:
             offset = number - search_tuning.FIRST_INDEPENDENT
             return offset >= 0 and offset % search_tuning.INDEPENDENT_EVERY == 0
         offset = number - search_tuning.RANDOM_RUNS_FIRST
-        return offset < 0 or offset % search_tuning.NODE_CHURN_EVERY > 0
+        return offset < 0 or (offset % self._planned_every > 0 and not self._is_resized(number))
+
+    def _is_resized(self, number: int) -> bool:
+        """Whether it has random faults and more servers. It depends on earlier runs, which may rule that size out."""
+        offset = number - search_tuning.FIRST_RESIZED
+        return self._has_resized_runs and offset >= 0 and offset % search_tuning.RESIZED_EVERY == 0
 
     def _is_crash_point_run_waiting(self) -> bool:
         return self._kinds[-1:] == ["aimed"] and not all(run in self._outcomes for run in self._prerequisite_runs())

@@ -1,4 +1,4 @@
-"""The base class for crash-point, churn and suspension runs. It keeps a failure saved while reruns examine it.
+"""The base class for the runs of all search strategies. It keeps a failure saved while reruns examine it.
 
 A campaign job calls `execute`, `localize` and `save`, in this order. To *localize* a failure is to find the crash
 point, steps or suspension point that it needs. A *control run* tests whether the search's own settings caused it.
@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import CONTROL_PENDING_WARNING, IGNORED_PREFIX, underlying_failure
 from splitbrain.reports.model.pass_rule import as_unconfirmed, blocks_pass
@@ -71,6 +72,8 @@ class SearchRun(ABC):
         self, run: Run, investigation: Investigation, on_result: Callable[[RunResult], None], folder: Path | None = None
     ) -> None:
         self.coverage = RunCoverage()
+        self.handlers: HandlerCoverage | None = None
+        """The message handlers that were reached outside any run."""
         self.unconfirmed: list[RunResult] = []
         """The runs, other than `result`, with a failure that a setting of the search may explain."""
         self._run = run

@@ -33,10 +33,15 @@ class PlannedRun:
     effort: SearchCost  # the strategy's name, and the sizes that it chose
     skip_localization: tuple[str, ...] = ()
 
+    @property
+    def needs_search_run(self) -> bool:
+        """Whether the strategy must execute it. A run that only has random faults is executed like any other."""
+        return self.test.plan is not None or self.effort.kind != "drawn" or "servers" in dict(self.effort.sizes)
+
 
 class SearchStrategy(ABC):
-    search_run: type[SearchRun] | None = None
-    """Runs a plan of this strategy, with the reruns that confirm and localize a failure. None if there are none."""
+    search_run: type[SearchRun]
+    """Runs a plan of this strategy, with the reruns that confirm and localize a failure."""
     has_risky_moves = False
     """Whether the plan itself can break a correct system. Then a regression test needs `search_run` too."""
 
@@ -48,6 +53,6 @@ class SearchStrategy(ABC):
     def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
         """Plan a run from the test with its seed."""
 
-    @abstractmethod
     def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
         """The test with a fresh plan like a stored one, which may no longer fit the system's code."""
+        return test

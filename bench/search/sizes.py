@@ -35,8 +35,13 @@ def with_default_sizes(test: Test, names: Collection[str]) -> Test:
 
 
 def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
-    """Shorten the first random-fault runs of external programs. Applications are exempt: they need long faults."""
+    """Enlarge the cluster of nodes or services, and shorten the first runs of external programs.
+
+    Applications are not shortened, because they need long faults.
+    """
     system, workload = resolve(test)
+    if test.rules.has_dense_search and not system.fault_model.traced:
+        return _resized(test, max(test.servers, search_tuning.MORE_SERVERS), fixed)
     operations = search_tuning.FIRST_OPERATIONS * (earlier_runs + 1)
     # A test is `open_ended` unless it sets its time or requests.
     is_free = system.fault_model.traced and test.open_ended and {"operations", "rate"}.isdisjoint(fixed)
@@ -65,6 +70,10 @@ def for_churn(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str
     return sizes
 
 
+def for_dense_walks(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
+    return _resized(test, search_tuning.DENSE_SERVERS[earlier_runs % len(search_tuning.DENSE_SERVERS)], fixed)
+
+
 def _for_node_churn(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
     sizes = {}
     if "keys" not in fixed and 1 < test.keys < search_tuning.NODE_KEYS:
@@ -73,9 +82,12 @@ def _for_node_churn(test: Test, earlier_runs: int, fixed: Collection[str]) -> di
         sizes["clients"] = search_tuning.NODE_CLIENTS
     servers = search_tuning.NODE_SERVERS[earlier_runs % len(search_tuning.NODE_SERVERS)]
     has_clients = servers <= sizes.get("clients", test.clients)
-    if "servers" not in fixed and servers != test.servers and has_clients and _can_resize(test, servers):
-        sizes["servers"] = servers
-    return sizes
+    return sizes | _resized(test, servers, fixed) if has_clients else sizes
+
+
+def _resized(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
+    is_possible = "servers" not in fixed and servers != test.servers and _can_resize(test, servers)
+    return {"servers": servers} if is_possible else {}
 
 
 def _can_resize(test: Test, servers: int) -> bool:

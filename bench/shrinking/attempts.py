@@ -85,6 +85,10 @@ class ShrinkAttempts:
         finally:
             self.events_left = before
 
+    def require_time(self) -> None:
+        if self._investigation.time_budget.share_after() > self.max_time_share:
+            raise OutOfTime
+
     def resume(self) -> None:
         """Resume from the checkpoint's smallest test if it still fails. Otherwise reset the checkpoint."""
         checkpoint = self.checkpoint
@@ -156,8 +160,7 @@ class ShrinkAttempts:
         cost = expected_cost(test, self.smallest)
         # Saving the smallest run takes one more rerun.
         reserve = cost if self.result is None else self.result.cpu_seconds
-        if self._investigation.time_budget.share_after() > self.max_time_share:
-            raise OutOfTime
+        self.require_time()
         self._latest = result = self._investigation.attempt(partial(self._workers.result, test, later), cost, reserve)
         self.events_left -= ATTEMPT_OVERHEAD_EVENTS + (0 if result is None else result.events)
         fails = result is not None and self._investigation.is_reproduction(result)

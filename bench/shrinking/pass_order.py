@@ -47,6 +47,7 @@ from .passes import READABILITY_REDUCTIONS, REMOVALS, SIZE_REDUCTIONS, Candidate
 from .pinned_test import pinned_tests
 from .rejections import without_rejections
 from .resets import with_frequent_resets
+from .walk_passes import shrink_dense_walk
 
 Pass: TypeAlias = Callable[[ShrinkAttempts], object]
 Cut: TypeAlias = Callable[[FailureHints], Candidates]
@@ -73,8 +74,8 @@ FEW_REQUESTS: Final = 8
 def ordered_passes(seeds: int) -> list[Pass]:
     """Return the passes in order. `seeds` is the affordable number of extra seeds per candidate."""
     passes: list[Pass] = [
-        # 1. Shorten a quorum churn plan (`plan.walk`). Then *pin* the test: list its faults and requests explicitly.
-        partial(_shrink_cheap_churn, seeds=seeds) if seeds else _shrink_costly_churn,
+        # 1. Shorten a quorum churn plan or a dense walk. Then *pin* the test: list its faults and requests explicitly.
+        partial(_shrink_steps, seeds=seeds) if seeds else _shrink_costly_churn,
         _pin_test,
         # 2. Cut away the time, faults and requests that seem unrelated to the failure.
         _cuts(
@@ -133,10 +134,15 @@ def _shrink_costly_churn(attempts: ShrinkAttempts) -> None:
                 return
 
 
+def _shrink_steps(attempts: ShrinkAttempts, seeds: int) -> None:
+    if attempts.smallest.plan.walk:
+        _shrink_cheap_churn(attempts, seeds)
+    else:
+        shrink_dense_walk(attempts)
+
+
 def _shrink_cheap_churn(attempts: ShrinkAttempts, seeds: int) -> None:
     """Shorten and simplify a churn plan if attempts are cheap, using several seeds and a separate budget."""
-    if not attempts.smallest.plan.walk:
-        return
     few = min(FEW_SEEDS, seeds)
     with attempts.separate_budget(CHURN_BUDGET):
         is_short = len(attempts.smallest.plan.walk) <= MAX_SHORT_SCENES

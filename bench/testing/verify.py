@@ -185,7 +185,7 @@ def _report_passed_variants(results: list[RunResult], lost: list[str]) -> None:
 def _run_with_controls(test: Test) -> RunResult:
     """Run a test. If its search strategy makes risky moves, let the strategy assess the result."""
     strategy = STRATEGIES[strategy_name(test.plan)]
-    if not strategy.has_risky_moves or strategy.search_run is None:
+    if not strategy.has_risky_moves:
         return run(test)
     results: list[RunResult] = []
     with VerdictGuard("its rerun", lambda: results and results[-1].found_by) as guard:

@@ -77,7 +77,7 @@ def run_planned(bug: KnownBug, planned: PlannedRun, without: Sequence[str]) -> A
     """Run a test as a campaign does, but stop at the symptom. Other failures are localized, to avoid them later."""
     test = _without_moves(planned.test, without)
     search_run_type = STRATEGIES[strategy_name(test.plan)].search_run
-    if search_run_type is None:
+    if not planned.needs_search_run:
         return run_once(bug, test)
 
     def on_result(result: RunResult) -> None:

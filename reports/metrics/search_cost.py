@@ -9,8 +9,8 @@ from msgspec import Struct
 from ..formatting.text import pluralize
 from .crash_points import SiteCoverage
 
-RunKind = Literal["aimed", "drawn", "walk", "stall"]
-"""The stored names of crash-point injection, random faults, quorum churn and thread suspension."""
+RunKind = Literal["aimed", "drawn", "walk", "dense", "stall"]
+"""The stored names of crash-point injection, random faults, quorum churn, dense walks and thread suspension."""
 
 
 class SearchCost(Struct, frozen=True, omit_defaults=True):
@@ -22,21 +22,25 @@ class SearchCost(Struct, frozen=True, omit_defaults=True):
     work: int = 0
     """The cost in operations (see `bench/search/scheduler.py`), or 0 if the run produced no result."""
     scenes: int = 0  # The number of quorum changes.
+    steps: int = 0  # The number of steps of dense walks.
 
 
 @dataclass
 class SearchTotals:
-    """The totals of many search runs. `scenes` counts quorum changes."""
+    """The totals of many search runs. `scenes` counts quorum changes, and `steps` those of dense walks."""
 
     runs: Counter[RunKind] = field(default_factory=Counter)
     scenes: int = 0
+    steps: int = 0
     with_servers: Counter[int] = field(default_factory=Counter)
     """The number of quorum churn runs for each cluster size that the search chose."""
 
     def add(self, run: SearchCost) -> None:
         self.runs[run.kind] += 1
         self.scenes += run.scenes
-        self.with_servers.update(value for name, value in run.sizes if name == "servers")
+        self.steps += run.steps
+        if run.kind == "walk":
+            self.with_servers.update(value for name, value in run.sizes if name == "servers")
 
     def sentence(self, sites: SiteCoverage) -> str:
         """For example: 2 crash-point runs stopped servers at 20 of 31 crash points; 1 run had random faults."""
@@ -53,6 +57,7 @@ class SearchTotals:
         parts: dict[RunKind, str] = {
             "aimed": f"{pluralize(runs['aimed'], 'crash-point run')} {stopped}",
             "walk": f"{churn_runs} {churn}",
+            "dense": f"{pluralize(runs['dense'], 'run')} tested {pluralize(self.steps, 'step')} of dense walks",
             "stall": f"{pluralize(runs['stall'], 'run')} suspended threads at {stall_points}",
             "drawn": f"{pluralize(runs['drawn'], 'run')} had random faults",
         }

@@ -104,7 +104,7 @@ class CompatFlags(Struct, frozen=True):
     probes_spare_compared_keys: bool = True
     """Whether liveness probes write a separate key if the adapter compares its replicas."""
     has_dense_search: bool = True
-    """Whether a search varies the system's knobs."""
+    """Whether a search has dense walks, varies the system's knobs, and gives some random runs five servers."""
 
 
 _PLANNER_8: Final = CompatFlags(

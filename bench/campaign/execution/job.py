@@ -38,14 +38,13 @@ from ...definition.test import Test
 from ...investigation import Investigation
 from ...run import Progress, Recording, RunResult, run, store
 from ...run_settings import Annotations
-from ...runner.plan_kind import strategy_name
 from ...runner.replay_command import command, replay_command
 from ...runtimes.crash import origin_of
 from ...runtimes.registry import runtime_kind_for
 from ...search.cost_accounting import work_of
 from ...search.run_coverage import coverage_of
 from ...search.search_run import SearchRun
-from ...search.strategies import STRATEGIES
+from ...search.strategies import search_run_of
 from ...time_budget import TimeBudget
 from ...verdict_guard import VerdictGuard
 from .row import ERROR, NOT_STARTED, Arcs, FailureFields, RerunRow, ResultRow
@@ -173,9 +172,9 @@ class _JobRunner:
 
     def _run_and_localize(self) -> RunResult:
         job = self._job
-        search_run_type = STRATEGIES[strategy_name(job.test.plan)].search_run if job.localizes else None
-        if search_run_type is None:
+        if not job.localizes:
             return self._run(job.test, job.directory, on_result=self._on_verdict)
+        search_run_type = search_run_of(job.test, job.effort)
         folder = None if job.directory is None else Path(job.directory).parent
         self._search_run = search = search_run_type(self._run_unsaved, self._investigation, self._on_verdict, folder)
         search.effort = job.effort or search.effort
@@ -198,7 +197,7 @@ class _JobRunner:
         record = result.record
         recording = Recording(
             result.test.plan,
-            replay_command(directory),
+            record.command if result.test.plan is None else replay_command(directory),
             attempt_log=record.event_log,
             annotations=Annotations(warnings=record.warnings, ignored=record.ignored),
         )
@@ -250,6 +249,7 @@ class _JobRunner:
         row = _row(job, result, search.coverage if search else coverage_of(result))
         row = replace(row, inputs=input_hashes(result.test, result.files_read) or msgspec.UNSET)
         self._add_handlers(result.handlers)
+        self._add_handlers(search.handlers if search else None)
         row = replace(row, handlers=self._handlers or msgspec.UNSET)
         if job.effort:
             row = replace(row, effort=search.effort if search else replace(job.effort, work=work_of(result)))
@@ -372,4 +372,5 @@ def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
         further_failures=_further_failures(result) or msgspec.UNSET,
         sites=sites,
         plan=None if passed else result.test.plan,
+        requests=result.test.requests if result.test.plan and result.test.requests and not passed else msgspec.UNSET,
     )

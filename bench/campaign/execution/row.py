@@ -21,7 +21,7 @@ from splitbrain.reports.model.pass_rule import blocks_pass
 from splitbrain.reports.model.record import Doubt, Grade
 from splitbrain.reports.model.run_counts import RunCounts
 
-from ...definition.test import Test
+from ...definition.test import Requests, Test
 from ...exit_codes import BAD_INPUT, OWN_ERROR, exit_code_for
 
 VERSION: Final = 1
@@ -154,6 +154,8 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     """The names of the `options` that the search has drawn."""
     handlers: HandlerCoverage | msgspec.UnsetType = msgspec.UNSET
     """The message handlers of Python nodes. A stored row omits the entries of its system's earlier rows."""
+    requests: Requests | msgspec.UnsetType = msgspec.UNSET
+    """The requests that belong to `plan`, if the run repeats a dense walk."""
 
     def named_after(self, failure: FailureFields) -> Self:
         return replace(self, formerly="", **asdict(failure))
@@ -164,6 +166,8 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         test = replace(planned, workload=self.workload, **sizes)
         if self.drawn_knobs:
             test = replace(test, options=self.options)
+        if self.plan is not None and self.requests:
+            test = replace(test, requests=self.requests, time=self.plan.outline.time, open_ended=False)
         return test if self.plan is None else replace(test, seed=self.seed, options=self.options, plan=self.plan)
 
     @property

@@ -84,12 +84,10 @@ class SearchJobs:
             if not knobs:
                 raise
             return job  # The system cannot be deployed with these values, which the job's row will report.
-        # Only faults that the search chose are narrowed down after a failure.
-        localizes = planned_run.test.plan is not None
         return replace(
             _with_test(job, planned_run.test),
             effort=planned_run.effort,
-            localizes=localizes,
+            localizes=planned_run.needs_search_run,
             skip_localization=planned_run.skip_localization,
         )
 

@@ -209,8 +209,8 @@ def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
         elif tested.failover_missed and system not in with_failover_caveat:
             yield Line(f"{name(system)}: {NO_FAILOVER}", "unsure")
     for system, efforts in sorted(tally.efforts.items()):
-        # Describe the search if it has crash-point coverage (`sites`). "drawn" runs have only random faults.
-        if system in tally.sites or (verbose and efforts.runs.keys() != {"drawn"}):
+        # Describe the search if it has crash-point coverage (`sites`) or dense walks. "drawn" means random faults.
+        if system in tally.sites or efforts.steps or (verbose and efforts.runs.keys() != {"drawn"}):
             yield Line(f"{name(system)}: {efforts.sentence(tally.sites.get(system, SiteCoverage()))}")
     for system, sites in sorted(tally.sites.items()):
         if verbose and sites.tried:

@@ -46,7 +46,7 @@ from .log import EventLog
 from .observer import ObservedInjector, ObservedSimulator
 from .programs import Programs
 from .shared_state import SharedState
-from .simulator import SimulatedClient, Simulator
+from .simulator import HandlerFilter, SimulatedClient, Simulator
 from .steering import SteeredSimulator
 
 _NEVER = 1 << 63
@@ -206,19 +206,27 @@ class Simulation(BaseRuntime[FaultInjector]):
 
         Returns [] on reaching the time `until` (nanoseconds), or if nothing is left to simulate.
         """
-        simulator = self._simulator
         self._steps_since_check += 1
         if self._steps_since_check > self._check_every:
             self._steps_since_check = 0
             self._shared.check()
+        return self.run(until, notes_roles=True)
+
+    def run(self, until: int | None, *, notes_roles: bool = False) -> list[RuntimeEvent]:
+        """Like `advance`, but faster: it does not check for shared state, and records roles only on request."""
+        simulator = self._simulator
         if not simulator.reports:
             with self._guard:
                 simulator.run(_NEVER if until is None else until)
-                if simulator.reports:
+                if notes_roles and simulator.reports:
                     self._injector.note_roles()
         if not simulator.reports and until is not None:
             simulator.now = max(simulator.now, until)
         return simulator.reports.take()
+
+    def stopping_at(self, is_end: HandlerFilter) -> AbstractContextManager[None]:
+        """In this block, report `PacketArrived` after each server handler that `is_end` accepts."""
+        return self._simulator.stopping_at(is_end)
 
     def reseed(self, seed: int) -> None:
         """Reseed the message delays, sync durations and the nodes' random generators."""
@@ -282,6 +290,11 @@ class Simulation(BaseRuntime[FaultInjector]):
     def logs(self) -> dict[str, list[str]]:
         """The lines that each node logged."""
         return {name: host.lines for name, host in self._hosts.items()}
+
+    @property
+    def hosts(self) -> Mapping[str, Host]:
+        """The servers and clients. Callers must not modify them."""
+        return self._hosts
 
     @property
     def nodes(self) -> dict[str, Node]:

@@ -10,8 +10,8 @@ For example, the fault injector blocks the messages from s1 to s2 with `cut("s1"
     _root       the seed, which `chance` and `pick` hash with their other arguments to get a random value
 """
 
-from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -36,6 +36,9 @@ POWER_FAILURE_PROBABILITY = 3 / 4
 """The fraction of a service's kills that also stop its machine. Otherwise, its kernel still sends buffered data."""
 _POWER_FAILURE_KEY = -2
 """The key that separates the power failure draw from the draws for lost writes."""
+
+HandlerFilter = Callable[[Host, object, str | None], bool]
+"""Receives a server that has just run a handler, the handler's event, and its sender if it is a message."""
 
 
 class Simulator(Loop):
@@ -67,6 +70,19 @@ class Simulator(Loop):
         """Report each message between servers to `count` from now on, with the messages that its handler sends."""
         count.servers = self.states
         self._hooks.append(partial(self._count_message, count))
+
+    @contextmanager
+    def stopping_at(self, is_end: HandlerFilter) -> Iterator[None]:
+        def hook(host: Host, event: object) -> None:
+            _, _, _, sender, _, _ = self._pending[-1]
+            if is_end(host, event, sender):
+                self.reports.append(PacketArrived())
+
+        self._hooks.append(hook)
+        try:
+            yield
+        finally:
+            self._hooks.remove(hook)
 
     @property
     def states(self) -> Mapping[str, Host]:

@@ -25,13 +25,12 @@ from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.plan import Outline, Plan
 from splitbrain.nemesis.sampling import weighted
 from splitbrain.nemesis.scene import DepartureFault, Scene
-from splitbrain.nemesis.selection import allowed, demanded, is_swarm, parse
 from splitbrain.systems.groups import defines
 from splitbrain.systems.random_streams import stream
 
 from ...definition.catalogue import is_users
 from ...definition.test import Test
-from ...runner.preparation import resolve
+from ...runner.preparation import resolve, selected_families
 from ...runner.prepared_run import deploy
 from ...runner.requests.read_only import reads_of
 from ...runner.requests.scenario import plain_writes
@@ -57,7 +56,7 @@ def supports_churn(test: Test) -> bool:
     if not leaves_faults_open(test) or not (is_traced(test) or _supports_node_churn(test)):
         return False
     has_failovers = resolve(test)[0].fault_model.failover != 0  # None means that the failover time is unknown.
-    return has_failovers and is_store(test) and "partition" in _families(test) and bool(_churn_groups(test))
+    return has_failovers and is_store(test) and "partition" in selected_families(test) and bool(_churn_groups(test))
 
 
 def with_churn_plan(test: Test, scenes: int, *, has_triggers: bool = False) -> Test:
@@ -68,9 +67,9 @@ def with_churn_plan(test: Test, scenes: int, *, has_triggers: bool = False) -> T
     if model.traced and has_triggers:
         endless_scenes = _triggered_scenes(size, random)
     elif model.traced:
-        endless_scenes = _scenes(_families(test), size, random)
+        endless_scenes = _scenes(selected_families(test), size, random)
     else:
-        families = _families(test)
+        families = selected_families(test)
         # Asyncio services exchange bytes over `sockets`. Only Python nodes have message classes.
         endless_scenes = node_scenes(families, size, random, has_message_classes=not model.sockets)
         if test.rules.varies_node_search:
@@ -106,22 +105,6 @@ def _churn_groups(test: Test) -> list[tuple[str, int]]:
         # Each server needs a client, and the group must tolerate partitions (`cut`).
         if 3 <= size <= test.clients and system.fault_model.tolerance(name).cut
     ]
-
-
-def _families(test: Test) -> set[str]:
-    """Return the fault types that the test selects and the system tolerates."""
-    system, _ = resolve(test)
-    model = system.fault_model.among(deploy(system, test).groups)
-    selected = set(parse(test.faults, model))
-    if is_swarm(test.faults):  # The test has the default `--faults`.
-        selected.update(("kill", "pause", "power"))
-    if not model.traced:
-        # Add the selected fault types that test stronger guarantees, such as `old-messages`.
-        selected.update(demanded(test.faults, model))
-    # A Maelstrom program needs no power failures: a kill already loses its unsynced writes.
-    if system.database is None:
-        selected.discard("power")
-    return selected.intersection(allowed(model))
 
 
 def _triggered_scenes(servers: int, random: Random) -> Iterator[Scene]:

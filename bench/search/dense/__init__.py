@@ -1,0 +1,1 @@
+"""The search strategy that runs dense walks (bench/dense/)."""
