@@ -1,17 +1,19 @@
 """Simulates a dense walk, and looks for a reason to repeat it as an ordinary run. Only that run gets a verdict."""
 
-from collections.abc import Callable, Sequence
+from bisect import bisect_left
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget, Checker
 from splitbrain.checkers.input_validation import validate_and_check
-from splitbrain.checkers.verdict import Validity
+from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import ContractError, HistoryError
 from splitbrain.histories.history import History
 from splitbrain.reports.metrics.handlers import HandlerCoverage
+from splitbrain.reports.model.failure import FailureKind
 
 from ..definition.test import Test
 from ..runner.preparation import resolve
@@ -22,6 +24,7 @@ from ..runtimes.nodes.handler_coverage import handler_coverage
 from ..runtimes.simulated.runtime import Simulation
 from .chains import ChainRequests
 from .driver import Driver
+from .planning import walks_of
 from .steps import Walk
 from .walker import Walker
 
@@ -29,12 +32,17 @@ MAX_CHECKER_STATES: Final = 200_000
 """A time limit would make a search depend on the machine."""
 
 
+class Symptom(NamedTuple):
+    kind: FailureKind
+    sentence: str
+
+
 @dataclass(frozen=True)
 class WalkResult:
     """The outcome of a walk.
 
     Attributes:
-        symptom: A description of its failure, or "".
+        symptom: Its most serious failure, if any.
         is_undecided: Whether its history was too hard for a quick check.
         steps: The number of steps tested. It is 0 if no operation succeeded during them.
         operations: The number of operations in its history.
@@ -42,13 +50,23 @@ class WalkResult:
         event_log: The hash of its events, if it did not crash. The run of that test has the same.
     """
 
-    symptom: str
+    walk: Walk
+    symptom: Symptom | None
     is_undecided: bool
     steps: int
     operations: int
     handlers: HandlerCoverage
     as_test: Callable[[], Test]
     event_log: str
+
+
+def simulate_until_failure(test: Test) -> Iterator[WalkResult]:
+    """Simulate the walks of the test's seed. The last result is the first that fails or is undecided, if any."""
+    for walk in walks_of(test):
+        result = simulate(test, walk)
+        yield result if result.symptom is None else _shortest_prefix(test, result, result.symptom.kind)
+        if result.symptom or result.is_undecided:
+            return
 
 
 def simulate(test: Test, walk: Walk) -> WalkResult:
@@ -62,7 +80,8 @@ def simulate(test: Test, walk: Walk) -> WalkResult:
     requests = ChainRequests(calls, reads, overwrites=walk.overwrites)
     monitors = system.monitors if test.fail_on == "all" else ()
 
-    symptoms: list[str] = []
+    crashes: list[str] = []
+    missed_reads: Sequence[str] = ()
     event_log = ""
     with Simulation(deployment, test.clients, test.seed, model=model, monitors=monitors, trace=False) as simulation:
         driver = Driver(test, simulation, requests.update, final_reads=reads)
@@ -70,17 +89,22 @@ def simulate(test: Test, walk: Walk) -> WalkResult:
         try:
             walker.walk(walk)
             missed_reads = driver.recover(model.liveness or test.timeout)
-            symptoms += missed_reads if model.liveness else ()
             event_log = simulation.event_log_hash()
         except (ContractError, HistoryError, SystemExit) as error:
-            symptoms.append(message_with_line(error))
-    symptoms += [broken.sentence for broken in driver.broken_invariants]
+            crashes.append(message_with_line(error))
 
     history = History.from_events(driver.events)
-    reasons = _check(history, workload.checkers)
+    verdicts = _check(history, workload.checkers)
+    symptoms = [
+        *(Symptom("crash", sentence) for sentence in crashes),
+        *(Symptom("answer", verdict.reason) for verdict in verdicts if verdict.validity is Validity.INVALID),
+        *(Symptom("invariant", broken.sentence) for broken in driver.broken_invariants),
+        *(Symptom("liveness", sentence) for sentence in missed_reads if model.liveness),
+    ]
     return WalkResult(
-        symptom=symptoms[0] if symptoms else reasons.get(Validity.INVALID, ""),
-        is_undecided=Validity.UNKNOWN in reasons and requests.successes > 0,
+        walk=walk,
+        symptom=symptoms[0] if symptoms else None,
+        is_undecided=any(verdict.validity is Validity.UNKNOWN and verdict.judged != 0 for verdict in verdicts),
         steps=walker.steps if requests.successes else 0,
         operations=len(history),
         handlers=handler_coverage(simulation.hosts.values()),
@@ -89,8 +113,22 @@ def simulate(test: Test, walk: Walk) -> WalkResult:
     )
 
 
-def _check(history: History, checkers: Sequence[Checker]) -> dict[Validity, str]:
-    """Return the reason for each verdict, without looking for a counterexample."""
+def _shortest_prefix(test: Test, failed: WalkResult, kind: FailureKind) -> WalkResult:
+    """Bisect for the fewest first steps that fail in this way. Later steps only pile further anomalies on the first."""
+    failures = [failed]
+
+    def fails(length: int) -> bool:
+        result = simulate(test, replace(failed.walk, steps=failed.walk.steps[:length]))
+        if result.symptom is None or result.symptom.kind != kind:
+            return False
+        failures.append(result)
+        return True
+
+    bisect_left(range(len(failed.walk.steps)), True, key=fails)
+    return failures[-1]
+
+
+def _check(history: History, checkers: Sequence[Checker]) -> list[Verdict]:
+    """Return each checker's first verdict, which has no counterexample yet."""
     budget = Budget(seconds=None, configurations=MAX_CHECKER_STATES)
-    verdicts = map(next, validate_and_check(checkers, history, budget, from_workload=True))
-    return {verdict.validity: verdict.reason for verdict in verdicts}
+    return [next(verdicts) for verdicts in validate_and_check(checkers, history, budget, from_workload=True)]

@@ -7,7 +7,7 @@ Any change also changes the timing, so a smaller walk fails only with some seeds
 many random changes, and only a smaller walk that fails becomes an attempt.
 """
 
-from bisect import bisect_left
+from itertools import cycle
 from random import Random
 from typing import Final
 
@@ -16,16 +16,19 @@ from msgspec.structs import asdict, replace
 from splitbrain.systems.random_streams import stream
 
 from ..definition.test import Test
-from ..dense.planning import supports_walks, walks_of
-from ..dense.simulation import WalkResult, simulate
+from ..dense.planning import supports_walks
+from ..dense.simulation import WalkResult, simulate, simulate_until_failure
 from ..dense.steps import Step, Walk
 from .attempts import ShrinkAttempts
 
-STEP_BUDGET: Final = 8_000
+TAIL_BUDGET, VARIATION_BUDGET = 1_500, 3_500
 STEPS_OF_START: Final = 5
-"""The budget of all walks, and the fixed cost of each, in steps."""
-FEW_OPERATIONS: Final = 5
-"""The other passes can finish a walk of this size."""
+"""The budgets of the two phases, and the fixed cost of each walk, in steps."""
+COST_OF_ATTEMPT: Final = 2
+"""The cost of an ordinary run, relative to its walk."""
+TAIL_LENGTHS: Final = (2, 3, 4, 6, 8, 12)
+FEW_OPERATIONS: Final = 6
+"""The other passes can finish a run of this size."""
 
 
 def shrink_dense_walk(attempts: ShrinkAttempts) -> None:
@@ -33,49 +36,69 @@ def shrink_dense_walk(attempts: ShrinkAttempts) -> None:
     walk = _walk_behind(test)
     if walk is None:
         return
-    shrinker = _WalkShrinker(attempts, walk)
+    shrinker = _WalkShrinker(attempts, walk, stream(test.seed, "shrinking", "dense"))
     with attempts.separate_budget():
-        # A prefix repeats the run exactly, and its final reads may show the damage earlier.
-        bisect_left(
-            range(len(walk.steps)), True, key=lambda end: shrinker.adopts(replace(walk, steps=walk.steps[:end]))
-        )
-        random = stream(test.seed, "shrinking", "dense")
-        while not shrinker.is_finished:
-            shrinker.adopts(_variation(shrinker.walk, random))
+        shrinker.cut_start()
+        shrinker.vary()
 
 
 class _WalkShrinker:
-    """`walk` is the smallest walk so far that reproduces the failure."""
+    """Follows the smallest walk with the same anomaly, and the smallest with any anomaly of the same checker.
 
-    def __init__(self, attempts: ShrinkAttempts, walk: Walk) -> None:
-        self.walk = walk
+    One bug causes many anomalies, so the second shrinks faster, and its variations often have the first one's again.
+    """
+
+    def __init__(self, attempts: ShrinkAttempts, walk: Walk, random: Random) -> None:
         self._attempts = attempts
         self._test = attempts.smallest.test
-        self._operations = len(attempts.smallest.history)
-        self._steps_left = STEP_BUDGET
+        self._same = self._related = walk
+        self._related_size = len(attempts.smallest.history) + len(walk.steps)
+        self._random = random
+        self._cost = 0
 
-    @property
-    def is_finished(self) -> bool:
-        is_small = self._operations <= FEW_OPERATIONS or not self.walk.steps
-        return is_small or self._steps_left <= 0 or self._attempts.events_left <= 0
+    def cut_start(self) -> None:
+        """Try the last few steps with many seeds, alone and after a step that elects a leader."""
+        limit = self._cost + TAIL_BUDGET
+        for length in cycle(TAIL_LENGTHS):
+            steps = self._same.steps
+            if len(steps) <= max(TAIL_LENGTHS) or not self._continues(limit):
+                return
+            opening = self._random.choice(((), (_plain_step(steps[-1], self._random),)))
+            self._try(replace(self._same, seed=self._random.randrange(1000), steps=(*opening, *steps[-length:])))
 
-    def adopts(self, walk: Walk) -> bool:
+    def vary(self) -> None:
+        limit = self._cost + VARIATION_BUDGET
+        while self._related.steps and self._same.steps and self._continues(limit):
+            walk = self._random.choice((self._same, self._related, self._related))
+            self._try(_variation(walk, self._random))
+
+    def _continues(self, cost_limit: int) -> bool:
+        is_large = len(self._attempts.smallest.history) > FEW_OPERATIONS
+        return is_large and self._cost < cost_limit and self._attempts.events_left > 0
+
+    def _try(self, walk: Walk) -> None:
         self._attempts.require_time()
-        self._steps_left -= STEPS_OF_START + len(walk.steps)
+        self._cost += STEPS_OF_START + len(walk.steps)
         result = simulate(self._test, walk)
-        is_larger = result.operations + len(walk.steps) > self._operations + len(self.walk.steps)
-        if not result.symptom or is_larger or not self._attempts.try_in_order([_pinned(result)]):
-            return False
-        self.walk = walk
-        self._operations = result.operations
-        return True
+        smallest = self._attempts.smallest
+        is_smaller = (result.operations, len(walk.steps)) <= (len(smallest.history), len(self._same.steps))
+        if not result.symptom or not is_smaller:
+            return
+        self._cost += COST_OF_ATTEMPT * (STEPS_OF_START + len(walk.steps))
+        if not self._attempts.has_related_failure(_pinned(result)):
+            return
+        if self._attempts.smallest is not smallest:
+            self._same = walk
+        if (size := result.operations + len(walk.steps)) <= self._related_size:
+            self._related, self._related_size = walk, size
 
 
 def _walk_behind(test: Test) -> Walk | None:
     """Return the walk that the test repeats, if there is one."""
     if test.plan is None or not test.requests or not supports_walks(test):
         return None
-    return next((walk for walk in walks_of(test) if simulate(test, walk).as_test().plan == test.plan), None)
+    *_, last = simulate_until_failure(test)
+    return last.walk if last.as_test().plan == test.plan else None
 
 
 def _pinned(result: WalkResult) -> Test:
@@ -94,13 +117,21 @@ def _variation(walk: Walk, random: Random) -> Walk:
         walk = replace(walk, seed=random.randrange(1000))
     field = random.choice([name for name, value in asdict(random.choice(chosen)).items() if _is_reducible(name, value)])
     variations = (
-        replace(walk, steps=steps[-length:]),
+        replace(walk, steps=(*steps, _plain_step(steps[-1], random))),  # Later requests may decide the anomaly's name.
         replace(walk, steps=(*before, *after)),
         replace(walk, steps=(*before, *(_simpler(step, field, random) for step in chosen), *after)),
         replace(walk, steps=(*before, *(_with_fewer_requests(step) for step in chosen), *after)),
         replace(walk, keys=1, message_faults=tuple(fault for fault in walk.message_faults if random.random() < 1 / 2)),
     )
-    return random.choices(variations, weights=(len(steps), 10, 4, 6, 1))[0]
+    return random.choices(variations, weights=(2, 10, 3, 6, 1))[0]
+
+
+def _plain_step(neighbor: Step, random: Random) -> Step:
+    """Return a step with a few requests and no new faults."""
+    operations = random.randrange(3)
+    return Step(
+        seed=random.getrandbits(32), group=neighbor.group, requests=1, ending="operations", operations=operations
+    )
 
 
 def _is_reducible(field: str, value: object) -> bool:

@@ -16,8 +16,7 @@ from splitbrain.reports.model.pass_rule import as_unconfirmed
 from splitbrain.reports.model.setup_codes import UNREPRODUCED_WALK
 
 from ...definition.test import Test
-from ...dense.planning import walks_of
-from ...dense.simulation import WalkResult, simulate
+from ...dense.simulation import WalkResult, simulate_until_failure
 from ...run import RunResult
 from ..resized_run import ResizedRun
 from ..search_run import MAX_QUOTED_CHARS
@@ -29,15 +28,14 @@ class DenseRun(ResizedRun):
         result = self._record_coverage(self._first_run(test if suspect is None else suspect.as_test()))
         self.effort = replace(self.effort, work=self.effort.work + search_tuning.WORK_OF_STEP * self.effort.steps)
         if suspect is not None and suspect.symptom and not result.found_by and not result.was_stopped:
-            self._set_result(_as_unreproduced(result, suspect.symptom))
+            self._set_result(_as_unreproduced(result, suspect.symptom.sentence))
         else:
             self._decide(result)
 
     def _first_suspect(self, test: Test) -> WalkResult | None:
         """Return the first walk that failed, or that needs the full checker."""
         with suppress(ContractError, SystemExit):  # The nodes do not start, which the ordinary run will report.
-            for walk in walks_of(test):
-                result = simulate(test, walk)
+            for result in simulate_until_failure(test):
                 self.effort = replace(self.effort, steps=self.effort.steps + result.steps)
                 self.handlers = result.handlers | (self.handlers or HandlerCoverage())
                 if result.symptom or result.is_undecided:
