@@ -31,6 +31,7 @@ from splitbrain.support.interrupts import INTERRUPTS
 from .checking.finished_run import FinishedRun
 from .checking.stages import Verdicts
 from .definition.catalogue import is_solution
+from .definition.recorded_walk import is_reduced
 from .definition.test import Test, run_id
 from .exit_codes import VALID, exit_code_for
 from .runner.replay_command import replay_command
@@ -88,7 +89,7 @@ def report_of(test: Test, run: CheckedRun, checkers: Sequence[Checker], smallest
     from splitbrain.reports.html.run_page import render  # Most runs of a series are not saved and need no Jinja.
     from splitbrain.reports.html.viewer.redaction import without_solution
 
-    to_shrink = "" if smallest or test.requests else run_id(test)  # Only a shrunk run has fixed requests.
+    to_shrink = "" if smallest or is_reduced(test) else run_id(test)
     redact = without_solution if is_solution(test.system) else None
     return render(
         run.record,

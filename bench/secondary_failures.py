@@ -12,6 +12,7 @@ from splitbrain.reports.model.failure import failure_of
 from splitbrain.reports.model.record import Doubt
 from splitbrain.reports.terminal.line import Line
 
+from .definition.recorded_walk import is_reduced
 from .run import RunResult
 from .runner.replay_command import replay_command
 from .storage.file_names import OTHERS, RESULTS
@@ -26,7 +27,7 @@ def may_lack_requests(result: RunResult) -> bool:
     For example, a lock is never granted if its release was cut out, and a check may find no order at all.
     """
     failure = failure_of(result)
-    return failure is not None and bool(result.test.requests) and failure.kind in ("liveness", "check")
+    return failure is not None and is_reduced(result.test) and failure.kind in ("liveness", "check")
 
 
 def with_workload_doubt(result: RunResult) -> RunResult:

@@ -44,6 +44,7 @@ from splitbrain.support.units import MILLISECOND
 
 from ..checking.stages import check_in_stages
 from ..definition import catalogue
+from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..diagnosis.divergence import RunObservation, divergence
 from ..exit_codes import INVALID, exit_code_for
@@ -154,8 +155,7 @@ def explain_run(
     problem = architecture_problem(stored)
     remarks = [Line(f"note: {problem}", "unsure")] if problem else []
     can_rerun = not problem and catalogue.may_load() and runtime_kind_for(test).is_deterministic
-    # A test with explicit `requests` was already shrunk, or written by the user.
-    can_shrink = results.violation is not None and can_rerun and not test.requests
+    can_shrink = results.violation is not None and can_rerun and not is_reduced(test)
     will_shrink = can_shrink and _is_worth_shrinking(path, shrink_seconds)
 
     def show_run(remarks: list[Line]) -> None:

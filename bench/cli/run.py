@@ -22,6 +22,7 @@ from ..campaign.output.terminal import last_line
 from ..campaign.seed_series import SeriesRunner
 from ..campaign.tracking.triage import Triage
 from ..definition import catalogue
+from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..exit_codes import BAD_INPUT, worst
 from ..run import RunResult
@@ -125,7 +126,7 @@ def command(
         return result.exit_code, lambda: result_document(result)
     require_folder(junit)
     series = Series(test.system, runs_dir, seeds, until_failure, time_limit)
-    will_shrink = until_failure and shrink_seconds > 0 and not test.requests
+    will_shrink = until_failure and shrink_seconds > 0 and not is_reduced(test)
     job = replace(requested.job(test), short_trace=will_shrink)
     return _run_series(job, series, seed_note, shrink_seconds, junit)
 

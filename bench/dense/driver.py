@@ -20,6 +20,7 @@ from splitbrain.nemesis.search_tuning import INSTANT_NS
 from splitbrain.support.units import MILLISECOND
 
 from ..definition.generators import Context, Request, Update, Wait
+from ..definition.recorded_walk import with_walk
 from ..definition.test import Test
 from ..runner.liveness import Probes
 from ..runtimes.actions import Completed, Discard, Inject, Injected, InvariantBroken, Invoke, Undo
@@ -143,13 +144,7 @@ class Driver:
         ended_at = {event.operation: event.time for event in self.events if isinstance(event, Completion)}
         invocations = [event for event in self.events if isinstance(event, Invocation) and event.time < end]
         requests = [self._request_of(op, ended_at.get(op.operation, end)) for op in invocations]
-        return replace(
-            self._test,
-            requests=(*requests, *self._final_reads),
-            plan=Plan(tuple(faults), Outline(end)),
-            time=end,
-            open_ended=False,
-        )
+        return with_walk(self._test, Plan(tuple(faults), Outline(end)), (*requests, *self._final_reads))
 
     def _request_of(self, op: Invocation, ended_at: int) -> Request:
         duration = ended_at - op.time

@@ -15,6 +15,7 @@ from splitbrain.histories.history import History
 from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.model.failure import FailureKind
 
+from ..definition.recorded_walk import without_walk
 from ..definition.test import Test
 from ..runner.preparation import resolve
 from ..runner.prepared_run import deploy
@@ -71,7 +72,7 @@ def simulate_until_failure(test: Test) -> Iterator[WalkResult]:
 
 def simulate(test: Test, walk: Walk) -> WalkResult:
     """Run a walk instead of the test's own faults and requests. Raises ContractError if the nodes do not start."""
-    test = replace(test, seed=walk.seed, requests=(), plan=None)
+    test = replace(without_walk(test), seed=walk.seed)
     system, workload = resolve(test)
     model = system.fault_model
     deployment = deploy(system, test)
@@ -92,6 +93,10 @@ def simulate(test: Test, walk: Walk) -> WalkResult:
             event_log = simulation.event_log_hash()
         except (ContractError, HistoryError, SystemExit) as error:
             crashes.append(message_with_line(error))
+        try:
+            simulation.check_shared_state()
+        except ContractError as error:
+            crashes.insert(0, str(error))  # It may be the cause of any other symptom.
 
     history = History.from_events(driver.events)
     verdicts = _check(history, workload.checkers)

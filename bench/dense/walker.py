@@ -203,8 +203,9 @@ class Walker:
         roles = {host: host.believes() for host in hosts}
 
         def has_leader(host: Host, _: object, sender: str | None) -> bool:
+            old_role, roles[host] = roles[host], host.believes()
             # After a response, no election is to be expected.
-            return endings.is_elected(host, sender, servers, roles[host]) or endings.is_response(host, sender, servers)
+            return endings.is_elected(host, sender, servers, old_role) or endings.is_response(host, sender, servers)
 
         return has_leader
 

@@ -84,7 +84,9 @@ class Probes:
     @property
     def missed(self) -> tuple[str, ...]:
         """One message per operation type and last rejection, listing the clients that missed the bound."""
-        return tuple(self._sentence(f, rejection, sorted(threads)) for (f, rejection), threads in self._missed.items())
+        return tuple(
+            self._sentence(f, rejection, sorted(set(threads))) for (f, rejection), threads in self._missed.items()
+        )
 
     @property
     def reason(self) -> str:

@@ -32,6 +32,7 @@ from splitbrain.systems.system import System
 from ..checking.unread_keys import format_keys
 from ..definition.catalogue import TESTS
 from ..definition.generators import After, Each, Request
+from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 from .faults_after_heal import Absence, ProbesByThread, attempt_timeout, is_stranded, plan_probes
@@ -233,7 +234,7 @@ class Recovery:
     def _hints(self, probes: Probes) -> Iterator[str]:
         """Yield facts that help to explain the missed probes."""
         # A shrunk run has too few operations to show that any kind never works.
-        is_shrunk = bool(self._test.requests)
+        is_shrunk = is_reduced(self._test)
         unserved = [] if is_shrunk else sorted(probes.kinds - self.succeeded_functions)
         if not self.succeeded_functions and not is_shrunk:
             yield "no operation ever succeeded"

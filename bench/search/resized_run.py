@@ -19,6 +19,7 @@ from splitbrain.nemesis import search_tuning
 from splitbrain.reports.model.failure import failure_of, failures_of, has_bug_signal
 from splitbrain.reports.model.setup_codes import CHOSEN_SIZE
 
+from ..definition.recorded_walk import without_walk
 from ..definition.test import Test
 from ..run import RunResult
 from ..runtimes.crash import origin_of
@@ -134,6 +135,4 @@ def _may_be_size_limit(result: RunResult, suspects: Collection[str]) -> bool:
 
 
 def _without_faults(test: Test) -> Test:
-    if test.requests:  # It repeats a dense walk.
-        test = replace(with_default_sizes(replace(test, requests=()), ["time"]), open_ended=True)
-    return replace(test, plan=None, faults="none", operations=search_tuning.SIZE_CONTROL_OPERATIONS)
+    return replace(without_walk(test), plan=None, faults="none", operations=search_tuning.SIZE_CONTROL_OPERATIONS)

@@ -15,6 +15,7 @@ from msgspec.structs import asdict, replace
 
 from splitbrain.systems.random_streams import stream
 
+from ..definition.recorded_walk import repeats_walk
 from ..definition.test import Test
 from ..dense.planning import supports_walks
 from ..dense.simulation import WalkResult, simulate, simulate_until_failure
@@ -32,7 +33,7 @@ FEW_OPERATIONS: Final = 6
 
 
 def shrink_dense_walk(attempts: ShrinkAttempts) -> None:
-    test = attempts.smallest.test
+    test = attempts.original.test
     walk = _walk_behind(test)
     if walk is None:
         return
@@ -50,9 +51,9 @@ class _WalkShrinker:
 
     def __init__(self, attempts: ShrinkAttempts, walk: Walk, random: Random) -> None:
         self._attempts = attempts
-        self._test = attempts.smallest.test
+        self._test = attempts.original.test
         self._same = self._related = walk
-        self._related_size = len(attempts.smallest.history) + len(walk.steps)
+        self._related_size = len(attempts.original.history) + len(walk.steps)
         self._random = random
         self._cost = 0
 
@@ -95,7 +96,7 @@ class _WalkShrinker:
 
 def _walk_behind(test: Test) -> Walk | None:
     """Return the walk that the test repeats, if there is one."""
-    if test.plan is None or not test.requests or not supports_walks(test):
+    if not repeats_walk(test) or not supports_walks(test):
         return None
     *_, last = simulate_until_failure(test)
     return last.walk if last.as_test().plan == test.plan else None

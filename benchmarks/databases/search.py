@@ -32,7 +32,9 @@ from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.nemesis.selection import PLANNER
+from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import FailureKind, failures_of
+from splitbrain.reports.model.pass_rule import blocks_pass
 
 SEEDS_PER_SEARCH = 100_000
 SHRINK_SECONDS = 10
@@ -44,6 +46,7 @@ class Run(NamedTuple):
     result: RunResult
     strategy: str
     seconds: float
+    dense_steps: int
 
 
 def search(test: Test, limit: float) -> Iterator[Run]:
@@ -56,7 +59,8 @@ def search(test: Test, limit: float) -> Iterator[Run]:
             if decided - began > limit:
                 return
             jobs.on_result(row)
-            yield Run(result, row.effort.kind if row.effort else "drawn", decided - began)
+            effort = row.effort or SearchCost("drawn")
+            yield Run(result, effort.kind, decided - began, effort.steps)
 
 
 def timed(job: Job) -> tuple[ResultRow, RunResult, float]:
@@ -71,7 +75,7 @@ def timed(job: Job) -> tuple[ResultRow, RunResult, float]:
 def find(test: Test, limit: float, wanted: Collection[str], *, shrinks: bool) -> bool:
     """Print the outcome of one search, and return whether it found a failure of a wanted kind."""
     label, others = f"{Path(test.system).name} {test.bug or ''} from seed {test.seed}", Counter[str]()
-    for result, strategy, seconds in search(test, limit):
+    for result, strategy, seconds, _ in search(test, limit):
         if failure := next((each for each in failures_of(result) if each.kind in wanted), None):
             shrunk = f", shrunk to {shrunk_size(result)} operations" if shrinks else ""
             click.echo(f"{label}: {seconds:.1f} s, {failure.key} ({strategy}, seed {result.test.seed}){shrunk}")
@@ -135,10 +139,11 @@ def correct(systems: tuple[str, ...], limit: float, seed: int) -> None:
     has_failed = False
     for system in systems:
         verdicts, strategies = Counter[str](), Counter[str]()
-        for result, strategy, _ in search(Test(system, mode="simulated", seed=seed), limit):
+        for result, strategy, _, dense_steps in search(Test(system, mode="simulated", seed=seed), limit):
             verdicts[result.grade] += 1
             strategies[strategy] += 1
-            if result.found_by:
+            strategies["dense steps"] += dense_steps
+            if blocks_pass(result.record):
                 has_failed = True
                 click.echo(f"{system}, seed {result.test.seed} ({strategy}): {result.record.sentence}")
                 click.echo(f"    {result.test!r}")

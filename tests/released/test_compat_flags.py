@@ -73,6 +73,7 @@ RUNS = {
 SEARCHES = {
     "cuts_power_in_first_run": "power-7",
     "has_aimed_runs": "power-3",
+    "has_dense_search": "nodes-6",
     "has_walk_triggers": "churn",
     "time_lifts_cap": "timed",
     "varies_node_search": "nodes-6",

@@ -34,6 +34,7 @@ from splitbrain.support.tracebacks import line_of
 from ...checking.inconclusive import TRY_OTHER_SEEDS
 from ...definition.catalogue import caching_compose_files
 from ...definition.input_files import input_hashes
+from ...definition.recorded_walk import repeats_walk
 from ...definition.test import Test
 from ...investigation import Investigation
 from ...run import Progress, Recording, RunResult, run, store
@@ -372,5 +373,5 @@ def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
         further_failures=_further_failures(result) or msgspec.UNSET,
         sites=sites,
         plan=None if passed else result.test.plan,
-        requests=result.test.requests if result.test.plan and result.test.requests and not passed else msgspec.UNSET,
+        requests=result.test.requests if repeats_walk(result.test) and not passed else msgspec.UNSET,
     )

@@ -21,6 +21,7 @@ from splitbrain.reports.model.pass_rule import blocks_pass
 from splitbrain.reports.model.record import Doubt, Grade
 from splitbrain.reports.model.run_counts import RunCounts
 
+from ...definition.recorded_walk import with_walk
 from ...definition.test import Requests, Test
 from ...exit_codes import BAD_INPUT, OWN_ERROR, exit_code_for
 
@@ -167,7 +168,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         if self.drawn_knobs:
             test = replace(test, options=self.options)
         if self.plan is not None and self.requests:
-            test = replace(test, requests=self.requests, time=self.plan.outline.time, open_ended=False)
+            test = with_walk(test, self.plan, self.requests)
         return test if self.plan is None else replace(test, seed=self.seed, options=self.options, plan=self.plan)
 
     @property

@@ -22,7 +22,9 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import asdict, replace
 
 from splitbrain.errors import SplitbrainError
+from splitbrain.reports.metrics.search_cost import SearchCost
 
+from ...definition.recorded_walk import repeats_walk, without_walk
 from ...definition.test import Test
 from ...runner.plan_kind import strategy_name
 from ...runner.preparation import plan_of
@@ -51,6 +53,7 @@ class _Rerun(NamedTuple):
     purpose: RerunPurpose
     test_index: int
     test: Test
+    is_dense: bool = False
 
 
 class RerunJobs:
@@ -107,10 +110,11 @@ class RerunJobs:
         for rerun in reruns:
             number = next(self._negative_numbers) * len(tests) + rerun.test_index
             self._pending[number] = rerun
-            localizes = rerun.purpose == "test" and rerun.test.plan is not None
-            jobs.append(
-                replace(tests[rerun.test_index], number=number, test=rerun.test, coverage=False, localizes=localizes)
-            )
+            job = replace(tests[rerun.test_index], number=number, test=rerun.test, coverage=False)
+            if rerun.is_dense:
+                jobs.append(replace(job, localizes=True, effort=SearchCost("dense")))
+            else:
+                jobs.append(replace(job, localizes=rerun.purpose == "test" and rerun.test.plan is not None))
         return jobs
 
 
@@ -164,13 +168,13 @@ def _other_seeds(tracker: FailureTracker) -> Iterator[_Rerun]:
     if example_test is None or tracker.is_stuck:  # The example cannot run, or gives no verdict.
         if not nearest_job.is_real_time:
             current = tracker.with_knobs_of(example, nearest_job.test)
-            yield from (
-                _Rerun(example.key, "test", test_index, _substitute_test(current, seed, example.test)) for seed in seeds
-            )
+            is_dense = example_test is not None and repeats_walk(example_test) and STRATEGIES["dense"].applies(current)
+            for seed in seeds:
+                yield _Rerun(example.key, "test", test_index, _substitute_test(current, seed, example.test), is_dense)
     elif not Job(test=example_test).is_real_time or (is_first_round and not tracker.equivalent_tests(group.samples[0])):
         # Real-time reruns are slow: they get one round, and only if the campaign no longer has the test that failed.
         pinned = with_plan(tracker.with_knobs_of(example, example_test))
-        yield from (_Rerun(example.key, "plan", test_index, replace(pinned, seed=seed)) for seed in seeds)
+        yield from (_with_seed(_Rerun(example.key, "plan", test_index, pinned), seed) for seed in seeds)
 
 
 def _substitute_test(test: Test, seed: int, example: Mapping[str, Any]) -> Test:
@@ -193,7 +197,13 @@ def _measurement(campaign: CampaignRun, group: FailureGroup) -> Iterator[_Rerun]
     test = with_plan(job.test)
     index = example.number % len(campaign.plan.tests)
     for offset in range(_round_size(runs)):
-        yield _Rerun(str(example.number), "measure", index, replace(test, seed=FIRST_SEED + runs + offset))
+        yield _with_seed(_Rerun(str(example.number), "measure", index, test), FIRST_SEED + runs + offset)
+
+
+def _with_seed(rerun: _Rerun, seed: int) -> _Rerun:
+    """A dense walk's recorded times and servers fit only its own seed, so another seed gets new walks."""
+    test = replace(without_walk(rerun.test), seed=seed)
+    return rerun._replace(test=test, is_dense=repeats_walk(rerun.test))
 
 
 def _round_size(done: int) -> int:

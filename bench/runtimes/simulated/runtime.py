@@ -224,6 +224,10 @@ class Simulation(BaseRuntime[FaultInjector]):
             simulator.now = max(simulator.now, until)
         return simulator.reports.take()
 
+    def check_shared_state(self) -> None:
+        """Raise ContractError if a node has changed state that all nodes share."""
+        self._shared.check()
+
     def stopping_at(self, is_end: HandlerFilter) -> AbstractContextManager[None]:
         """In this block, report `PacketArrived` after each server handler that `is_end` accepts."""
         return self._simulator.stopping_at(is_end)

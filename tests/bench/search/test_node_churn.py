@@ -48,7 +48,7 @@ def test_a_churn_step_ends_on_a_message_from_a_handler(ending, counted):
 
 @pytest.mark.slow
 def test_a_search_starts_with_plain_seeds_and_then_adds_churn_of_several_sizes():
-    test = Test("paxos", seed=1)
+    test = Test("paxos", seed=1, planner=8)
     tests = planned_tests(test, 50)
     assert tests[: search_tuning.RANDOM_RUNS_FIRST] == [test] * search_tuning.RANDOM_RUNS_FIRST
     later = tests[search_tuning.RANDOM_RUNS_FIRST :]
