@@ -115,9 +115,9 @@ def _on_one_server(
 
 
 def _loses(event: Event, path: tuple[str, ...]) -> bool:
-    """Return whether the event discards the value at `path`, by a restart or a deletion."""
+    """Return whether the event discards the value at `path`, by a restart, a deletion or a rollback."""
     changes = (field for change in event.changes for field in field_changes(change) if field.path == path)
-    return any(event.kind == "start" or change.action == "delete" for change in changes)
+    return any(event.kind == "start" or change.action == "delete" or _rolls_back(event, change) for change in changes)
 
 
 def _duplicate_appends(

@@ -68,8 +68,8 @@ def test_the_conclusion_names_the_write_that_the_failure_observed_or_else_the_la
     assert named(operations[earliest].input, keys=("another key",)) == []
 
 
-@pytest.mark.parametrize(("executed", "is_repeated"), [(3, True), (1, False)])
-def test_installing_an_old_snapshot_is_not_a_second_execution(executed, is_repeated):
+@pytest.mark.parametrize(("slots", "is_repeated"), [((2, 3), True), ((2, 1), False), ((0, 1), False)])
+def test_installing_an_old_snapshot_is_not_a_second_execution(slots, is_repeated):
     put = Message("Put", {"key": "x", "value": 7})
 
     def applies(id, before, after, position):
@@ -80,8 +80,8 @@ def test_installing_an_old_snapshot_is_not_a_second_execution(executed, is_repea
         Event(id=0, time=0, kind="invoke", node="c0", operation=0, sends=(Send("s1", put, (1, 2)),)),
         *(Event(id=id, time=0, kind="deliver", node="s1", sender="c0", message=put) for id in (1, 2)),
         applies(3, 0, 7, (0, 1)),
-        applies(4, 7, 8, (1, 2)),
-        applies(5, 8, 7, (2, executed)),
+        applies(4, 7, 8, (1, slots[0])),
+        applies(5, 8, 7, slots),
     )
     trace = Trace(format=1, nodes=(Node("s1", "server"),), events=events, total=6)
     write = run("primary_backup", faults="none", requests=[Request("write", "x", 7)]).history.operations[:1]
