@@ -11,12 +11,12 @@ from typing import Final
 
 from splitbrain.errors import UsageError
 
-RESERVED_NAMES: Final = ("values", "consistency", "isolation", "availability")
+RESERVED_NAMES: Final = ("servers", "bug", "values", "consistency", "isolation", "availability")
 """The options that Splitbrain itself interprets."""
 MAX_VALUE: Final = 2**63 - 1
 
 
-@dataclass(frozen=True, kw_only=True)
+@dataclass(frozen=True)
 class Knob:
     """An integer setting, and the range in which the system must work: `Knob(default=1000, low=1, high=1000)`.
 

@@ -211,7 +211,8 @@ class CampaignSession:
         """Report a search run's failure immediately, because its reruns can take minutes."""
         announcement = row.system, row.origin, is_certain(row)
         is_first_run = row.number >= 0 and row.number not in self._done  # Saving an example repeats its number.
-        if row.plan and is_first_run and not self._is_counted(row) and announcement not in self._announced:
+        has_reruns = row.plan and not row.requests  # A dense walk is not localized.
+        if has_reruns and is_first_run and not self._is_counted(row) and announcement not in self._announced:
             self._announced.add(announcement)
             self._screen.announce(f"{self._tally.name_of(row.system)}: {early_sentence(row)}")
 

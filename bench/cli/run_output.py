@@ -83,7 +83,7 @@ def run_and_show(
                 write_errors.append(error)
         elif announces_failure and not reported and result.found_by and runtime_kind_for(test).is_deterministic:
             with progress.silent():
-                announce(failure_notice(test.seed, result.found_by))
+                announce(failure_notice(f"seed {test.seed}", result.found_by))
         progress.label = label if verbose else f"{label} is {verdict_name(result.record.grade)}"
         reported.append(result)
 
@@ -184,9 +184,9 @@ def brief(
     return lines + digest.reproduce_lines(explained.record if is_shrunk else record)
 
 
-def failure_notice(seed: int, found_by: Sequence[str]) -> str:
+def failure_notice(seed_label: str, found_by: Sequence[str]) -> str:
     """Return the progress line for a failure. Its verdict follows after tracing and shrinking, which take seconds."""
-    return f"seed {seed} failed ({', '.join(found_by)}); analyzing it (Ctrl-C keeps the failure)"
+    return f"{seed_label} failed ({', '.join(found_by)}); analyzing it (Ctrl-C keeps the failure)"
 
 
 def advice_lines(record: RunRecord, directory: Path | None) -> list[Line]:

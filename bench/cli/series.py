@@ -126,7 +126,7 @@ class Series:
                 is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind not in ("drawn", "dense")
             )
             is_brief = is_certain(row) and not self._verbose
-            notice = failure_notice(row.seed, row.found_by) if is_brief else early_sentence(row)
+            notice = failure_notice(row.seed_label, row.found_by) if is_brief else early_sentence(row)
             announce(notice)
             if will_rerun:
                 announce(RERUN_NOTICE)
@@ -195,7 +195,7 @@ class Series:
             if other.needs_declaration:  # Unlike a rerun's definite failure, it is not saved with this run.
                 self._print(list(row_lines(other)))
         if row is self.failure and not is_announced:  # Its trace follows after shrinking, which takes seconds.
-            announce(failure_notice(row.seed, row.found_by))
+            announce(failure_notice(row.seed_label, row.found_by))
 
     def _print(self, lines: list[Line]) -> None:
         self._has_output |= bool(lines)

@@ -1,7 +1,7 @@
 """Simulates a dense walk, and looks for a reason to repeat it as an ordinary run. Only that run gets a verdict."""
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
@@ -25,7 +25,6 @@ from ..runtimes.nodes.handler_coverage import handler_coverage
 from ..runtimes.simulated.runtime import Simulation
 from .chains import ChainRequests
 from .driver import Driver
-from .planning import walks_of
 from .steps import Walk
 from .walker import Walker
 
@@ -61,13 +60,10 @@ class WalkResult:
     event_log: str
 
 
-def simulate_until_failure(test: Test) -> Iterator[WalkResult]:
-    """Simulate the walks of the test's seed. The last result is the first that fails or is undecided, if any."""
-    for walk in walks_of(test):
-        result = simulate(test, walk)
-        yield result if result.symptom is None else _shortest_prefix(test, result, result.symptom.kind)
-        if result.symptom or result.is_undecided:
-            return
+def simulate_until_failure(test: Test, walk: Walk) -> WalkResult:
+    """Like `simulate`, but cut a failing walk after the steps that it needs."""
+    result = simulate(test, walk)
+    return result if result.symptom is None else _shortest_prefix(test, result, result.symptom.kind)
 
 
 def simulate(test: Test, walk: Walk) -> WalkResult:

@@ -3,7 +3,7 @@
 The choice depends only on the run's seed, so it is independent of the rotation of strategies and workloads.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from random import Random
 from typing import Final
 
@@ -48,6 +48,10 @@ def with_knobs(test: Test, values: Mapping[str, int]) -> Test:
     """Add the values to the test's options. They are sorted as on the command line, which gives the same run id."""
     added = [(name, str(value)) for name, value in values.items()]
     return replace(test, options=tuple(sorted((*test.options, *added)))) if added else test
+
+
+def without_knobs(test: Test, names: Collection[str]) -> Test:
+    return replace(test, options=tuple(option for option in test.options if option[0] not in names))
 
 
 def _log_uniform(knob: Knob, random: Random) -> int:

@@ -5,11 +5,12 @@ point, steps or suspension point that it needs. A *control run* tests whether th
 """
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace as changed
 from pathlib import Path
 from shutil import rmtree
+from types import MappingProxyType
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -67,6 +68,8 @@ class SearchRun(ABC):
 
     effort = SearchCost("aimed")
     """The caller sets the effort that the search has planned."""
+    knobs: Mapping[str, int] = MappingProxyType({})
+    """The caller sets the knobs that the search has drawn. A strategy may draw others for its result."""
 
     def __init__(
         self, run: Run, investigation: Investigation, on_result: Callable[[RunResult], None], folder: Path | None = None

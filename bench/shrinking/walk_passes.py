@@ -17,7 +17,7 @@ from splitbrain.systems.random_streams import stream
 
 from ..definition.recorded_walk import repeats_walk
 from ..definition.test import Test
-from ..dense.planning import supports_walks
+from ..dense.planning import supports_walks, walks_of
 from ..dense.simulation import WalkResult, simulate, simulate_until_failure
 from ..dense.steps import Step, Walk
 from .attempts import ShrinkAttempts
@@ -98,8 +98,8 @@ def _walk_behind(test: Test) -> Walk | None:
     """Return the walk that the test repeats, if there is one."""
     if not repeats_walk(test) or not supports_walks(test):
         return None
-    *_, last = simulate_until_failure(test)
-    return last.walk if last.as_test().plan == test.plan else None
+    results = (simulate_until_failure(test, walk) for walk in walks_of(test))
+    return next((result.walk for result in results if result.as_test().plan == test.plan), None)
 
 
 def _pinned(result: WalkResult) -> Test:

@@ -11,14 +11,15 @@ import click
 from msgspec.structs import replace
 
 from splitbrain import Test, run
-from splitbrain.bench.dense.simulation import simulate_until_failure
+from splitbrain.bench.dense.planning import walks_of
+from splitbrain.bench.dense.simulation import simulate
 from splitbrain.bench.search.churn.planning import with_churn_plan
 from splitbrain.bench.shrinking.churn_passes import completed_scene_count
 from splitbrain.nemesis import search_tuning
 
 
 def dense_steps(test: Test) -> int:
-    return sum(walk.steps for walk in simulate_until_failure(test))
+    return sum(simulate(test, walk).steps for walk in walks_of(test))
 
 
 def churn_steps(test: Test) -> int:

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from functools import partial
 
-from splitbrain import Broken, Tolerance
+from splitbrain import Broken, Knob, Tolerance
 from splitbrain.systems.key_value import KeyValueClient
 from splitbrain.systems.raft.server import Server
 from splitbrain.systems.raft.system import system as raft
@@ -76,5 +76,10 @@ roleless = _with_nodes(RolelessServer)
 impatient = _with_nodes(client=ImpatientClient)
 silent = _with_nodes(client=SilentClient)
 monitored = replace(raft, monitors=(FewElections(),))
+with_limit = replace(
+    raft,
+    deploy=lambda servers, bug, limit, unused: (crashing if limit < 100 else raft).deploy(servers, bug),
+    knobs={"limit": Knob(default=100, low=1, high=100), "unused": Knob(default=1, low=1, high=100)},
+)
 over_tcp = _with_model(fifo=True, reliable=True, liveness=None, failover=None)
 one_at_a_time = _with_model(groups={"server": Tolerance(kill=1, pause=1)})

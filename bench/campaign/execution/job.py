@@ -39,10 +39,12 @@ from ...definition.test import Test
 from ...investigation import Investigation
 from ...run import Progress, Recording, RunResult, run, store
 from ...run_settings import Annotations
+from ...runner.plan_kind import strategy_name
 from ...runner.replay_command import command, replay_command
-from ...runtimes.crash import origin_of
+from ...runtimes.crash import message_with_line, origin_of
 from ...runtimes.registry import runtime_kind_for
 from ...search.cost_accounting import work_of
+from ...search.knob_choice import with_knobs, without_knobs
 from ...search.run_coverage import coverage_of
 from ...search.search_run import SearchRun
 from ...search.strategies import search_run_of
@@ -151,7 +153,7 @@ class _JobRunner:
                 if job.shrink_seconds:
                     shrink_note = _shrink(job, result, time.monotonic() - self._start_monotonic, self._investigation)
         except ContractError as error:
-            return self._timed(_startup_error_row(job, error))
+            return self._timed(_startup_error_row(self._job_as_run(), error))
         assert self._result is not None
         with guard:
             other_failures = self._investigation.other_failures(self._result, self._result.directory)
@@ -167,7 +169,8 @@ class _JobRunner:
             on_result(result)
         row = replace(
             self._row(result),
-            others=tuple(_secondary_failure_row(job, other) for other in other_failures) or msgspec.UNSET,
+            others=tuple(_secondary_failure_row(self._job_as_run(), other) for other in other_failures)
+            or msgspec.UNSET,
         )
         return replace(row, shrinking="; ".join(guard.notes) or shrink_note) if job.shrink_seconds else row
 
@@ -179,6 +182,7 @@ class _JobRunner:
         folder = None if job.directory is None else Path(job.directory).parent
         self._search_run = search = search_run_type(self._run_unsaved, self._investigation, self._on_verdict, folder)
         search.effort = job.effort or search.effort
+        search.knobs = {name: int(value) for name, value in job.test.options if name in (job.drawn_knobs or ())}
         search.execute(job.test)
         search.localize(job.skip_localization)
         search.save(self._rerun_and_save)
@@ -246,7 +250,7 @@ class _JobRunner:
         return self._result is not None and bool(self._result.found_by)
 
     def _row(self, result: RunResult) -> ResultRow:
-        job, search = self._job, self._search_run
+        job, search = self._job_as_run(), self._search_run
         row = _row(job, result, search.coverage if search else coverage_of(result))
         row = replace(row, inputs=input_hashes(result.test, result.files_read) or msgspec.UNSET)
         self._add_handlers(result.handlers)
@@ -255,6 +259,14 @@ class _JobRunner:
         if job.effort:
             row = replace(row, effort=search.effort if search else replace(job.effort, work=work_of(result)))
         return self._timed(row)
+
+    def _job_as_run(self) -> Job:
+        """Return the job with the knobs that its search run has chosen."""
+        job, search = self._job, self._search_run
+        if search is None:
+            return job
+        test = with_knobs(without_knobs(job.test, job.drawn_knobs or ()), search.knobs)
+        return replace(job, test=test, drawn_knobs=tuple(search.knobs) or msgspec.UNSET)
 
     def _timed(self, row: ResultRow) -> ResultRow:
         return replace(
@@ -266,17 +278,31 @@ class _JobRunner:
 
 
 def _startup_error_row(job: Job, error: ContractError) -> ResultRow:
-    """A failed start is normally a setup error. A signal such as SIGSEGV under the search's sizes is a crash."""
+    """A failed start is normally a setup error.
+
+    It is a crash if a drawn knob causes it, or if it is a signal such as SIGSEGV under the search's sizes.
+    """
     origin = origin_of(error)
-    if not (origin.is_bug_signal and job.test.plan is not None and job.test.plan.walk):
+    is_resized = job.effort is not None and "servers" in dict(job.effort.sizes)
+    if origin.is_bug_signal and (is_resized or strategy_name(job.test.plan) == "walk"):
+        sentence = f"with {job.test.servers} servers, {error}"
+    elif job.drawn_knobs and _starts(without_knobs(job.test, job.drawn_knobs)):
+        sentence = f"it did not start: {message_with_line(error)}"
+    else:
         return row_without_result(job, NOT_STARTED, str(error))
     failure = failure_of_crash(Crash(node="", sentence=str(error), time=0, origin=origin))
-    row = row_without_result(job, "crashed", f"with {job.test.servers} servers, {error}")
     return replace(
-        row.named_after(FailureFields.of(failure)),
+        row_without_result(job, "crashed", sentence).named_after(FailureFields.of(failure)),
         found_by=(failure.finder,),
         command=command(replace(job.test, plan=None, faults="none")),
     )
+
+
+def _starts(test: Test) -> bool:
+    try:
+        return not run(replace(test, plan=None, faults="none", operations=1)).was_stopped
+    except ContractError:
+        return False
 
 
 def _secondary_failure_row(job: Job, result: RunResult) -> RerunRow:

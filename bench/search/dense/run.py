@@ -3,7 +3,6 @@
 That run repeats the first failing walk. If all walks pass, it has the seed's random faults.
 """
 
-from contextlib import suppress
 from dataclasses import replace as changed
 
 from msgspec.structs import replace
@@ -14,33 +13,47 @@ from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.model.pass_rule import as_unconfirmed
 from splitbrain.reports.model.setup_codes import UNREPRODUCED_WALK
+from splitbrain.systems.random_streams import derive
 
 from ...definition.test import Test
-from ...dense.simulation import WalkResult, simulate_until_failure
+from ...dense.planning import walks_of
+from ...dense.simulation import Symptom, simulate_until_failure
 from ...run import RunResult
+from ..knob_choice import draw_knobs, open_knobs, with_knobs, without_knobs
 from ..resized_run import ResizedRun
 from ..search_run import MAX_QUOTED_CHARS
 
 
 class DenseRun(ResizedRun):
     def execute(self, test: Test) -> None:
-        suspect = self._first_suspect(test)
-        result = self._record_coverage(self._first_run(test if suspect is None else suspect.as_test()))
+        test, symptom = self._choose_run(test)
+        result = self._record_coverage(self._first_run(test))
         self.effort = replace(self.effort, work=self.effort.work + search_tuning.WORK_OF_STEP * self.effort.steps)
-        if suspect is not None and suspect.symptom and not result.found_by and not result.was_stopped:
-            self._set_result(_as_unreproduced(result, suspect.symptom.sentence))
+        if symptom is not None and not result.found_by and not result.was_stopped:
+            self._set_result(_as_unreproduced(result, symptom.sentence))
         else:
             self._decide(result)
 
-    def _first_suspect(self, test: Test) -> WalkResult | None:
-        """Return the first walk that failed, or that needs the full checker."""
-        with suppress(ContractError, SystemExit):  # The nodes do not start, which the ordinary run will report.
-            for result in simulate_until_failure(test):
-                self.effort = replace(self.effort, steps=self.effort.steps + result.steps)
-                self.handlers = result.handlers | (self.handlers or HandlerCoverage())
-                if result.symptom or result.is_undecided:
-                    return result
-        return None
+    def _choose_run(self, test: Test) -> tuple[Test, Symptom | None]:
+        """Return the test of the first walk that failed or needs the full checker, or else the test itself.
+
+        Each walk draws its own knobs, because a short search has only a few of these runs.
+        """
+        knobs_of_run = self.knobs
+        default_test = without_knobs(test, knobs_of_run)
+        for number, walk in enumerate(walks_of(default_test)):
+            self.knobs = draw_knobs(open_knobs(default_test), derive(test.seed, "dense", str(number)))
+            walk_test = with_knobs(default_test, self.knobs)
+            try:
+                result = simulate_until_failure(walk_test, walk)
+            except (ContractError, SystemExit):
+                return walk_test, None  # The nodes do not start, which its run will report.
+            self.effort = replace(self.effort, steps=self.effort.steps + result.steps)
+            self.handlers = result.handlers | (self.handlers or HandlerCoverage())
+            if result.symptom or result.is_undecided:
+                return result.as_test(), result.symptom
+        self.knobs = knobs_of_run
+        return test, None
 
 
 def _as_unreproduced(result: RunResult, symptom: str) -> RunResult:

@@ -5,12 +5,14 @@ from itertools import islice, pairwise
 import pytest
 from msgspec.structs import replace
 
-from splitbrain import Test, run
+from splitbrain import SECOND, Test, run
 from splitbrain.bench.definition.recorded_walk import is_reduced, repeats_walk, without_walk
+from splitbrain.bench.dense.driver import Driver
 from splitbrain.bench.dense.planning import walks_of
 from splitbrain.bench.dense.simulation import simulate, simulate_until_failure
 from splitbrain.bench.dense.steps import Step, Walk
 from splitbrain.bench.dense.themes import MIXED, THEMES
+from splitbrain.bench.dense.walker import STEP_TIME
 from splitbrain.reports.model.failure import failures_of
 
 
@@ -57,7 +59,9 @@ def test_a_correct_system_passes_and_the_runner_repeats_each_walk_exactly(system
     ],
 )
 def test_the_run_of_a_failing_walk_has_the_same_failure(kind, system, options):
-    *_, walk = simulate_until_failure(Test(system, seed=1, servers=3, **options))
+    test = Test(system, seed=1, servers=3, **options)
+    walks = (simulate_until_failure(test, walk) for walk in walks_of(test))
+    walk = next(walk for walk in walks if walk.symptom)
     assert walk.symptom.kind == kind
     assert kind in {failure.kind for failure in failures_of(run(walk.as_test()))}
 
@@ -88,13 +92,18 @@ def test_walks_reach_every_group_of_a_sharded_store():
     assert groups == {"master", "g1", "g2", "g3"}
 
 
-def test_each_new_leader_is_isolated_as_soon_as_it_is_elected():
+def test_each_new_leader_is_isolated_as_soon_as_it_is_elected(monkeypatch):
+    roles, partition = [], Driver.partition
+
+    def note_role(driver, on, shape):
+        roles.append(driver._simulation.roles()[on])
+        return partition(driver, on, shape)
+
+    monkeypatch.setattr(Driver, "partition", note_role)
     chase = {"change": "actor", "ending": "election"}
-    result = run_steps(Test("raft", servers=3), {"ending": "election"}, chase, chase, chase)
-    isolated = [fault.on for fault in result.plan.faults]
-    assert len(isolated) == 3
-    assert all(one != two for one, two in pairwise(isolated))
-    assert result.record.tested.leader_faults == 3
+    faults = run_steps(Test("raft", servers=3), {"ending": "election"}, chase, chase, chase).plan.faults
+    assert roles == 3 * ["leader"]
+    assert all(one.on != two.on and one.lasts < STEP_TIME * SECOND for one, two in pairwise(faults))
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,8 @@ from third_party_data import DATA
 from splitbrain import Test, run
 from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.campaign.execution.row import ResultRow
-from splitbrain.bench.dense.simulation import Symptom, simulate_until_failure
+from splitbrain.bench.dense.planning import walks_of
+from splitbrain.bench.dense.simulation import Symptom, simulate
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
 from splitbrain.bench.shrinking.regression_test import regression_test_source
@@ -90,12 +91,20 @@ def test_a_failing_walk_shrinks_to_a_regression_test():
 @pytest.mark.slow
 def test_a_walk_that_does_not_reproduce_neither_passes_nor_fails(monkeypatch):
     test = Test("primary_backup", seed=1)
-    wrong = changed(next(simulate_until_failure(test)), symptom=Symptom("answer", "an imagined violation"))
-    monkeypatch.setattr("splitbrain.bench.search.dense.run.simulate_until_failure", lambda _: [wrong])
+    wrong = changed(simulate(test, next(walks_of(test))), symptom=Symptom("answer", "an imagined violation"))
+    monkeypatch.setattr("splitbrain.bench.search.dense.run.simulate_until_failure", lambda *_: wrong)
     row, _ = dense_job(test)
     assert (row.grade, row.reason_code, row.found_by) == ("unknown", "unreproduced-walk", ())
     assert "an imagined violation" in row.sentence
     assert blocks_pass(row)
+
+
+@pytest.mark.slow
+def test_walks_draw_the_knobs_that_the_user_has_not_set():
+    row, result = dense_job(Test("walked_systems:with_limit", options={"unused": 7}))
+    assert (row.grade, row.drawn_knobs) == ("crashed", ("limit",))
+    assert dict(row.options)["unused"] == "7"
+    assert row.options == result.test.options
 
 
 @pytest.mark.slow

@@ -8,7 +8,7 @@ import pytest
 from splitbrain import Knob, Test, run
 from splitbrain.bench.campaign.execution.store import read_metadata, read_reruns, read_rows
 from splitbrain.bench.campaign.grouping.tally import Tally
-from splitbrain.bench.exit_codes import BAD_INPUT, INVALID
+from splitbrain.bench.exit_codes import INVALID
 from splitbrain.bench.search.knob_choice import draw_knobs, nearest_values, open_knobs
 from splitbrain.bench.shrinking.shrinker import shrink
 
@@ -61,9 +61,9 @@ def test_campaigns_group_drawn_values_and_rerun_them(cli) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("command", ["campaign", "run --until-failure"])
-def test_a_failed_start_names_the_value(cli, command: str) -> None:
+def test_a_value_that_prevents_the_start_is_a_failure(cli, command: str) -> None:
     result = cli(f"{command} {SYSTEM} --bug refuses --seed 0 --seeds 20 {SHORT}")
-    assert result.exit_code == BAD_INPUT
+    assert result.exit_code == 1
     assert "with compact_after=" in result.stdout + result.stderr
 
 
