@@ -15,7 +15,7 @@ from ..runner.prepared_run import deploy
 from ..runner.requests.read_only import reads_of
 from ..runner.requests.scenario import plain_writes
 from .steps import Step, Walk
-from .themes import OVERWRITING_WALKS, STEPS_PER_STYLE, THEMES, Theme
+from .themes import OVERWRITING_WALKS, STEPS_PER_STYLE, THEMES_OF_SEED, Theme
 
 Choice = TypeVar("Choice")
 
@@ -35,11 +35,11 @@ def supports_walks(test: Test) -> bool:
 
 
 def walks_of(test: Test) -> Iterator[Walk]:
-    """Yield one walk per theme. They use only the fault types that the test selects and the system tolerates."""
+    """Yield the walks of the seed. They use only the fault types that the test selects and the system tolerates."""
     families = selected_families(test)
     group_sizes = Counter(deploy(resolve(test)[0], test).groups.values())
     groups = [group for group, size in group_sizes.items() if size > 1] or list(group_sizes)
-    for number, theme in enumerate(THEMES):
+    for number, theme in enumerate(THEMES_OF_SEED):
         random = stream(test.seed, "nemesis", "dense", str(number))
         steps: list[Step] = []
         for _ in range(theme.styles):

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from splitbrain.nemesis.search_tuning import MessageFaultSettings
 
@@ -60,6 +61,19 @@ RECOVERIES: Final = Theme(
 )
 """Servers lag, catch up and restart, mostly just after rare code such as a compaction."""
 
+RETRIES: Final = replace(
+    RECOVERIES, styles=3, message_faults={MessageFaultSettings("messages.loss", "replies", 0.7, 0): 1}
+)
+"""Most responses are lost, so clients repeat requests that were executed before a recovery."""
+
+LOST_QUORUMS: Final = Theme(
+    changes={"none": 2, "actor": 1, "other": 3},
+    endings={"election": 1, "response": 3, "operations": 1},
+    styles=2,
+    quorum_losses=(0.4,),
+)
+"""A leader outlives all its followers, and may resume with outdated state."""
+
 COMPETING_LEADERS: Final = Theme(
     changes={"bridge": 6, "actor": 2, "other": 1},
     endings={"election": 1, "response": 3, "operations": 1},
@@ -91,7 +105,7 @@ MIXED: Final = Theme(
     starts={"sent": 2, "unsynced": 1, "delivered": 2},
     departures={"isolate": 4, "deaf": 1, "mute": 1, "pause": 3, "kill": 1, "messages.hold": 3},
     restarts={"nobody": 12, "survivor": 2, "actor": 2, "all": 1},
-    quorum_losses=(0, 0.3),
+    styles=4,
     max_operations=(5, 30),
     message_faults={
         MessageFaultSettings("messages.loss", "", 0.05, 0): 0.3,
@@ -101,5 +115,6 @@ MIXED: Final = Theme(
 )
 """The faults that the other themes lack."""
 
-THEMES: Final = 2 * (FAILOVERS, RECOVERIES, COMPETING_LEADERS, STALE_MESSAGES, RECOVERIES, MIXED) + (STALE_MESSAGES,)
-"""The themes of one seed's walks."""
+THEMES: Final = (FAILOVERS, RETRIES, COMPETING_LEADERS, STALE_MESSAGES, RECOVERIES, LOST_QUORUMS, MIXED)
+THEMES_OF_SEED: Final = (*THEMES, *THEMES, RECOVERIES, STALE_MESSAGES)
+"""The walks of one seed. The bugs of the last two themes take the most steps."""

@@ -11,14 +11,14 @@ from splitbrain.bench.dense.driver import Driver
 from splitbrain.bench.dense.planning import walks_of
 from splitbrain.bench.dense.simulation import simulate, simulate_until_failure
 from splitbrain.bench.dense.steps import Step, Walk
-from splitbrain.bench.dense.themes import MIXED, THEMES
+from splitbrain.bench.dense.themes import THEMES
 from splitbrain.bench.dense.walker import STEP_TIME
 from splitbrain.reports.model.failure import failures_of
 
 
 def short_walks(test, steps=12):
     """The first steps of a walk of each theme."""
-    walks = islice(walks_of(test), THEMES.index(MIXED) + 1)
+    walks = islice(walks_of(test), len(THEMES))
     return [simulate(test, replace(walk, steps=walk.steps[:steps])) for walk in walks]
 
 
