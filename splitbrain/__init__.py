@@ -180,6 +180,7 @@ _LATER = {
     "service",
     "Command",
     "Http",
+    "Knob",
     "Lines",
     "Process",
     "Redis",

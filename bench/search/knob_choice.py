@@ -15,8 +15,8 @@ from splitbrain.systems.random_streams import stream
 from ..definition.test import Test
 from ..runner.preparation import resolve
 
-DRAWN_SHARE: Final = 2 / 3
-"""The share of runs that draw their knobs. The others use the defaults."""
+SEEDS_PER_PHASE: Final = 9
+"""The position of the default runs shifts after this many seeds, because workloads also rotate in threes."""
 
 
 def open_knobs(test: Test) -> dict[str, Knob]:
@@ -28,7 +28,7 @@ def open_knobs(test: Test) -> dict[str, Knob]:
 
 def draw_knobs(knobs: Mapping[str, Knob], seed: int) -> dict[str, int]:
     """Return the values of a run that differ from the defaults."""
-    if not knobs or stream(seed, "knobs").random() >= DRAWN_SHARE:
+    if not knobs or _uses_defaults(seed):
         return {}
     # Each knob has its own stream, so that setting or adding one does not change the others.
     values = {name: _log_uniform(knob, stream(seed, "knobs", name)) for name, knob in knobs.items()}
@@ -52,6 +52,11 @@ def with_knobs(test: Test, values: Mapping[str, int]) -> Test:
 
 def without_knobs(test: Test, names: Collection[str]) -> Test:
     return replace(test, options=tuple(option for option in test.options if option[0] not in names))
+
+
+def _uses_defaults(seed: int) -> bool:
+    """Every third seed does, so that even a campaign of a few seeds tests both the defaults and other values."""
+    return (seed + seed // SEEDS_PER_PHASE) % 3 == 0
 
 
 def _log_uniform(knob: Knob, random: Random) -> int:
