@@ -185,7 +185,7 @@ SPLITS, QUORUM_LOSSES, INTERRUPTED_WRITES = (0, 0.5, 0.9), (0, 0, 0.3), (0, 1)
 MESSAGE_FAULT_SHARES: Final = (0, 0.5, 0.5)
 """The probability of each message fault. Each run picks one."""
 WORKLOADS: Final = ("register", "kv", "kv")
-"""The workloads that runs take in turn. Their number is coprime to `NODE_CHURN_EVERY`, so quorum churn gets each."""
+"""The workloads that runs take in turn. Their number is coprime to the periods above, so every strategy gets each."""
 
 # Thread suspension (bench/search/suspension/planning.py, suspension/localization.py)
 

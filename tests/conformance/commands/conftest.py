@@ -73,6 +73,7 @@ def _search_early(trigger, monkeypatch):
     """Let the first runs of a search make the choices that it otherwise makes after dozens of runs."""
     monkeypatch.setattr(search_tuning, "RANDOM_RUNS_FIRST", 0)
     monkeypatch.setattr(search_tuning, "NODE_CHURN_EVERY", 1)
+    monkeypatch.setattr(search_tuning, "DENSE_EVERY", 1)
     monkeypatch.setattr(search_tuning, "NODE_SERVERS", (5, 3))
     monkeypatch.setattr(search_tuning, "SMALL_CHURN_RUNS", 0)
     monkeypatch.setattr(planning, "SMALL_RUNS", 0)
