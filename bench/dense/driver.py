@@ -82,7 +82,8 @@ class Driver:
         self._next_instant()
         if new_client:
             self._on_new_clients.add(len(self._threads))
-        self._invoke(thread, request, new_client=new_client)
+            self._renew(thread)
+        self._invoke(thread, request)
 
     def expire(self, timeout: int) -> None:
         """Give up the operations that have been open for longer than this."""
@@ -169,14 +170,12 @@ class Driver:
             pass
 
     def _await_response(self, request: Request, deadline: int) -> None:
-        self._invoke(0, request, new_client=False)
+        self._invoke(0, request)
         while self.open:
             if not self.advance(deadline):
                 self._complete(0, "info")
 
-    def _invoke(self, thread: int, request: Request, *, new_client: bool) -> None:
-        if new_client:
-            self._renew(thread)
+    def _invoke(self, thread: int, request: Request) -> None:
         op = self.open[thread] = Invocation(
             operation=len(self._threads),
             process=self._processes[thread],

@@ -25,13 +25,21 @@ MIN_WEIGHT_FACTOR: Final = 0.2
 
 def supports_walks(test: Test) -> bool:
     """Whether the test simulates Python nodes under partitions, with a bundled workload of reads and writes."""
-    if not test.rules.has_dense_search or test.mode != "simulated" or test.schedule or is_users(test.workload):
+    if not test.rules.has_dense_search or test.mode != "simulated" or test.schedule:
         return False
-    system, workload = resolve(test)
+    system, _ = resolve(test)
     if system.fault_model.foreign or test.beyond_tolerance or deploy(system, test).platform is not None:
         return False  # A platform hosts asyncio services.
+    return has_plain_requests(test) and "partition" in selected_families(test)
+
+
+def has_plain_requests(test: Test) -> bool:
+    """Whether a strategy may send its own reads and writes of single keys, instead of the workload's requests."""
+    if is_users(test.workload):  # It may rely on the order of its requests.
+        return False
+    _, workload = resolve(test)
     calls = workload.calls_of(test)
-    return bool(reads_of(workload, calls) and plain_writes(calls)) and "partition" in selected_families(test)
+    return bool(reads_of(workload, calls) and plain_writes(calls))
 
 
 def walks_of(test: Test) -> Iterator[Walk]:

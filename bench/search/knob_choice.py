@@ -9,6 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.nemesis.sampling import log_uniform
 from splitbrain.systems.knobs import Knob, parse_integer
 from splitbrain.systems.random_streams import stream
 
@@ -31,7 +32,7 @@ def draw_knobs(knobs: Mapping[str, Knob], seed: int) -> dict[str, int]:
     if not knobs or _uses_defaults(seed):
         return {}
     # Each knob has its own stream, so that setting or adding one does not change the others.
-    values = {name: _log_uniform(knob, stream(seed, "knobs", name)) for name, knob in knobs.items()}
+    values = {name: _draw(knob, stream(seed, "knobs", name)) for name, knob in knobs.items()}
     return {name: value for name, value in values.items() if value != knobs[name].default}
 
 
@@ -59,10 +60,10 @@ def _uses_defaults(seed: int) -> bool:
     return (seed + seed // SEEDS_PER_PHASE) % 3 == 0
 
 
-def _log_uniform(knob: Knob, random: Random) -> int:
+def _draw(knob: Knob, random: Random) -> int:
     shift = 1 if knob.low == 0 else 0  # 0 has no logarithm.
     start, stop = knob.low + shift, knob.high + shift + 1
-    return _clamp(knob, int(start * (stop / start) ** random.random()) - shift)
+    return _clamp(knob, int(log_uniform(random, start, stop)) - shift)
 
 
 def _clamp(knob: Knob, value: int) -> int:

@@ -30,10 +30,9 @@ from splitbrain.systems.random_streams import stream
 
 from ...definition.catalogue import is_users
 from ...definition.test import Test
+from ...dense.planning import has_plain_requests
 from ...runner.preparation import resolve, selected_families
 from ...runner.prepared_run import deploy
-from ...runner.requests.read_only import reads_of
-from ...runner.requests.scenario import plain_writes
 from ..crash_points.planning import is_traced, leaves_faults_open
 from ..sizes import explicit_sizes
 from .node_planning import node_scenes
@@ -85,11 +84,7 @@ def _supports_node_churn(test: Test) -> bool:
     # `walks_nodes` is off in runs of earlier releases. A test is `open_ended` unless it sets its time or requests.
     if not test.rules.walks_nodes or not test.open_ended or {"operations", "rate"}.intersection(explicit_sizes(test)):
         return False
-    if is_users(test.workload):  # It may rely on the order of its requests.
-        return False
-    _, workload = resolve(test)
-    calls = workload.calls(test, stream(test.seed, "workload", "calls"))
-    return bool(reads_of(workload, calls) and plain_writes(calls))
+    return has_plain_requests(test)
 
 
 def _churn_groups(test: Test) -> list[tuple[str, int]]:

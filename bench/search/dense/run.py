@@ -41,8 +41,9 @@ class DenseRun(ResizedRun):
         """
         knobs_of_run = self.knobs
         default_test = without_knobs(test, knobs_of_run)
+        knob_ranges = open_knobs(default_test)
         for number, walk in enumerate(walks_of(default_test)):
-            self.knobs = draw_knobs(open_knobs(default_test), derive(test.seed, "dense", str(number)))
+            self.knobs = draw_knobs(knob_ranges, derive(test.seed, "dense", str(number)))
             walk_test = with_knobs(default_test, self.knobs)
             try:
                 result = simulate_until_failure(walk_test, walk)
