@@ -38,6 +38,7 @@ nav:
       - Failures: how-to/failures.md
       - Liveness failures: how-to/liveness.md
       - Histories: how-to/check.md
+      - Threads and tasks: how-to/threads.md
       - Transactions: how-to/transactions.md
       - Troubleshooting: how-to/troubleshooting.md
   - Plug in a system:

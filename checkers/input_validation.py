@@ -12,9 +12,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from splitbrain.errors import InvalidResponseError, OperationError
+from splitbrain.errors import InvalidResponseError, OperationError, UnsupportedOperationError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
+from splitbrain.support.advice import spelled
 
 from .checker import Budget, Checker, model_in, stages
 from .linearizability.remaining_budget import Deadline
@@ -98,10 +99,10 @@ def _unsupported_error(
     f, known = first.f, {f for signatures in declared for f in signatures or ()}
     problem = f"operation {first.index} is {'an' if f.startswith(tuple('aeio')) else 'a'} {f}"
     supported = f"{' with '.join(map(_title, checkers))} supports {', '.join(sorted(known))}"
-    advice = f"Choose another model or workload, or map it to a supported operation with --f {f}=NAME"
+    advice = f"Choose another model or workload, or map it to a supported operation with {spelled('f', {f: 'NAME'})}"
     if any(name in known for name, _ in history.counts):
-        advice += f". If it neither reads nor changes state, ignore it with --f {f}={IGNORED_OPERATION}"
-    return OperationError(f"{problem}: {supported}. {advice}", first.index)
+        advice += f". If it neither reads nor changes state, ignore it with {spelled('f', {f: IGNORED_OPERATION})}"
+    return UnsupportedOperationError(f"{problem}: {supported}. {advice}", first.index)
 
 
 def _first_shape_error(checker: Checker, signatures: Signatures | None, history: History) -> OperationError | None:

@@ -38,7 +38,7 @@ BOUNDS = re.compile(r"\s*\[(\d+<=)?x[<>]=?\d+\]|; (\d+<=)?x[<>]=?\d+(?=\])")
 DEFAULT_IN_HELP = re.compile(r"\s*\[default: (.*)\]")
 
 IN_FULL = {
-    "Run and check": ("run", "verify", "seeds", "check", "load"),
+    "Run and check": ("run", "verify", "seeds", "check", "load", "Recorder"),
     "Describe a test": ("Test", "Request", "Fault", "Trigger"),
     "Declare a system": ("store", "Response", "service", "external", "Tolerance"),
     "Write a protocol": (
@@ -302,7 +302,7 @@ def _default(parameter: inspect.Parameter, written_type: str) -> str:
     default = parameter.default
     if default is parameter.empty:
         return "required"
-    if repr(default) == "<factory>":
+    if repr(default) == "<factory>" or default is ...:
         return "empty"
     if default is MINORITY:
         return "a minority"

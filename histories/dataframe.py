@@ -6,14 +6,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 from splitbrain.errors import HistoryError, UsageError
 
+from .field_mapping import Options, RawOption, parse
 from .history import History
 from .operation import Operation
 from .value import to_value
 
 if TYPE_CHECKING:
     import pandas as pd
-
-    from .field_mapping import RawOption
 
 
 def to_pandas(history: History) -> "pd.DataFrame":
@@ -53,7 +52,7 @@ MAX_EXACT_INTEGER: Final = 2**53
 """Floats represent all integers up to this value exactly."""
 
 
-def from_pandas(frame: "pd.DataFrame", fields: "RawOption" = "", answers: "RawOption" = "") -> History:
+def from_pandas(frame: "pd.DataFrame", fields: RawOption = "", answers: RawOption = "") -> History:
     """Build a history from the output of `to_pandas`, or from any frame with one row per operation or event.
 
     Columns are inferred like the fields of a file, and `fields` works like `--fields`. Raises `HistoryError` as `load`
@@ -61,7 +60,11 @@ def from_pandas(frame: "pd.DataFrame", fields: "RawOption" = "", answers: "RawOp
     """
     if not hasattr(frame, "itertuples"):
         raise UsageError(f"from_pandas() takes a data frame, not a {type(frame).__name__}")
-    from .field_mapping import parse
+    return from_pandas_with(frame, parse(fields, answers))
+
+
+def from_pandas_with(frame: "pd.DataFrame", options: Options) -> History:
+    """The same as `from_pandas`, with parsed options."""
     from .formats.detect import has_operations
     from .general_reader import read
 
@@ -81,13 +84,14 @@ def from_pandas(frame: "pd.DataFrame", fields: "RawOption" = "", answers: "RawOp
         plain[name] = plain[name].dt.total_seconds()
     # As JSON Lines, the frame goes through the same inference as a file.
     data = plain.to_json(orient="records", lines=True, date_format="iso", date_unit="ns", double_precision=15).encode()
-    if not fields and not (data.strip() and has_operations("", data)):
+    has_fields = any(option in ("fields", "none") for option, _ in options)
+    if not has_fields and not (data.strip() and has_operations("", data)):
         column_names = ", ".join(map(str, frame.columns))
         raise HistoryError(
             f"cannot find the operation or time columns of the data frame (columns: {column_names or 'none'}); "
-            "specify them, as in History.from_pandas(frame, 'f=COLUMN,type=COLUMN')"
+            "specify them, as in fields='f=COLUMN,type=COLUMN'"
         )
-    history = read("the data frame", data, None, parse(fields, answers))
+    history = read("the data frame", data, None, options)
     if history.reading:  # the inferred field mapping
         for meaning in ("key", "value", "input", "output"):
             for field in history.reading.fields.get(meaning, ()):

@@ -15,6 +15,7 @@ import msgspec
 from msgspec import Struct
 
 from splitbrain.errors import UsageError
+from splitbrain.support.advice import Advice
 
 Options: TypeAlias = Mapping[tuple[str, str], str]
 """Entries of `--fields`, `--answers` and `--f`: `--fields key=term` is `{("fields", "key"): "term"}`.
@@ -201,7 +202,7 @@ def option_token(value: object) -> str:
 
 
 def command_line(options: Options) -> str:
-    """Format the options as shell arguments."""
+    """Format the options as shell arguments, or as keyword arguments during `splitbrain.check`."""
     from shlex import quote
 
     flags: dict[str, list[str]] = {"format": [], "fields": [], "answers": [], "f": []}
@@ -210,7 +211,14 @@ def command_line(options: Options) -> str:
             flags[flag].append(f"{name}={meaning}" if name else meaning)
     if unused := [name for flag, name in options if flag == "none"]:
         flags["fields"].append(f"none={'+'.join(unused)}")
-    return " ".join(f"--{flag} {quote(','.join(entries))}" for flag, entries in flags.items() if entries)
+    texts = {flag: ",".join(entries) for flag, entries in flags.items() if entries}
+    shell = " ".join(f"--{flag} {quote(text)}" for flag, text in texts.items())
+    return str(Advice(shell, python=", ".join(f"{flag}={text!r}" for flag, text in texts.items())))
+
+
+def option_text(raw_option: RawOption) -> str:
+    """Convert `fields` or `answers` from Python to the text of its command-line option."""
+    return ",".join(_entries(raw_option))
 
 
 def parse(fields: RawOption = "", answers: RawOption = "") -> Options:

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from .bench.definition.test import Test as Test
     from .bench.definition.workload import Calls as Calls
     from .bench.definition.workload import Workload as Workload
+    from .bench.recorder.recorder import Recorder as Recorder
     from .bench.run import RunResult as RunResult
     from .bench.run import run as run
     from .bench.runtimes.services.declare import service as service
@@ -110,6 +111,7 @@ _MODULES = {
     "bench.campaign.grouping.dataframe": ("campaign_results",),
     "bench.definition.generators": ("Generator", "Mix", "PerKey", "Repeat", "Request"),
     "bench.testing.seeds": ("seeds",),
+    "bench.recorder.recorder": ("Recorder",),
     "bench.run": ("RunResult", "run"),
     "bench.definition.test": ("Test",),
     "bench.testing.verify": ("verify",),
@@ -183,6 +185,7 @@ _LATER = {
     "Knob",
     "Lines",
     "Process",
+    "Recorder",
     "Redis",
     "Response",
     "store",

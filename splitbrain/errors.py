@@ -53,6 +53,10 @@ class OperationError(HistoryError):
         return type(self)(self.reason, self.operation, path, line)
 
 
+class UnsupportedOperationError(OperationError):
+    """No checker knows the name of an operation."""
+
+
 class InvalidResponseError(OperationError):
     """An operation has an output that its kind can never return.
 

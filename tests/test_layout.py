@@ -29,6 +29,7 @@ ORDERS = {
             "applications",
             "storage",
             "checking",
+            "recorder",
             "runner",
             "time_budget",
             "slow_run",

@@ -27,6 +27,7 @@ from splitbrain.histories.operation import BY_KEY, Value
 from splitbrain.histories.transactions.columns import READS
 from splitbrain.histories.transactions.open_reads import recorded
 from splitbrain.reports.formatting.labels import verdict_name
+from splitbrain.support.advice import Advice, spelled
 
 from .ambiguous_input import Alternative
 from .checker_choice import CheckerChoice
@@ -72,7 +73,7 @@ def doubtful_assumption(choice: CheckerChoice, verdict: Verdict, store: Store) -
     if choice.is_inferred and store.final and choice.model is not None and choice.model.name == "counter":
         return Assumption(
             "which reads must return the total",
-            ("all reads", "--model counter"),
+            ("all reads", spelled("model", "counter")),
             ("reads marked :final?", "--workload pn_counter"),
             replace(store, workload="pn-counter"),
         )
@@ -92,8 +93,8 @@ def assumption_about_deletes(choice: CheckerChoice, history: History, store: Sto
     if kind not in SINGLE_VALUE_MODELS or initial not in ("0", '""', "false") or "delete" not in functions(history):
         return None
     name = f"{kind}:{initial}"
-    taken = ("nothing", f"--model {kind}")
-    other = (initial, f"--model {quote(name)}")
+    taken = ("nothing", spelled("model", kind))
+    other = (initial, str(Advice(f"--model {quote(name)}", f"model={name!r}")))
     return Assumption("the value of a deleted key", taken, other, store, initial, model=by_name(name))
 
 
@@ -103,8 +104,8 @@ def assumption_about_versions(choice: CheckerChoice, history: History, store: St
         return None
     if functions(history) != {"get", "put"} or not may_have_versions(history):
         return None
-    taken = ("plain values", "--model kv")
-    other = ("[value, version]", "--model versioned")
+    taken = ("plain values", spelled("model", "kv"))
+    other = ("[value, version]", spelled("model", "versioned"))
     return Assumption("what the pairs are", taken, other, store, model=by_name("versioned"))
 
 
@@ -119,10 +120,11 @@ def _assumption_about_initial_values(history: History, store: Store) -> Assumpti
 
     initial: Value = next(iter(values.values())) if is_uniform else (BY_KEY, tuple(values_by_key.items()))
     argument = as_json(initial) if is_uniform or len(values_by_key) <= _MAX_LISTED_KEYS else '{"KEY": VALUE, …}'
+    in_python = repr(initial) if is_uniform else argument
     return Assumption(
         "the initial value of the keys",
-        taken=("nothing", "--initial null"),
-        other=(format_model_value(initial), f"--initial {quote(argument)}"),
+        taken=("nothing", str(Advice("--initial null", "initial={}"))),
+        other=(format_model_value(initial), str(Advice(f"--initial {quote(argument)}", f"initial={in_python}"))),
         store=store,
         initial=as_json(initial),
         asks_if=("valid", "unknown") if is_default(initial) else (),  # Only 0, "" and false are usual initial values.

@@ -1,21 +1,28 @@
 """`splitbrain.check`, the public function that checks a history."""
 
 import os
-from collections.abc import Mapping, Sequence
+from collections import deque
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
+from typing import Any
 
 import msgspec
 
 from splitbrain.checkers.checker import Budget, Checker, budget_of
+from splitbrain.checkers.input_validation import IGNORED_OPERATION
 from splitbrain.checkers.models import Model
 from splitbrain.checkers.models.catalogue import model_of
+from splitbrain.checkers.models.operation_names import parse_names
 from splitbrain.checkers.verdict import Validity, Verdict
-from splitbrain.errors import HistoryError
+from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.argument_errors import argument_error, conversion_advice
+from splitbrain.histories.dataframe import from_pandas_with
+from splitbrain.histories.field_mapping import RawOption, option_text, require_effect
 from splitbrain.histories.history import History
 from splitbrain.histories.value import to_value
 from splitbrain.reports.formatting.clients import names_in_file, with_client_names
 from splitbrain.reports.formatting.labels import verdict_name
+from splitbrain.support.advice import advice_for_python
 from splitbrain.support.units import Duration
 
 from .check_history import CheckOptions, CheckResult, check_history
@@ -24,12 +31,15 @@ from .stages import COUNTEREXAMPLE_STAGE
 
 
 def check(
-    history: History | str | os.PathLike[str] | Sequence[object],
+    history: History | str | os.PathLike[str] | Iterable[object],
     model: Model | str | None = None,
     budget: Budget | Duration | None = None,
     *,
     level: str | None = None,
     initial: object = None,
+    f: Mapping[str, str | None] | str | None = None,
+    fields: RawOption = None,
+    answers: RawOption = None,
 ) -> Verdict:
     """Check a history, as `splitbrain check` does.
 
@@ -38,29 +48,61 @@ def check(
     ContractError. The model's own exceptions propagate.
 
     Args:
-        history: A history, a list of records, a file, or a run directory. A run directory is checked with its
-            workload's checkers, and its other recorded violations also count.
+        history: A history, a list of records, a DataFrame, a file, or a run directory. A run directory is checked with
+            its workload's checkers, and its other recorded violations also count.
         model: A model, or a name such as `"register:0"` or `"module:NAME"`. By default it is inferred from the
             operations, and the verdict is inconclusive if no model fits.
         budget: Resource limits, or just a time limit such as `"10s"`. The default is 60 s and 2 GB.
         level: A name from `splitbrain list levels`, such as `"serializable"` or `"causal"`.
         initial: The initial value of every key, such as `0`, or a dictionary with one per key, as with `--initial`.
+        f: The model's name for each unusual operation, as in `{"popleft": "dequeue"}`. None ignores an operation.
+        fields: The field for each meaning, as in `{"client": "worker"}`, or a string as for `--fields`.
+        answers: The meaning of each unusual response, as in `{"vetoed": "fail"}`, or a string as for `--answers`.
     """
-    chosen: Model | Checker | None = None
     if level is not None:
         if not isinstance(level, str):
             raise argument_error("a level is a name such as 'serializable'", level)
         level = level_named(level)
-    if model is not None:
-        chosen = model_named(model) if isinstance(model, str) else model_of(model)
-    options = CheckOptions(chosen, level=level, initial=None if initial is None else _as_json(initial))
-    # Each result refines the previous one: first the verdict, then a counterexample, then weaker guarantees.
-    for checked in check_history(_history_or_path(history, options), options, budget_of(budget)):
-        if checked.stage.interrupted:
-            raise KeyboardInterrupt
-        if checked.stage.next != COUNTEREXAMPLE_STAGE:  # Weaker guarantees are computed only on request.
-            break
-    return _merged_verdict(checked)
+    options = CheckOptions(
+        chosen_model(model),
+        names=operation_names(f),
+        fields=option_text(fields),
+        responses=option_text(answers),
+        level=level,
+        initial=None if initial is None else _as_json(initial),
+    )
+    with advice_for_python():
+        source = _history_or_path(history, options)
+        return merged_verdict(check_until_counterexample(source, options, budget_of(budget)))
+
+
+def check_until_counterexample(source: str | History, options: CheckOptions, budget: Budget) -> CheckResult:
+    """Compute the verdict and its counterexample, but not the weaker guarantees."""
+    with advice_for_python():
+        for checked in check_history(source, options, budget):
+            if checked.stage.interrupted:
+                raise KeyboardInterrupt
+            if checked.stage.next != COUNTEREXAMPLE_STAGE:
+                break
+    return checked
+
+
+def chosen_model(model: object) -> Model | Checker | None:
+    """Resolve the argument `model`."""
+    if model is None:
+        return None
+    return model_named(model) if isinstance(model, str) else model_of(model)
+
+
+def operation_names(f: object) -> Mapping[str, str]:
+    """Parse the argument `f`."""
+    if f is None:
+        return {}
+    if isinstance(f, str):
+        return parse_names([f])
+    if not isinstance(f, Mapping) or not all(isinstance(name, str | None) for name in f.values()):
+        raise UsageError(f"f must map names to operations, as in f={{'save': 'write'}}, not {f!r:.60}")
+    return {str(recorded): name or IGNORED_OPERATION for recorded, name in f.items()}
 
 
 def _as_json(initial: object) -> str:
@@ -72,18 +114,36 @@ def _as_json(initial: object) -> str:
         raise argument_error("initial takes a value, or a dictionary with one per key", initial) from None
 
 
-def _history_or_path(history: object, check_options: CheckOptions) -> str | History:
+def _history_or_path(history: Any, check_options: CheckOptions) -> str | History:
     if isinstance(history, str | os.PathLike):
         return os.fsdecode(history)
-    if isinstance(history, list | tuple):
+    if isinstance(history, History):
+        return _with_options(history, check_options)
+    if hasattr(history, "itertuples"):
+        return from_pandas_with(history, check_options.read_options)
+    if isinstance(history, list | tuple | deque | Iterator):
         from splitbrain.histories.dictionaries import are_records, from_records_with  # Rarely needed.
 
-        if are_records(history):
-            return from_records_with(history, check_options.read_options)
-    if not isinstance(history, History):
-        raise argument_error(
-            "check() takes a splitbrain.History or the path of a file", history, conversion_advice(history)
-        )
+        if are_records(records := list(history)):
+            return from_records_with(records, check_options.read_options)
+    raise argument_error(
+        "check() takes a splitbrain.History or the path of a file", history, conversion_advice(history)
+    )
+
+
+def _with_options(history: History, check_options: CheckOptions) -> History:
+    """Read a loaded history again if the arguments change the meaning of its records."""
+    has_mapping = bool(check_options.fields or check_options.responses)
+    if history.reread is None:
+        if has_mapping:
+            raise UsageError("fields= and answers= do not apply to this history: pass its file or records instead")
+        return history
+    if not has_mapping and not check_options.names:
+        return history
+    options = check_options.read_options
+    history = history.reread(options)
+    if history.reading:
+        require_effect(options.keys() & history.reading.unused, options, history.reading)
     return history
 
 
@@ -98,7 +158,7 @@ class _GradedVerdict(Verdict):
         return self.overall_grade
 
 
-def _merged_verdict(checked: CheckResult) -> Verdict:
+def merged_verdict(checked: CheckResult) -> Verdict:
     """Merge the verdicts of all checkers into one that has the overall grade."""
     validity = _VALIDITY.get(checked.grade, Validity.UNKNOWN)
     reason = checked.sentence

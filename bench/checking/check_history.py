@@ -28,7 +28,14 @@ from splitbrain.checkers.models.operation_names import renamed, with_standard_na
 from splitbrain.checkers.responses import COUNTER_UPDATES, STATUS_CODES
 from splitbrain.checkers.transactions.levels import respects_time
 from splitbrain.checkers.verdict import Validity, Verdict
-from splitbrain.errors import ContractError, HistoryError, InvalidResponseError, NoTimesError, OperationError
+from splitbrain.errors import (
+    ContractError,
+    HistoryError,
+    InvalidResponseError,
+    NoTimesError,
+    OperationError,
+    UnsupportedOperationError,
+)
 from splitbrain.histories import initial
 from splitbrain.histories.field_mapping import (
     COUNT,
@@ -43,6 +50,7 @@ from splitbrain.histories.jepsen_store import file_of, store_of
 from splitbrain.histories.line_numbers import LineNumbers
 from splitbrain.histories.store import load_with
 from splitbrain.histories.time_limit import RECORDS_PER_CHECK, OutOfTimeError, time_limit
+from splitbrain.support.advice import TIME_OPTION
 
 from ..storage.file_names import HISTORY
 from .check_result import CheckResult as CheckResult
@@ -96,7 +104,7 @@ def check_history(
         with time_limit(budget.seconds):
             history = _load(file, options)
     except OutOfTimeError:
-        reason = "timed out while reading the file: increase --time"
+        reason = f"timed out while reading the file: increase {TIME_OPTION}"
         yield unknown_result(History(), options, budget, name or source, reason)
         return
     except NoTimesError as error:
@@ -387,7 +395,7 @@ def _verdicts_of(choice: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
         if not choice.is_inferred:
             raise
         # The model was only inferred, so this is not an error in the history.
-        advice = "" if "--f " in error.reason else f": {ADVICE}"
+        advice = "" if isinstance(error, UnsupportedOperationError) else f": {ADVICE}"
         what = f"the model {choice.model.name}" if choice.model else "any known model"
         yield _unknown(f"the history does not fit {what}: {error.reason}{advice}")
     except (AttributeError, TypeError, ValueError) as error:  # A model's step may have returned the wrong shape.

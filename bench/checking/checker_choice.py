@@ -26,6 +26,7 @@ from splitbrain.histories.field_mapping import FieldMapping
 from splitbrain.histories.history import History
 from splitbrain.histories.jepsen_store import WORKLOADS as MAELSTROM
 from splitbrain.histories.jepsen_store import Store
+from splitbrain.support.advice import spelled
 
 from ..storage.file_names import HISTORY, TEST
 
@@ -166,7 +167,9 @@ def at_level(choice: CheckerChoice, level: str) -> CheckerChoice:
     if level == consistency_levels.LINEARIZABLE:
         if choice.history.labels.times != "none":
             return choice
-        reason = "linearizability cannot be checked without times: record them, or pass --level sequential"
+        reason = (
+            f"linearizability cannot be checked without times: record them, or pass {spelled('level', 'sequential')}"
+        )
         return replace(choice, history=choice.history.with_source(unjudged=reason))
     from splitbrain.checkers.consistency.checker import consistency
 

@@ -19,6 +19,7 @@ from splitbrain.checkers.checker import model_in
 from splitbrain.checkers.models.operation_names import listed_inputs, listed_outputs
 from splitbrain.histories.field_mapping import ALL, COUNT, ECHO, FieldMapping, option_token
 from splitbrain.histories.history import History
+from splitbrain.support.advice import spelled
 
 from .checker_choice import CheckerChoice
 
@@ -57,9 +58,9 @@ def caveats_of(history: History, choice: CheckerChoice, mapping: FieldMapping | 
     if refusals := sorted({*_refusals(mapping)}):
         caveats.append(f"these rejections were not checked: {', '.join(refusals)}")
     if writes := [f for f in mapping.names if _may_return_old_values(f, history, choice, mapping)]:
-        option = ",".join(f"{option_token(f)}=exchange" for f in writes)
+        option = spelled("f", {option_token(f): "exchange" for f in writes})
         caveats.append(
-            f"the results of {' and '.join(writes)} were not checked: if they are previous values, pass --f {option}"
+            f"the results of {' and '.join(writes)} were not checked: if they are previous values, pass {option}"
         )
     return caveats
 

@@ -23,6 +23,7 @@ from ..exit_codes import INVALID, exit_code_for
 from ..runner.replay_command import replay_command
 from ..storage.campaign_directories import is_campaign
 from ..storage.file_names import PAGE, REPORT, RESULTS, SHRUNK_DIR
+from ..storage.recordings import find_recording
 from ..storage.run_directory import read_record, wrap_os_errors
 from ..storage.stored_run import read_run
 from .common_options import runs_dir
@@ -52,11 +53,12 @@ def command(recorded: str | None, redacted: Path | None, runs_dir: Path) -> None
     """Open the report of RUN in a browser.
 
     RUN is a run directory, a run id or a prefix of one, `latest`, or a campaign's name or directory. The default is
-    the campaign that ran last, or after a single run the latest failure. A simulated run that did not fail is rerun
-    first, to record its trace. Set BROWSER to choose the browser.
+    the campaign that ran last, or after a single run the latest failure, including that of a `Recorder`. A simulated
+    run that did not fail is rerun first, to record its trace. Set BROWSER to choose the browser.
     """
     choose = choose_run if redacted else choose_result
-    page = _page(choose(recorded, runs_dir))
+    recording = None if redacted else find_recording(recorded, runs_dir)
+    page = recording / REPORT if recording else _page(choose(recorded, runs_dir))
     if redacted:
         _write_redacted(page, redacted)
     url = (redacted or page).resolve().as_uri()

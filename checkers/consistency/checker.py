@@ -18,6 +18,7 @@ from msgspec import Struct
 from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
+from splitbrain.support.advice import spelled
 from splitbrain.support.garbage_collection import without_collector
 
 from ..checker import Budget, Checker, stages
@@ -57,7 +58,9 @@ def consistency(model: Model, level: str) -> Checker:
     """Return the checker for a level in levels.py. Raise UsageError if the model does not support the level."""
     if model.access is None and level != "sequential":  # Only models of a single value have `access`.
         why = "can only be checked for registers with a single initial value"
-        raise UsageError(f"the level {level} {why}, not for the model {model.name}: try --level sequential")
+        raise UsageError(
+            f"the level {level} {why}, not for the model {model.name}: try {spelled('level', 'sequential')}"
+        )
     return _Consistency(model, level)
 
 

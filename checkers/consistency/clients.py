@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
+from splitbrain.support.advice import spelled
 
 SPLIT_SESSIONS_REASON: Final = (
     "it holds only if a client begins a new session after an unknown outcome or overlapping operations: "
@@ -37,7 +38,7 @@ def missing_clients_reason(history: History) -> str:
     if not anonymous:
         return ""
     subject = "1 operation has" if anonymous == 1 else f"{anonymous:,} operations have"
-    return f"{subject} no client, so the sessions are unknown: pass --fields client=NAME"
+    return f"{subject} no client, so the sessions are unknown: pass {spelled('fields', 'client=NAME')}"
 
 
 def is_split(history: History) -> bool:

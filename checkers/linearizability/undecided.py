@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from itertools import accumulate
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.advice import spelled
 
 from ..models.model import ANY, Model
 from ..models.step_kinds import kind_of
@@ -23,7 +24,7 @@ def advice_for(model: Model, operations: Sequence[Operation], limit: StopReason)
 
 def _remedies(model: Model, operations: Sequence[Operation]) -> Iterator[str]:
     if kind_of(model) == "counter":
-        yield "check only the bounds of each read with --model counter-bounds"
+        yield f"check only the bounds of each read with {spelled('model', 'counter-bounds')}"
     if _repeats_values(model, operations):
         yield "test with unique values"
     if model.is_own and model.is_read is Model.is_read:  # A user's model that still has the default.

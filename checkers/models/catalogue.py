@@ -17,6 +17,7 @@ from msgspec import Struct
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.argument_errors import argument_error
 from splitbrain.histories.value import to_value
+from splitbrain.support.advice import Advice
 from splitbrain.support.loading import resolve
 
 from ..checker import Checker
@@ -245,7 +246,10 @@ def model_of(given: object) -> Model:
     return given
 
 
-ADVICE: Final = "choose a model with --model (see `splitbrain list models`)"
+ADVICE: Final = Advice(
+    "choose a model with --model (see `splitbrain list models`)",
+    "choose a model with model=NAME (see `splitbrain list models`)",
+)
 
 
 class NoModelError(UsageError):

@@ -18,6 +18,7 @@ from splitbrain.histories.formats.vocabulary import COMPARING, COUNTER_OPS, WRIT
 from splitbrain.histories.history import History
 from splitbrain.histories.initial import as_json
 from splitbrain.histories.operation import Value
+from splitbrain.support.advice import Advice, spelled
 from splitbrain.support.loading import resolve
 
 from .catalogue import ADVICE, MODELS, NoModelError, by_name
@@ -91,13 +92,13 @@ def _require_possible_responses(history: History, model: Model) -> None:
 def _unsupported_names_error(names: frozenset[str], models: Sequence[Model]) -> NoModelError:
     listed = ", ".join(sorted(names))
     if all(name.isdecimal() or name in ("true", "false") for name in names):
-        first, *others = sorted(names)
-        more = f" --f {others[0]}=put" if others else ""
-        return NoModelError(f"the operations are called {listed}: map them to known ones, as in --f {first}=get{more}")
+        example = dict(zip(sorted(names), ("get", "put"), strict=False))
+        option = Advice(" ".join(f"--f {name}={f}" for name, f in example.items()), f"f={example}")
+        return NoModelError(f"the operations are called {listed}: map them to known ones, as in {option}")
     unsupported = min((names - model.functions - model.others for model in models), key=len)
     return NoModelError(
         f"no model supports the operation{'s' if len(names) > 1 else ''} {listed}: {ADVICE}, "
-        f"or map to a known operation with --f {min(unsupported)}=NAME"
+        f"or map to a known operation with {spelled('f', {min(unsupported): 'NAME'})}"
     )
 
 

@@ -21,6 +21,7 @@ from itertools import pairwise, product
 from typing import Any, Final, NamedTuple
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.advice import spelled
 from splitbrain.support.units import MILLISECOND
 
 from ...field_mapping import field_option
@@ -55,7 +56,8 @@ class IntervalSearch:
         # A transaction's steps were rewritten to `f`, `input` and `output`, which the user's file may not have.
         rewritten = ("f", "input", "output") if "txn" in self.columns.get("f", ()) else ()
         available = ", ".join(field for field in self.columns if field not in rewritten)
-        why = f"cannot find a field for {what}: pass --fields {option} (available fields: {available or 'none'})"
+        advice = f"pass {spelled('fields', option)}"
+        why = f"cannot find a field for {what}: {advice} (available fields: {available or 'none'})"
         return HistoryError(why, self.table.source.path)
 
     def candidates(self, meaning: str, fits: Callable[[str], object]) -> list[str]:

@@ -8,6 +8,8 @@ values is inferred, and only the last attempt may fail.
 from itertools import permutations
 from typing import Final, TypeAlias
 
+from splitbrain.support.advice import spelled
+
 from ..field_names import fields_suggesting
 from ..mapping.cells import PARTS
 from ..rows.table import values_at
@@ -43,7 +45,8 @@ def _infer_parts(sample: Sample, *, is_last: bool) -> None:
         builder.choose_fields(f"which field of a {kind} is which", choices)
         if not choices and is_last:
             option = ",".join(f"{meaning}=NAME" for meaning in PARTS[kind])
-            why = f"the input of {kind} must be the list [{', '.join(PARTS[kind])}], or fields: pass --fields {option}"
+            advice = f"pass {spelled('fields', option)}"
+            why = f"the input of {kind} must be the list [{', '.join(PARTS[kind])}], or fields: {advice}"
             raise sample.table.error_at(sample.layout.invocation_rows[sample.kind_rows[kind][0]], why)
 
 

@@ -18,6 +18,7 @@ from itertools import chain
 from typing import Any, Final
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.advice import spelled
 
 from ...field_mapping import ALL, ECHO, Ambiguity, UnsupportedChoice, field_option, option_token
 from ...history import History
@@ -118,7 +119,7 @@ def _require_inputs(index: ResponseIndex) -> None:
     writes = [] if builder.is_user_specified("input") or has_only_tags else index.names_of(WRITE_OPS)
     all_inputs_null = writes and not any(any(index.cells_of(f, index.columns.input, ok=False)) for f in writes)
     if all_inputs_null and all(known_meaning(response) for f in writes for response in index.responses[f]):
-        why = "every write writes null: specify the value field, as in --fields input=NAME"
+        why = f"every write writes null: specify the value field, as in {spelled('fields', 'input=NAME')}"
         unused = ", ".join(builder.fields_for("none"))
         raise HistoryError(f"{why} (unmapped fields: {unused})" if unused else why)
 

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.advice import spelled
 
 from ...event import NemesisEvent
 from ...field_mapping import OWN, FieldMapping
@@ -175,7 +176,7 @@ def _require_pairs(cells: Cells, history: History) -> None:
         f, value = malformed
         time = next(op.invoked for op in history if (op.f, op.input) == malformed)
         row = cells.layout.invocation_rows[[*zip(cells.f, cells.layout.invoked, strict=True)].index((f, time))]
-        advice = "it must be the list [expected, new], or pass --fields expected=NAME,new=NAME"
+        advice = f"it must be the list [expected, new], or pass {spelled('fields', 'expected=NAME,new=NAME')}"
         raise cells.table.error_at(row, f"the input of {f} is {value!r}: {advice}")
 
 

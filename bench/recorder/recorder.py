@@ -1,0 +1,202 @@
+"""`Recorder`, a proxy that logs calls (call_log.py), translates them (translation.py) and checks the history."""
+
+import operator
+import os
+import warnings
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from types import MethodType
+from typing import Any, Final, NoReturn
+
+from splitbrain.checkers.checker import Budget, budget_of
+from splitbrain.checkers.input_validation import IGNORED_OPERATION
+from splitbrain.checkers.models import Model
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+from splitbrain.reports.formatting.text import printable
+from splitbrain.support.encoding import for_stdout
+from splitbrain.support.units import Duration
+
+from ..checking.check import chosen_model, operation_names
+from .call_log import CallLog
+from .saving import model_argument
+from .snapshots import Snapshot
+from .specification import STANDARD_QUEUES, Specification
+from .translation import Translation
+from .verification import Verification
+
+__unittest = True  # leaves this module out of the tracebacks of unittest
+
+
+@dataclass(slots=True, eq=False)
+class Block:
+    """The operation of a `record` block. Assign its `result` before the block ends."""
+
+    result: object = ...
+
+
+_ENCLOSING_BLOCKS: Final = ContextVar[tuple[Block, ...]]("enclosing_blocks", default=())
+
+
+class Recorder:
+    """Wraps an object, and records the method calls of threads and asyncio tasks: `Recorder(Cache(), keyed=True)`.
+
+    `verify(model=None, budget=None, runs_dir="runs")` asserts that the calls are linearizable, and
+    `with record(name, *args) as call` records any other operation. An exception, a cancellation or an unfinished call
+    is an unknown outcome. No lock is held during a call.
+
+    Args:
+        target: The object under test. It is optional if you only use `record`.
+        keyed: Whether each call's first argument is a key. Keys are checked independently.
+        f: The model's operation for each unusual method name, as in `{"save": "write"}`. None ignores a method.
+        missing: The exceptions or results that mean a missing key or an empty queue, such as `KeyError` or `-1`.
+        failed: The exceptions or results that mean that an update had no effect, such as `queue.Full` or `False`.
+        initial: The initial value, a list of elements, or a dictionary with one of those per key. None means empty.
+        evicts: Whether keys may disappear at any time, as in a cache with a size limit.
+    """
+
+    def __init__(
+        self,
+        target: object = None,
+        *,
+        keyed: bool = False,
+        f: Mapping[str, str | None] | None = None,
+        missing: object = (),
+        failed: object = (),
+        initial: object = ...,
+        evicts: bool | None = None,
+    ) -> None:
+        self.__target: Any = target
+        self.__log = CallLog(target)
+        self.__open_blocks: set[Block] = set()
+        names = operation_names(f)
+        contents = _initial_contents(initial, keyed, self.__log.snapshots.take)
+        self.__specification = Specification(keyed, names, _as_tuple(missing), _as_tuple(failed), contents, evicts)
+        # Guessing which `verify` is meant could skip the check. These attributes hide the recorder's own methods.
+        for name in ("verify", "record"):
+            if callable(getattr(target, name, None)):
+                vars(self)[name] = self.__getattr__(name) if name in names else partial(_reject_ambiguous, name)
+
+    def verify(
+        self,
+        model: Model | str | None = None,
+        budget: Budget | Duration | None = None,
+        *,
+        runs_dir: str | os.PathLike[str] = "runs",
+    ) -> History:
+        """Assert that the calls so far are linearizable, and return their history.
+
+        Raises AssertionError for a violation, which is saved in `runs_dir`, and for an inconclusive check. Raises
+        UsageError if a call has no meaning in the model. `model` and `budget` are as in `splitbrain.check`.
+        """
+        __tracebackhide__ = True
+        if model is None:
+            model = STANDARD_QUEUES.get(type(self.__target))
+        try:
+            specification = replace(self.__specification, model=chosen_model(model))
+            translation = Translation(self.__log.events.copy(), specification, self.__log.snapshots)
+            verification = Verification(self.__target, translation, model_argument(model), budget_of(budget))
+        except UsageError as error:
+            raise error.with_traceback(None) from None  # Drops Splitbrain's frames.
+        if lines := verification.failure(Path(runs_dir)):
+            raise AssertionError(for_stdout("\n".join(map(printable, "\n".join(lines).split("\n")))))
+        for warning in verification.warnings():
+            warnings.warn(warning, stacklevel=2)
+        return verification.history
+
+    @contextmanager
+    def record(self, name: str, /, *args: object, **kwargs: object) -> Iterator[Block]:
+        """Record a block as one call of `name`. Calls to this recorder inside the block are part of that operation."""
+        log, block = self.__log, Block()
+        if self.__skips(name):
+            yield block
+            return
+        call = log.start(log.caller(), name, None, args, kwargs)
+        enclosing = _ENCLOSING_BLOCKS.get()
+        _ENCLOSING_BLOCKS.set((*enclosing, block))
+        self.__open_blocks.add(block)
+        try:
+            yield block
+        except BaseException as error:
+            log.ended(call, type(error))
+            raise
+        finally:
+            self.__open_blocks.remove(block)  # A task that was started inside the block may outlive it.
+            _ENCLOSING_BLOCKS.set(enclosing)
+        if block.result is ...:
+            log.ended(call)
+        else:
+            log.returned(call, block.result)
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith(("_Recorder__", "__")):
+            raise AttributeError(name)
+        attribute = getattr(self.__target, name)
+        is_method = callable(attribute) and not isinstance(attribute, type)
+        return partial(self.__invoke, name, attribute) if is_method else attribute
+
+    def __setattr__(self, name: str, value: object) -> None:
+        if name.startswith("_Recorder__"):
+            vars(self)[name] = value
+        else:
+            setattr(self.__target, name, value)
+
+    def __getitem__(self, key: object) -> Any:
+        return self.__apply("get", operator.getitem, key)
+
+    def __setitem__(self, key: object, value: object) -> None:
+        self.__apply("put", operator.setitem, key, value)
+
+    def __delitem__(self, key: object) -> None:
+        self.__apply("delete", operator.delitem, key)
+
+    def __contains__(self, key: object) -> bool:
+        return bool(self.__apply("contains", operator.contains, key))
+
+    def __len__(self) -> int:
+        return int(self.__apply("len", len))
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(self.__target)
+
+    def __bool__(self) -> bool:
+        return self.__target is None or bool(self.__target)
+
+    def __repr__(self) -> str:
+        return f"<Recorder of {type(self.__target).__name__}>"
+
+    def __apply(self, name: str, function: Callable[..., object], *args: object) -> Any:
+        return self.__invoke(name, MethodType(function, self.__target), *args)
+
+    def __invoke(self, name: str, method: Callable[..., object], /, *args: object, **kwargs: object) -> Any:
+        result = method(*args, **kwargs) if self.__skips(name) else self.__log.invoke(name, method, args, kwargs)
+        return self if result is self.__target else result  # Chained calls are recorded too.
+
+    def __skips(self, name: str) -> bool:
+        is_in_block = not self.__open_blocks.isdisjoint(_ENCLOSING_BLOCKS.get())
+        return is_in_block or self.__specification.names.get(name) == IGNORED_OPERATION
+
+
+def _initial_contents(
+    initial: object, keyed: bool, take: Callable[[object], Snapshot]
+) -> tuple[tuple[Snapshot | None, Snapshot], ...] | None:
+    if initial is ...:
+        return None
+    if keyed and isinstance(initial, Mapping):
+        return tuple((take(key), take(value)) for key, value in initial.items())
+    return () if initial is None else ((None, take(initial)),)
+
+
+def _as_tuple(declared: object) -> tuple[object, ...]:
+    return tuple(declared) if isinstance(declared, tuple | list | set) else (declared,)
+
+
+def _reject_ambiguous(name: str, /, *_args: object, **_kwargs: object) -> NoReturn:
+    raise UsageError(
+        f"both the recorder and its object have {name}(): call Recorder.{name}(recorder, …) for the recorder's, and "
+        f"pass f={{{name!r}: {name!r}}} to Recorder for the object's"
+    )

@@ -1,0 +1,133 @@
+"""The user's statements about a recorded object, and the model operation that each of its methods stands for."""
+
+import asyncio
+import queue
+from collections.abc import Mapping, Set
+from dataclasses import dataclass
+from typing import Final
+
+from splitbrain.checkers.checker import Checker
+from splitbrain.checkers.models import Model
+from splitbrain.errors import UsageError
+from splitbrain.histories.formats.vocabulary import OPERATIONS, normalize_name, operation, words
+
+from .snapshots import Snapshot
+
+INPUT_COUNTS: Final = {
+    **dict.fromkeys(words("read delete dequeue pop peek drain acquire release generate"), 0),
+    **dict.fromkeys(words("write create exchange append enqueue push add remove contains inc decr fetch-add"), 1),
+    **dict.fromkeys(words("cas compare-exchange"), 2),
+}
+"""The supported operations of bundled models, each with its number of arguments besides the key."""
+
+STANDARD_QUEUES: Final[Mapping[type, str]] = {
+    **dict.fromkeys((queue.Queue, queue.SimpleQueue, asyncio.Queue), "queue"),
+    **dict.fromkeys((queue.LifoQueue, asyncio.LifoQueue), "stack"),
+    **dict.fromkeys((queue.PriorityQueue, asyncio.PriorityQueue), "priority-queue"),
+}
+
+_UNCHECKED: Final = words("len contains keys values items qsize empty full task_done join locked ping close aclose")
+"""Methods that change no data. They are left out, unless the model has them."""
+_INSERTS: Final = words("put append add insert push enqueue")
+_REMOVALS: Final = words("get take pop popleft dequeue")
+_QUEUE: Final = dict.fromkeys(_INSERTS, "enqueue") | dict.fromkeys(_REMOVALS, "dequeue")
+_STACK: Final = dict.fromkeys(_INSERTS, "push") | dict.fromkeys(_REMOVALS, "pop")
+_REGISTER: Final = {
+    "get": "read",
+    "value": "read",
+    "get_value": "read",
+    "set_value": "write",
+    "put": "write",
+    "invalidate": "delete",
+}
+_ALIASES: Final = {
+    **dict.fromkeys(("queue", "unordered-queue", "total-queue"), _QUEUE),
+    **dict.fromkeys(("stack", "priority-queue"), _STACK),
+    "set": {"get": "read", "delete": "remove", "discard": "remove", "contains": "contains"},
+}
+
+
+@dataclass(frozen=True)
+class Specification:
+    """The arguments of `Recorder` and the model. `initial` has (key, value) pairs, where None means every key."""
+
+    keyed: bool
+    names: Mapping[str, str]
+    missing: tuple[object, ...]
+    failed: tuple[object, ...]
+    initial: tuple[tuple[Snapshot | None, Snapshot], ...] | None
+    evicts: bool | None
+    model: Model | Checker | None = None
+
+    def __post_init__(self) -> None:
+        has_results = not all(isinstance(each, type) for each in (*self.missing, *self.failed))
+        if self.own_model and (self.initial or self.evicts or has_results):
+            raise UsageError(
+                "your own model defines the initial state and the legal results: omit initial= and evicts=, and list "
+                "only exceptions in missing= and failed="
+            )
+
+    @property
+    def own_model(self) -> Model | None:
+        return self.model if isinstance(self.model, Model) and self.model.is_own else None
+
+    @property
+    def model_kind(self) -> str:
+        """The model's name without its argument, or "" if the model will be inferred."""
+        return self.model.name.partition(":")[0] if self.model else ""
+
+    def operations(self, methods: Set[str]) -> dict[str, str]:
+        """Map each checked method to its operation. Raises UsageError for a method that may change data unnoticed."""
+        names = {method: self.names.get(method, method) for method in sorted(methods)}
+        aliases = {} if self.own_model else self._aliases({*map(_standard_name, names.values())})
+        supported = self.own_model.functions if self.own_model else {*INPUT_COUNTS} - {"contains"} | {*aliases.values()}
+        operations = {}
+        for method, name in names.items():
+            standard = _standard_name(name)
+            candidates = (name, standard) if self.own_model else (aliases.get(standard, standard),)
+            if known := [candidate for candidate in candidates if candidate in supported]:
+                operations[method] = known[0]
+            elif method in self.names or method not in _UNCHECKED:
+                subject = f"the model {self.own_model.name} has no" if self.own_model else "unknown"
+                raise UsageError(
+                    f"{subject} operation {name}: pass f={{{method!r}: NAME}} to Recorder, where NAME is an operation "
+                    "of the model, or None if the method changes no data; or verify with your own model"
+                )
+        return operations
+
+    def _aliases(self, names: Set[str]) -> Mapping[str, str]:
+        """Choose the meanings of names such as `get`, which reads a register but removes an element from a queue."""
+        if self.model:
+            return _ALIASES.get(self.model_kind, _REGISTER)
+        if names & {"enqueue", "dequeue", "popleft"} and not names >= {"pop", "popleft"}:
+            return _QUEUE
+        if "push" in names or names >= {"append", "pop"}:
+            return {"append": "push"}
+        if "put" in names and not self.keyed:
+            raise UsageError(
+                "put may write a key, a queue or a register: pass keyed=True to Recorder if its first argument is a "
+                "key, or name the model, as in verify('queue') or verify('register')"
+            )
+        if "acquire" in names:
+            raise UsageError("name the type of lock, as in verify('mutex'), 'reentrant-mutex' or 'semaphore:2'")
+        is_set = not self.keyed and "write" not in names and names & {"contains", "discard", "delete"}
+        return _ALIASES["set"] if is_set else _REGISTER
+
+
+def declares_error(declared: tuple[object, ...], error: type[BaseException] | None) -> bool:
+    """Return whether `missing` or `failed` lists this exception or a base class."""
+    return error is not None and any(isinstance(each, type) and issubclass(error, each) for each in declared)
+
+
+def is_among(source: object, candidates: tuple[object, ...]) -> bool:
+    """Like `in`, but False is not 0, and the user's own `__eq__` is never called."""
+    is_plain = isinstance(source, int | float | str | bytes)
+    return any(each is source or (is_plain and type(each) is type(source) and each == source) for each in candidates)
+
+
+def _standard_name(method: str) -> str:
+    """Translate an alias such as `incr`. Unlike in a file, `get_all` is not a `get`, and `update` may not overwrite."""
+    if method in OPERATIONS or method == "update":
+        return method
+    standard = operation(normalize_name(method)[0])
+    return standard if standard in OPERATIONS else method

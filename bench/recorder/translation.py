@@ -1,0 +1,263 @@
+"""Translates logged calls into a history that needs no further interpretation.
+
+A user's own model sees arguments and results as they were. For bundled models, Python's conventions are translated:
+
+    get("a", 0) → 0             read → null; an unknown outcome if 0 was also written
+    get("a") → b"7"             read → 7, if 7 was written
+    pop("a") → 7                exchange null → 7
+    del d["a"] → KeyError       read → null, if `missing` lists KeyError
+    put(None)                   enqueue "<None>", because null means an empty queue
+    put("a", 7) → False         an unknown outcome, unless a read proves that it took effect
+"""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import count
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from splitbrain.errors import UsageError
+from splitbrain.histories.event import Completion, Event, Invocation
+from splitbrain.histories.formats.vocabulary import COUNTER_OPS, READ_OPS, words
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import BY_KEY, Outcome, Value
+
+from .arguments import ArgumentReader, history_key
+from .call_log import Call, Return
+from .snapshots import NOTHING, Snapshot, Snapshots
+from .specification import STANDARD_QUEUES, Specification, declares_error, is_among
+
+RETURNING_VALUES: Final = words("read dequeue pop peek exchange compare-exchange")
+"""The operations that return a stored value, or null."""
+_INSERTS: Final = words("enqueue push")
+_PLAIN_WRITES: Final = _INSERTS | {"write"}
+_NONE_ELEMENT: Final = "<None>"
+_EVICTION_NOTE: Final = "each cache miss is shown as a delete, because the key may have been evicted"
+
+
+class _Operation(Struct, frozen=True):
+    f: str
+    key: Value
+    input: Value
+    outcome: Outcome = "ok"
+    output: Value = None
+
+
+class Translation:
+    """The checked calls of a log. Raises UsageError if a call has no meaning in the model."""
+
+    def __init__(self, events: Sequence[Call | Return], specification: Specification, snapshots: Snapshots) -> None:
+        self.specification = specification
+        self.snapshots = snapshots
+        self.names = specification.operations({_call_of(event).name for event in events})
+        self.events = [event for event in events if _call_of(event).name in self.names]
+        self.returns = {event.call: event for event in self.events if isinstance(event, Return)}
+        reader = ArgumentReader(specification, snapshots)
+        calls = (event for event in self.events if isinstance(event, Call))
+        self.arguments = {call: reader.read(call, self.names[call.name]) for call in calls}
+
+        self._has_sums = not specification.own_model and self._is_counter()
+        self._shared = self._shared_objects()
+        self._written = Counter((history_key(key), self._value(snapshot)) for key, snapshot in self._inputs())
+        self._spellings = {(key, value): value for key, value in self._written}
+        for key, value in self._written:
+            if isinstance(value, int | float):
+                self._spellings.setdefault((key, str(value)), value)
+        self._observed = {
+            (history_key(self.arguments[call].key), self._stored_value(call, end.result))
+            for call, end in self.returns.items()
+            if end.result and self.names[call.name] in RETURNING_VALUES
+        }
+
+    def history(self) -> History:
+        operations = {call: self._operation(call) for call in self.arguments}
+        if self.specification.evicts:
+            operations = {call: _with_eviction(call, operation) for call, operation in operations.items()}
+        notes = [_EVICTION_NOTE] if self.specification.evicts else []
+        return History.from_events(_history_events(self.events, operations), notes).with_initial(self._initial())
+
+    def _is_counter(self) -> bool:
+        """Return whether some updates add numbers. A set has an `add` too, but its reads return no numbers."""
+        operations = {*self.names.values()}
+        reads = (end.result for call, end in self.returns.items() if end.result and self.names[call.name] == "read")
+        adds_numbers = "add" in operations and any(isinstance(read.value, int | str) for read in reads)
+        return adds_numbers or not operations.isdisjoint(COUNTER_OPS)
+
+    def _initial(self) -> Value:
+        values = []
+        for key, snapshot in self.specification.initial or ():
+            if key is None:
+                return self._value(snapshot)
+            values.append((str(history_key(key)), self._value(snapshot)))
+        return (BY_KEY, tuple(values)) if values else None
+
+    def _inputs(self) -> Iterator[tuple[Snapshot | None, Snapshot]]:
+        """Yield each (key, value) that the object was given."""
+        yield from self.specification.initial or ()
+        for arguments in self.arguments.values():
+            yield from ((arguments.key, snapshot) for snapshot in arguments.inputs)
+
+    def _shared_objects(self) -> dict[int, Value]:
+        """Find the objects that were stored by reference, and return the first value of each, by its `id`.
+
+        After `put(job); job.append(1)`, a correct `get()` returns `job` with contents that no call has written.
+        """
+        returned = {
+            id(end.result.source)
+            for call, end in self.returns.items()
+            if end.result and not any(end.result.source is each.source for each in self.arguments[call].inputs)
+        }
+        snapshots = [snapshot for _, snapshot in self._inputs() if id(snapshot.source) in returned]
+        return {id(snapshot.source): snapshot.value for snapshot in reversed(snapshots)}
+
+    def _value(self, snapshot: Snapshot) -> Value:
+        value = self._shared.get(id(snapshot.source), snapshot.value)
+        if self._has_sums and isinstance(value, str) and re.fullmatch("0|-?[1-9][0-9]{0,30}", value):
+            return int(value)  # Redis returns a counter as text.
+        return value
+
+    def _stored_value(self, call: Call, snapshot: Snapshot) -> Value:
+        """Return one spelling for equal values. SQLite returns True as 1, and Redis returns 1 as `b"1"`."""
+        value = self._value(snapshot)
+        if self.specification.own_model or self._has_sums:
+            return value
+        return self._spellings.get((history_key(self.arguments[call].key), value), value)
+
+    def _operation(self, call: Call) -> _Operation:
+        specification = self.specification
+        operation = self._request(call)
+        end = self.returns.get(call)
+        if end is None:
+            return replace(operation, outcome="info")
+        if declares_error(specification.missing, end.error):
+            return operation if specification.own_model else _with_missing_value(operation)
+        if end.error:
+            return replace(operation, outcome="fail" if declares_error(specification.failed, end.error) else "info")
+
+        if end.result is None and operation.f in READ_OPS | RETURNING_VALUES:
+            raise UsageError(f"record({call.name!r}) has no result: set `call.result` inside `with … as call`")
+        result = end.result or NOTHING
+        if specification.own_model:
+            return replace(operation, output=self._value(result))
+        if operation.f in RETURNING_VALUES:
+            return self._with_value(operation, call, result)
+        return self._with_status(operation, call, result)
+
+    def _request(self, call: Call) -> _Operation:
+        f, arguments = self.names[call.name], self.arguments[call]
+        key = history_key(arguments.key)
+        inputs = tuple(self._stored_value(call, snapshot) for snapshot in arguments.inputs)
+        operation = _Operation(f, key, inputs[0] if len(inputs) == 1 else inputs or None)
+        if self.specification.own_model:
+            return operation
+        if f == "push" and self.specification.model_kind == "priority-queue":
+            _require_priority(arguments.inputs[0].source)
+        if f in _INSERTS and operation.input is None:
+            return replace(operation, input=_NONE_ELEMENT)
+        if f == "pop" and self.specification.keyed and "push" not in self.names.values():
+            return replace(operation, f="exchange")
+        return operation
+
+    def _with_value(self, operation: _Operation, call: Call, result: Snapshot) -> _Operation:
+        """Complete an operation that returned a stored value, or a placeholder for a missing one."""
+        missing = self.specification.missing
+        default = self.arguments[call].default
+        value = self._stored_value(call, result)
+        was_written = (operation.key, value) in self._written or (None, value) in self._written
+        if value is None:
+            if operation.f not in ("dequeue", "pop", "peek") or not was_written:
+                return operation
+            # None is an element. It may also mean an empty queue, unless that is reported differently.
+            is_standard = type(getattr(call.method, "__self__", None)) in STANDARD_QUEUES
+            is_element = is_standard or (bool(missing) and None not in missing)
+            return replace(operation, output=_NONE_ELEMENT) if is_element else replace(operation, outcome="info")
+
+        if not is_among(result.source, (*missing, default.source) if default else missing):
+            return replace(operation, output=value)
+        if type(value) is int and self._has_sums:  # It may be a sum.
+            is_zero_count = value == 0 and {*self.names.values()} <= COUNTER_OPS | {"add", "read"}
+            return replace(operation, output=0) if is_zero_count else replace(operation, outcome="info")
+        return replace(operation, outcome="info") if was_written else operation
+
+    def _with_status(self, operation: _Operation, call: Call, result: Snapshot) -> _Operation:
+        """Complete an operation whose result is a status, a sum or irrelevant."""
+        f, value = operation.f, self._value(result)
+        if f in ("cas", "create", "contains"):
+            return replace(operation, output=bool(value) if value in (0, 1) else value)
+        if is_among(result.source, self.specification.failed) or (f in ("acquire", "release") and value is False):
+            return replace(operation, outcome="fail")
+        if f in _PLAIN_WRITES and value is False:  # It may mean "rejected", or "the key is not new".
+            write = (operation.key, operation.input)
+            took_effect = write in self._observed and self._written[write] == 1 and operation.input is not None
+            return operation if took_effect else replace(operation, outcome="info")
+        if f in _PLAIN_WRITES or f == "delete":
+            return operation
+        if f == "add" and type(value) is bool and self.specification.keyed and not self.specification.model:
+            raise UsageError(
+                f"{call.name}() may create a key or add to a set: pass f={{{call.name!r}: 'create'}} to Recorder, or "
+                "name the model, as in verify('set')"
+            )
+        if self._has_sums and value is False:
+            return replace(operation, outcome="info")
+        return replace(operation, output=value)
+
+
+def _call_of(event: Call | Return) -> Call:
+    return event if isinstance(event, Call) else event.call
+
+
+def _require_priority(element: object) -> None:
+    priority = element[0] if isinstance(element, tuple | list) and element else element
+    if not isinstance(priority, int | float | str) or priority == float("-inf"):
+        raise UsageError(f"cannot order {element!r:.60}: use finite numbers, strings or (priority, value) pairs")
+
+
+def _with_missing_value(operation: _Operation) -> _Operation:
+    """Complete an operation that raised a `missing` exception. That says nothing about the effect of a write."""
+    if operation.f == "delete":
+        return replace(operation, f="read")
+    if operation.f == "remove":
+        return replace(operation, output=False)
+    is_read = operation.f in RETURNING_VALUES and operation.input is None
+    return operation if is_read else replace(operation, outcome="info")
+
+
+def _with_eviction(call: Call, operation: _Operation) -> _Operation:
+    """A miss is always legal, and the key then stays missing until the next write. So a miss is exactly a delete."""
+    if operation.f not in ("read", "write", "delete", "exchange"):
+        raise UsageError(f"evicts=True supports reads, writes and deletes, but not {call.name}(): use your own model")
+    if operation.f in RETURNING_VALUES and operation.outcome == "ok" and operation.output is None:
+        return replace(operation, f="delete" if operation.input is None else "write")
+    return operation
+
+
+def _history_events(events: Sequence[Call | Return], operations: Mapping[Call, _Operation]) -> Iterator[Event]:
+    """Number the calls and callers. A caller gets another process if its last call is open or its outcome unknown."""
+    numbers = {call: number for number, call in enumerate(operations)}
+    new_processes = count()
+    idle_processes = defaultdict[object, list[int]](list)
+    processes: dict[Call, int] = {}
+    time = 0
+    for event in events:
+        time = max(time, event.time - events[0].time)  # A thread may be suspended after it has read the clock.
+        call = _call_of(event)
+        operation, number, idle = operations[call], numbers[call], idle_processes[call.caller]
+        if isinstance(event, Call):
+            process = processes[call] = idle.pop() if idle else next(new_processes)
+            yield Invocation(
+                operation=number, process=process, f=operation.f, key=operation.key, input=operation.input, time=time
+            )
+            continue
+        if operation.outcome != "info":
+            idle.append(processes[call])
+        yield Completion(
+            operation=number,
+            process=processes[call],
+            outcome=operation.outcome,
+            output=operation.output,
+            error=event.error.__name__ if event.error and operation.outcome != "ok" else None,
+            time=time,
+        )

@@ -1,0 +1,39 @@
+"""Spells the options in advice for their reader: `--f put=write` in a shell, and `f={'put': 'write'}` in Python."""
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Final
+
+from msgspec import Struct
+
+_IS_FOR_PYTHON: Final = ContextVar("is_for_python", default=False)
+
+
+class Advice(Struct, frozen=True):
+    """A text in both spellings. `str` chooses one, so it can be a module's constant."""
+
+    shell: str
+    python: str
+
+    def __str__(self) -> str:
+        return self.python if _IS_FOR_PYTHON.get() else self.shell
+
+
+TIME_OPTION: Final = Advice("--time", "budget=")
+
+
+@contextmanager
+def advice_for_python() -> Iterator[None]:
+    """Name the arguments of `splitbrain.check` in the messages that this block creates."""
+    token = _IS_FOR_PYTHON.set(True)
+    try:
+        yield
+    finally:
+        _IS_FOR_PYTHON.reset(token)
+
+
+def spelled(option: str, value: str | Mapping[str, str]) -> str:
+    """Spell one option with its value."""
+    text = value if isinstance(value, str) else ",".join(map("=".join, value.items()))
+    return str(Advice(f"--{option} {text}", f"{option}={value!r}"))

@@ -1,0 +1,285 @@
+"""Python's calling conventions cause neither false alarms nor empty passes."""
+
+import asyncio
+import queue
+import re
+import sqlite3
+import threading
+from collections import deque
+from concurrent.futures import Future
+from contextlib import closing, suppress
+from copy import deepcopy
+from dataclasses import dataclass
+from decimal import Decimal
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from splitbrain import ANY, Model, Recorder, UsageError, check
+
+pytestmark = pytest.mark.filterwarnings("ignore:no operations overlapped")
+
+
+@dataclass
+class Job:
+    steps: list
+
+
+def outcome(recorder, model=None):
+    try:
+        Recorder.verify(recorder, model)
+    except (AssertionError, UsageError) as error:
+        return str(error)
+    return "VALID"
+
+
+def replayed(script, **options):
+    """Record a script such as `set(1); get() -> 1`. A result that is an exception is raised."""
+    recorder = Recorder(**options)
+    for line in filter(None, script.split("; ")):
+        request, _, response = line.partition(" -> ")
+        name, _, arguments = request.partition("(")
+        result = eval(response or "None")
+        with suppress(LookupError, OSError, SystemExit), eval(f"recorder.record({name!r}, {arguments}") as call:
+            if isinstance(result, type):
+                raise result
+            call.result = result
+    return recorder
+
+
+KEYED = {"keyed": True}
+SCRIPTS = [
+    # Missing values
+    ("get(1, 0) -> 0; put(1, 5); get(1, default=0) -> 5", KEYED, "VALID"),
+    ("get(1, 0) -> 0; put(1, 0); get(1, 0) -> 0; get(1) -> 0", KEYED, "VALID"),
+    ("put(1, 5); get(1, 0) -> 0", KEYED, "INVALID"),
+    ("put(1, 5); pop(1) -> 5; pop(1, 0) -> 0", KEYED, "VALID"),
+    ("put(1, 5); pop(1) -> 5; pop(1) -> 5", KEYED, "INVALID"),
+    ("get(1, 0) -> 0; incr(1) -> 1; decr(1) -> 0; get(1, 0) -> 0", KEYED, "VALID"),
+    ("set(1); get() -> 1; delete(); get() -> -1", {}, "INCONCLUSIVE.*missing="),
+    ("set(1); get() -> 1; delete(); get() -> -1", {"missing": -1}, "VALID"),
+    ("set(1); get() -> KeyError", {"missing": LookupError}, "INVALID"),
+    ("set(1); delete() -> KeyError", {"missing": KeyError}, "INVALID"),
+    ("set(1); set(2) -> KeyError; get() -> 1", {"missing": KeyError}, "VALID"),
+    ("set(1); set(None); get()", {}, "VALID"),
+    ("dequeue(); enqueue(None); enqueue(1); dequeue(); dequeue() -> 1", {}, "VALID"),
+    # The outcomes of updates
+    ("set(1); set(2) -> SystemExit; get() -> 1; get() -> 2", {}, "VALID"),
+    ("set(1); set(2) -> OSError; get() -> 1; get() -> 2", {"failed": OSError}, "INVALID"),
+    ("set(1) -> True; set(2) -> False; get() -> 1", {}, "VALID"),
+    ("set(1) -> True; set(2) -> False; get() -> 2", {}, "VALID"),
+    ("set(1) -> True; set(2) -> False; get() -> 1; get() -> 2", {}, "INVALID"),
+    ("set(1) -> True; set(2) -> False; get() -> 2", {"failed": False}, "INVALID"),
+    ("set(1); set(2) -> 1; get() -> 2", {}, "VALID"),
+    ("set(1); set(2) -> 1; set(3) -> 1", {"f": {"set": "exchange"}}, "INVALID"),
+    ("inc() -> 0; inc() -> 1; get() -> 2", {}, "INCONCLUSIVE.*fetch-add"),
+    ("inc() -> 0; inc() -> 1; get() -> 2", {"f": {"inc": "fetch-add"}}, "VALID"),
+    ("inc() -> 1; inc() -> 1", {}, "INVALID"),
+    ("add(2) -> True; add(9) -> False; get() -> 2", {}, "VALID"),
+    ("setnx(1, 5) -> 1; setnx(1, 6) -> 0; cas(1, 5, 7) -> True; get(1) -> 7", KEYED, "VALID"),
+    ("add(1); contains(1) -> True; discard(1); contains(1) -> False", {}, "VALID"),
+    ("add(1); contains(1) -> False", {}, "INVALID"),
+    # Conversions
+    ("set('a'); get() -> b'a'; set(7); get() -> b'7'; set(True); get() -> 1", {}, "VALID"),
+    ("set(7); set(8); get() -> b'7'", {}, "INVALID"),
+    ("set('7'); incr() -> 8; get() -> b'8'", {}, "VALID"),
+    ("set([1]); get() -> '[1]'", {}, "INCONCLUSIVE.*convert"),
+    ("set('aa'); get() -> 'aa'; set('bb'); get() -> 'ab'", {}, "INVALID"),
+    ("put(1, 5); get(1.0) -> 5; get((0.5, True)); put('a', 6); get(b'a')", KEYED, "VALID"),
+    ("put('a', 6); get(b'a') -> 6", KEYED, "INCONCLUSIVE.*same key"),
+    # Initial contents
+    ("get(1) -> 5; put(1, 5); get(1) -> 5", KEYED, "INCONCLUSIVE.*initial="),
+    ("get(1) -> 5; put(1, 5); get(1) -> 5", {**KEYED, "initial": None}, "INVALID"),
+    ("get(1) -> b'5'; get(2); put(1, 6); delete(1); get(1)", {**KEYED, "initial": {1: 5}}, "VALID"),
+    ("inc(); decr(); get() -> 5", {}, "INCONCLUSIVE.*initial="),
+    ("inc(); get() -> -5", {}, "INCONCLUSIVE.*initial="),
+    ("inc(); decr(); get() -> 5", {"initial": 5}, "VALID"),
+    ("get() -> 0; inc(); decr(); get() -> 1", {}, "INVALID"),
+    ("append(2); popleft() -> 1", {}, "INCONCLUSIVE.*initial="),
+    ("append(2); popleft() -> 1", {"initial": [1]}, "VALID"),
+    ("add(2); contains(1) -> True", {}, "INCONCLUSIVE.*initial="),
+    # Eviction
+    ("set(1, ttl=5); get() -> 1; get()", {"evicts": True}, "VALID"),
+    ("set(1); set(2); get() -> 1", {"evicts": True}, "INVALID"),
+    ("set(1); get(); get() -> 1", {"evicts": True}, "INVALID"),
+    ("set(1); get()", {"evicts": True}, "INCONCLUSIVE"),
+    ("set(1); get()", {}, "INVALID.*evicts=True"),
+    ("set(1); get()", {"target": SimpleNamespace(maxsize=1)}, "INCONCLUSIVE.*evicts=True"),
+    ("set(1); get()", {"target": SimpleNamespace(maxsize=1), "evicts": False}, "INVALID"),
+    ("append(1); append(2); popleft() -> 2", {"target": deque(maxlen=1)}, "INCONCLUSIVE.*maxlen"),
+    # Empty passes
+    ("", {}, "INCONCLUSIVE  no operations were recorded"),
+    ("set(1) -> OSError", {}, "INCONCLUSIVE  no operation succeeded; 1 raised OSError"),
+    ("set(1) -> OSError; get()", {}, "INCONCLUSIVE  no update succeeded"),
+    ("set(1); get() -> OSError", {}, "INCONCLUSIVE.*only writes"),
+    ("get(1); put(1, 5); get(2)", KEYED, "INCONCLUSIVE  no call observed"),
+    # Calls without a certain meaning
+    ("set(1); clear(); get()", {}, "unknown operation clear: pass f="),
+    ("set(1); get_all() -> [1]", {}, "unknown operation get_all"),
+    ("save(1); stats(); qsize(); get() -> 1", {"f": {"save": "write", "stats": None}}, "VALID"),
+    ("set(1, 5, nx=True)", KEYED, "the argument nx"),
+    ("set(1, 5)", {}, "the argument 5.*keyed=True"),
+    ("put(1); get() -> 1", {}, "put may write"),
+    ("add(1, 5) -> True; get(1) -> 5", KEYED, "add.. may create"),
+    ("acquire(); acquire()", {}, "name the type of lock"),
+    ("push(1); push(2); pop() -> 1", {}, "INCONCLUSIVE.*'queue'"),
+    ("set(1); get() -> ...", {}, "record.* has no result"),
+]
+
+
+@pytest.mark.parametrize(("script", "options", "expected"), SCRIPTS)
+def test_scripts(script, options, expected):
+    message = outcome(replayed(script, **options))
+    assert re.match(expected, message, re.DOTALL), message
+    for saved in Path("runs").glob("recorded/*"):
+        verdict = check(saved)
+        assert not verdict
+        assert (verdict.grade == "invalid") == message.startswith("INVALID")
+
+
+@pytest.mark.parametrize("kind", [queue.Queue, queue.SimpleQueue, queue.LifoQueue, queue.PriorityQueue])
+def test_standard_queues(kind):
+    jobs = Recorder(kind(), missing=queue.Empty)
+    jobs.put(2, True, 1)
+    jobs.put(timeout=1, item=1)
+    jobs.put_nowait(3)
+    assert {jobs.get(False), jobs.get(timeout=1), jobs.get_nowait()} == {1, 2, 3}
+    with pytest.raises(queue.Empty):
+        jobs.get(block=False)
+    assert [operation.outcome for operation in jobs.verify()] == ["ok"] * 7
+
+
+@pytest.mark.parametrize("value", [None, object(), Future(), float("nan"), b"\xff", {1: {2}}, Job([]), 2**70, len])
+def test_any_object_is_an_element(value):
+    jobs = Recorder(queue.Queue())
+    jobs.put(value)
+    assert jobs.get() is value
+    put, get = jobs.verify()
+    assert put.input == get.output
+
+
+@pytest.mark.parametrize("copy", [lambda job: job, deepcopy], ids=["by reference", "by value"])
+def test_values_may_be_mutated(copy):
+    items = deque()
+    jobs = Recorder(SimpleNamespace(enqueue=lambda job: items.append(copy(job)), dequeue=items.popleft))
+    job = Job([Decimal(1)])
+    jobs.enqueue(job)
+    job.steps.append(job)
+    jobs.enqueue(job)
+    jobs.dequeue().steps.clear()
+    jobs.dequeue()
+    jobs.verify()
+
+
+def test_subscripts():
+    store = Recorder({}, keyed=True, missing=KeyError)
+    store["a"] = 1
+    assert (store["a"], "a" in store, len(store), list(store)) == (1, True, 1, ["a"])
+    del store["a"]
+    assert store.get("a", 7) == 7
+    assert [(each.f, each.output) for each in store.verify()] == [
+        ("write", None),
+        ("read", 1),
+        ("delete", None),
+        ("read", None),
+    ]
+
+
+def test_a_future_is_open_until_it_has_a_result():
+    futures = [Future(), Future(), Future(), Future()]
+    store = Recorder(SimpleNamespace(set=futures.__getitem__, get=iter([None, 0]).__next__))
+    assert [store.set(number) for number in range(4)] == futures
+    store.get()
+    futures[0].set_result(None)
+    futures[1].cancel()
+    futures[2].set_exception(OSError())
+    store.get()
+    assert [operation.outcome for operation in store.verify()] == ["ok", "info", "info", "info", "ok", "ok"]
+
+
+@pytest.mark.parametrize(
+    "wrap", [lambda get: get, lambda get: lambda: get(), lambda get: lambda: asyncio.create_task(get())]
+)
+def test_a_cancelled_call_has_an_unknown_outcome(wrap):
+    target = asyncio.Queue()
+    jobs = Recorder(SimpleNamespace(put=target.put, get=wrap(target.get)))
+
+    async def main():
+        cancelled, waiting = asyncio.ensure_future(jobs.get()), asyncio.ensure_future(jobs.get())
+        await asyncio.sleep(0)
+        cancelled.cancel()
+        await jobs.put(1)
+        assert await waiting == 1
+
+    asyncio.run(main())
+    assert [(each.outcome, each.output) for each in jobs.verify("queue")] == [("info", None), ("ok", 1), ("ok", None)]
+
+
+def test_a_block_includes_its_calls():
+    store = Recorder({}, keyed=True)
+    with store.record("inc", key="a"):
+        store["a"] = store.get("a", 0) + 1
+    store.get("a")
+    assert [operation.f for operation in store.verify()] == ["inc", "read"]
+
+
+def test_a_call_from_a_callback_is_a_separate_operation():
+    class Audited(dict):
+        def put(self, key, value):
+            self[key] = value
+            store["last"] = key
+            return self
+
+    store = Recorder(Audited(), keyed=True)
+    assert store.put(value=1, key="a").get("last") == "a"
+    assert [(each.process, each.key) for each in store.verify()] == [(0, "a"), (1, "last"), (0, "last")]
+
+
+def test_successive_threads_are_different_processes():
+    lock = Recorder(threading.Lock())
+    for method in (lock.acquire, lock.release):
+        thread = threading.Thread(target=method)
+        thread.start()
+        thread.join()
+    assert [operation.process for operation in lock.verify("mutex:anybody")] == [0, 1]
+
+
+def test_a_method_with_the_name_of_the_recorders_is_never_guessed():
+    target = SimpleNamespace(record=lambda _value: None, verify=lambda: 1)
+    with pytest.raises(UsageError, match=r"Recorder.verify\(recorder"):
+        Recorder(target).verify()
+    recorder = Recorder(target, f={"record": "write", "verify": "read"})
+    recorder.record(1)
+    recorder.verify()
+    assert len(Recorder.verify(recorder)) == 2
+
+
+def test_a_custom_model_gets_arguments_in_the_order_of_the_signature():
+    def move(source, target, amount=1, timeout=None, **options):
+        return amount
+
+    bank = Recorder(SimpleNamespace(move=move))
+    bank.move(target="b", source="a", timeout=3, note="x")
+    (move,) = bank.verify(Model("bank", {"move"}, 0, lambda state, each: [(each.input[2], state)]))
+    assert move.input == ("a", "b", 1, ("note", "x"))
+    assert "allows any result" in outcome(bank, Model("lax", {"move"}, 0, lambda state, _: [(ANY, state)]))
+
+
+def test_a_lost_update_in_sqlite():
+    recorder = Recorder()
+    with closing(sqlite3.connect(":memory:")) as database:
+        database.execute("CREATE TABLE counter AS SELECT 0 AS total")
+        (stale,) = database.execute("SELECT total FROM counter").fetchone()
+        for total, expected in (("total", "VALID"), (stale, "INVALID")):
+            with recorder.record("inc"):
+                database.execute(f"UPDATE counter SET total = {total} + 1")
+            with recorder.record("read") as call:
+                (call.result,) = database.execute("SELECT total FROM counter").fetchone()
+            assert outcome(recorder).startswith(expected)
+
+
+def test_a_weak_pass_warns():
+    with pytest.warns(UserWarning, match="no operations overlapped|missing=KeyError") as caught:
+        replayed("get() -> KeyError; set(1); get() -> 1").verify()
+    assert [warning.filename for warning in caught] == [__file__] * 2
