@@ -87,6 +87,8 @@ def _has_unwritten_value(operations: list[Operation], is_set: bool) -> bool:
     overwritten_at = min((each.return_ or inf for each in overwrites), default=inf)
     if any(each.f in ("delete", "exchange") and each.input is None for each in operations):
         overwritten_at = inf  # A placeholder for a missing key, such as -1, can appear again.
+    has_appends = any(operation.f == "append" for operation in operations)
+    prefixes = tuple(value for value in first_writes if has_appends and isinstance(value, str))
     for operation in operations:
         if operation.outcome != "ok" or operation.call > overwritten_at:
             continue
@@ -97,6 +99,8 @@ def _has_unwritten_value(operations: list[Operation], is_set: bool) -> bool:
         ):
             return True
         for value in _observed_values(operation, is_set):
+            if has_appends and (not value or str(value[0] if isinstance(value, tuple) else value).startswith(prefixes)):
+                continue
             if value is not None and (value not in first_writes or operation.precedes(first_writes[value])):
                 return True
     return False

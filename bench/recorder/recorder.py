@@ -161,7 +161,7 @@ class Recorder:
         return int(self.__apply("len", len))
 
     def __iter__(self) -> Iterator[Any]:
-        return iter(self.__target)
+        yield from self.__target
 
     def __bool__(self) -> bool:
         return self.__target is None or bool(self.__target)

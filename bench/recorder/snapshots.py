@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Mapping, Set
 from contextlib import suppress
 from enum import Enum
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from msgspec import Struct
 
@@ -45,7 +45,7 @@ class Snapshots:
 
     def _copy(self, source: Any, parents: tuple[int, ...]) -> Value:
         if type(source) in ATOMS:
-            return to_value(source)
+            return cast(Value, source)
         if id(source) in parents or len(parents) > _MAX_NESTING:
             return "…"
         parents = (*parents, id(source))

@@ -124,7 +124,10 @@ class Translation:
         value = self._value(snapshot)
         if self.specification.own_model or self._has_sums:
             return value
-        return self._spellings.get((history_key(self.arguments[call].key), value), value)
+        key = history_key(self.arguments[call].key)
+        if isinstance(value, tuple) and self.names[call.name] == "read" and "add" in self.names.values():
+            return tuple(self._spellings.get((key, element), element) for element in value)
+        return self._spellings.get((key, value), value)
 
     def _operation(self, call: Call) -> _Operation:
         specification = self.specification
@@ -155,6 +158,10 @@ class Translation:
             return operation
         if f == "push" and self.specification.model_kind == "priority-queue":
             _require_priority(arguments.inputs[0].source)
+        if "append" in self.names.values() and not all(isinstance(value, str) for value in inputs):
+            raise UsageError(
+                f"append needs strings, but {call.name}() got {operation.input!r:.60}: pass strings, or name another model, as in verify('queue')"
+            )
         if f in _INSERTS and operation.input is None:
             return replace(operation, input=_NONE_ELEMENT)
         if f == "pop" and self.specification.keyed and "push" not in self.names.values():
@@ -193,7 +200,7 @@ class Translation:
             write = (operation.key, operation.input)
             took_effect = write in self._observed and self._written[write] == 1 and operation.input is not None
             return operation if took_effect else replace(operation, outcome="info")
-        if f in _PLAIN_WRITES or f == "delete":
+        if f in _PLAIN_WRITES or f in ("delete", "append"):
             return operation
         if f == "add" and type(value) is bool and self.specification.keyed and not self.specification.model:
             raise UsageError(

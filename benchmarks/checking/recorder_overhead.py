@@ -1,5 +1,6 @@
 """Measures the CPU time that `Recorder` adds to a call, and the time that `verify` takes per call."""
 
+# ruff: noqa: T201
 import time
 import warnings
 from statistics import median

@@ -129,7 +129,7 @@ def with_standard_names(history: History, user_names: Mapping[str, str], known: 
     """
     names = {}
     if unknown := functions(history) - known:
-        from splitbrain.histories.formats.vocabulary import operation
+        from splitbrain.histories.formats.vocabulary import operation, set_operations
 
         # The field mapping of an imported file. For a custom model, it leaves the names as they were recorded.
         reading = history.reading
@@ -137,6 +137,8 @@ def with_standard_names(history: History, user_names: Mapping[str, str], known: 
             names = {f: operation(f) for f in unknown if operation(f) in known}
         else:
             names = {f: reading.names.get(f, f) if reading else operation(f) for f in unknown}
+            if reading is None and set_operations(functions(history)) and not have_no_input(history, {"remove"}):
+                names.pop("remove", None)  # It removes an element of a set, and does not delete a key.
     return renamed(history, {f: ours for f, ours in {**names, **user_names}.items() if f != ours})
 
 

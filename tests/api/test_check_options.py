@@ -29,7 +29,7 @@ def test_an_error_names_the_argument():
 
 
 def test_the_choices_of_a_question_are_python():
-    calls = [{**CALLS[0], "status": "vetoed"}, CALLS[1]]
+    calls = [{**CALLS[0], "status": "vetoed"}, {**CALLS[1], "result": None}]
     choices = re.findall(r"→ (valid|invalid): (.*)", check(calls, f=NAMES).reason)
     assert {grade for grade, _ in choices} == {"valid", "invalid"}
     for grade, arguments in choices:

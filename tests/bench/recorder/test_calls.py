@@ -88,7 +88,12 @@ SCRIPTS = [
     ("set('aa'); get() -> 'aa'; set('bb'); get() -> 'ab'", {}, "INVALID"),
     ("put(1, 5); get(1.0) -> 5; get((0.5, True)); put('a', 6); get(b'a')", KEYED, "VALID"),
     ("put('a', 6); get(b'a') -> 6", KEYED, "INCONCLUSIVE.*same key"),
+    ("sadd(1, 4) -> 1; smembers(1) -> {b'4'}", KEYED, "VALID"),
+    ("append('a') -> 1; append('b') -> 2; get() -> b'ab'", {}, "VALID"),
+    ("append('a'); append('b'); get() -> 'ba'", {}, "INVALID"),
+    ("set(1); append('b'); get() -> b'1b'", {}, "append needs strings"),
     # Initial contents
+    ("append('b'); get() -> 'ab'", {}, "INCONCLUSIVE.*initial="),
     ("get(1) -> 5; put(1, 5); get(1) -> 5", KEYED, "INCONCLUSIVE.*initial="),
     ("get(1) -> 5; put(1, 5); get(1) -> 5", {**KEYED, "initial": None}, "INVALID"),
     ("get(1) -> b'5'; get(2); put(1, 6); delete(1); get(1)", {**KEYED, "initial": {1: 5}}, "VALID"),

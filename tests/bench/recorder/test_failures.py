@@ -62,7 +62,7 @@ def test_the_printed_commands_work(cli, monkeypatch):
     assert message.endswith("--model register:0")
     assert cli(*command(message, "check")).exit_code == 1
     for arguments in (command(message, "show"), ["show"]):
-        assert "recorded/test_the_printed_commands_work/report.html" in cli(*arguments).out
+        assert "recorded/test_the_printed_commands_work/report.html" in cli(*arguments).stdout
 
 
 def test_show_chooses_the_newest_result():
