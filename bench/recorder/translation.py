@@ -160,7 +160,8 @@ class Translation:
             _require_priority(arguments.inputs[0].source)
         if "append" in self.names.values() and not all(isinstance(value, str) for value in inputs):
             raise UsageError(
-                f"append needs strings, but {call.name}() got {operation.input!r:.60}: pass strings, or name another model, as in verify('queue')"
+                f"append needs strings, but {call.name}() got {operation.input!r:.60}: pass strings, or name "
+                "another model, as in verify('queue')"
             )
         if f in _INSERTS and operation.input is None:
             return replace(operation, input=_NONE_ELEMENT)

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.advice import spelled
 
 from .model import Adapted, Model
 from .try_lock import with_rejections_failed
@@ -58,7 +59,8 @@ def unknown_holders_reason(history: History, *, is_reentrant: bool = False) -> s
     needs_holders = is_reentrant or any(f == "release" for f, _ in history.counts)
     if not history.labels.anonymous or not needs_holders:
         return ""
-    return "without clients, the lock's holders are unknown: pass --fields client=NAME, or --model mutex:anybody"
+    advice = f"pass {spelled('fields', 'client=NAME')}, or {spelled('model', 'mutex:anybody')}"
+    return f"without clients, the lock's holders are unknown: {advice}"
 
 
 def _may_name_holders(history: History) -> bool:

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from splitbrain.errors import HistoryError, InvalidResponseError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.advice import Advice, spelled
 
 from . import grow_only_sets
 from .model import Adapted, Model, Step
@@ -27,7 +28,8 @@ def adapt(model: Model, history: History) -> Adapted:
     history = _with_booleans(history)
     if have_no_input(history, {"remove", "contains"}):  # The keys are the elements, as in a map.
         if "read" in functions(history) or any(operation.key is None for operation in history):
-            raise HistoryError("remove and contains have no element: specify its field with --fields input=NAME")
+            option = spelled("fields", "input=NAME")
+            raise HistoryError(f"remove and contains have no element: specify its field with {option}")
         history = map_operations(history, lambda each: replace(each, input=None))
     whole = Model(
         model.name,
@@ -64,7 +66,8 @@ def _with_booleans(history: History) -> History:
                 "not true or false"
             )
             raise InvalidResponseError(
-                f"{what}: name its response with --fields output=NAME or --answers", operation.index
+                f"{what}: name its response with {spelled('fields', 'output=NAME')} or {Advice('--answers', 'answers=')}",
+                operation.index,
             )
         return replace(operation, output=bool(operation.output))
 

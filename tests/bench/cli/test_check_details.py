@@ -31,7 +31,7 @@ def test_an_annotation_is_a_condition_only_if_it_reads_like_one(field: str) -> N
 
 
 def test_an_incomplete_cas_names_the_option() -> None:
-    with pytest.raises(splitbrain.HistoryError, match="--fields expected=NAME,new=NAME"):
+    with pytest.raises(splitbrain.HistoryError, match="fields='expected=NAME,new=NAME'"):
         splitbrain.check(in_sequence({"op": "cas", "in": [1, 2], "out": True}, {"op": "cas", "in": 3, "out": True}))
 
 

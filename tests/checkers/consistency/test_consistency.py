@@ -126,7 +126,7 @@ def test_initial_values_and_compare_and_set():
 
 def test_levels_that_do_not_fit_are_refused():
     queue = [{"client": 0, "op": "enqueue", "in": 1, "call": 0, "return": 1}]
-    with pytest.raises(UsageError, match="try --level sequential"):
+    with pytest.raises(UsageError, match="try level='sequential'"):
         check(queue, level="causal")
     with pytest.raises(UsageError, match="is for single reads and writes"):
         check([queue[0] | {"op": "txn", "in": [["w", 1, 1]], "out": [["w", 1, 1]]}], level="sequential")

@@ -176,7 +176,7 @@ def test_operations_without_clients_do_not_pass(level, client):
     write = {"op": "write", "key": "x", "value": 1, "start": 1, "end": 5} | client
     verdict = check([write, {"op": "read", "key": "x", "value": None, "start": 11, "end": 15}], level=level)
     assert verdict.grade == "unknown"
-    assert "--fields client=NAME" in verdict.reason
+    assert "fields='client=NAME'" in verdict.reason
 
 
 @pytest.mark.parametrize("text", ["0w1 0r1 0r7", "0w1 0r1 0w2 0w2 1r2 1r1", "0r5 0w5"])

@@ -46,7 +46,7 @@ def test_agreeing_interpretations_give_a_verdict(tmp_path: Path, capsys: pytest.
 def test_python_api_exposes_the_field_mapping_and_the_ambiguity(tmp_path: Path) -> None:
     history = pickle.loads(pickle.dumps(splitbrain.load(table(tmp_path, TERM))))
     assert history.reading.fields["none"] == ("term",)
-    assert "the key → valid: --fields key=term" in splitbrain.check(history).reason
+    assert "the key → valid: fields='key=term'" in splitbrain.check(history).reason
     assert "may need --fields key=term" in history.filter(f="read").warnings[0]
     path = table(tmp_path, "op,value read,void write,1")
     assert splitbrain.check(splitbrain.load(path, answers={"void": "null"}))
