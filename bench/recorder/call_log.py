@@ -36,6 +36,11 @@ class Return(Struct, frozen=True):
     error: type[BaseException] | None = None
 
 
+class _ThreadState(threading.local):
+    def __init__(self) -> None:
+        self.identity = object()
+
+
 class CallLog:
     """`events` is in real-time order at any clock resolution. It needs no lock, because `list.append` is atomic."""
 
@@ -43,12 +48,12 @@ class CallLog:
         self.events: list[Call | Return] = []
         self.snapshots = Snapshots()
         self._target = target
-        self._thread = threading.local()
+        self._thread = _ThreadState()
 
     def caller(self) -> object:
         """Identify the current task or thread. Unlike a thread id, the result is never reused."""
         task = asyncio.current_task() if asyncio._get_running_loop() else None
-        return task or vars(self._thread).setdefault("identity", object())
+        return task or self._thread.identity
 
     def start(
         self, caller: object, name: str, method: Any, args: Sequence[object], kwargs: Mapping[str, object]

@@ -79,7 +79,8 @@ class Recorder:
         # Guessing which `verify` is meant could skip the check. These attributes hide the recorder's own methods.
         for name in ("verify", "record"):
             if callable(getattr(target, name, None)):
-                vars(self)[name] = self.__getattr__(name) if name in names else partial(_reject_ambiguous, name)
+                method = self.__getattr__(name) if name in names else partial(_reject_ambiguous, name)
+                super().__setattr__(name, method)
 
     def verify(
         self,
@@ -141,7 +142,7 @@ class Recorder:
 
     def __setattr__(self, name: str, value: object) -> None:
         if name.startswith("_Recorder__"):
-            vars(self)[name] = value
+            super().__setattr__(name, value)
         else:
             setattr(self.__target, name, value)
 

@@ -65,8 +65,9 @@ def _with_booleans(history: History) -> History:
                 f"operation {operation.index}: {operation.f} returns {format_model_value(operation.output)}, "
                 "not true or false"
             )
+            options = Advice("--fields output=NAME or --answers", "fields='output=NAME' or answers=")
             raise InvalidResponseError(
-                f"{what}: name its response with {spelled('fields', 'output=NAME')} or {Advice('--answers', 'answers=')}",
+                f"{what}: name its response with {options}",
                 operation.index,
             )
         return replace(operation, output=bool(operation.output))

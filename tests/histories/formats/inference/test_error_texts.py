@@ -95,7 +95,7 @@ def test_error_text_of_an_observed_write_determines_the_verdict(error: str, grad
 @pytest.mark.slow
 def test_many_errors_are_one_question(tmp_path: Path) -> None:
     gets = [{"error": f"StoreError in request {number}"} for number in range(200)]
-    assert "--answers 'get:<other>=absent'" in verdict_of(tmp_path, *gets).reason
+    assert "answers='get:<other>=absent'" in verdict_of(tmp_path, *gets).reason
     assert verdict_of(tmp_path, *gets, answers="get:<other>=absent").grade == "invalid"
     assert verdict_of(tmp_path, *gets, answers="get:<other>=info").grade == "valid"
     assert verdict_of(tmp_path, {"op": "delete"}, *gets).grade == "valid"
