@@ -6,7 +6,8 @@ recorders store an acknowledgement there instead:
     add 5 → "OK"     cannot be a sum, so `normalize_responses` drops it
     add 5 → 200      may be a sum or a status code, so `check_both_meanings` tries both
 
-A file's field mapping can declare the meaning of a response. Such a response is never reinterpreted.
+A file's field mapping can declare the meaning of a response. Such a response is never reinterpreted. Neither is a
+possible result in a literal history, such as that of a `Recorder`.
 """
 
 from collections.abc import Callable, Collection, Iterator, Sequence, Set
@@ -114,7 +115,7 @@ def _only_acknowledges(history: History, f: str) -> bool:
 def _is_convention(history: History, updates: Set[str]) -> bool:
     """Return whether many updates return one constant or status codes, and a later read returns another sum."""
     update_count = sum(history.counts.get((f, "ok"), 0) for f in updates if _responses(history, {f}))
-    if update_count <= _MAX_DOUBTFUL_UPDATES:
+    if history.source.is_literal or update_count <= _MAX_DOUBTFUL_UPDATES:
         return False
     responses = _responses(history, updates)
     is_constant = len(set(responses)) == 1 and not _is_declared(history, updates, responses)
@@ -135,7 +136,7 @@ def _is_convention(history: History, updates: Set[str]) -> bool:
 def _possible_status_codes(history: History, names: Set[str]) -> list[str]:
     """Return the responses as `--answers` tokens, if they are HTTP statuses, one return code, or echoed inputs."""
     responses = _responses(history, names)
-    if {*map(type, responses)} != {int} or _is_declared(history, names, responses):
+    if history.source.is_literal or {*map(type, responses)} != {int} or _is_declared(history, names, responses):
         return []
     numbers = set(responses)
     if numbers <= _HTTP_SUCCESSES:

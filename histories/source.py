@@ -37,6 +37,8 @@ class Source(Struct, Generic[H], frozen=True):
     """The operations that the reader moved to new processes."""
     has_original_lines: bool = True
     """False if the records were generated from another text, so that their line numbers are not those of the file."""
+    is_literal: bool = False
+    """Whether the recorder states that each output is a result, and never a status code or an echoed input."""
 
 
 def is_part(part: Sequence[Operation], whole: Sequence[Operation]) -> bool:

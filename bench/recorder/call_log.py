@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 
 from msgspec import Struct
 
-from .snapshots import NOTHING, Snapshot, Snapshots
+from .snapshots import TARGET, Snapshot, Snapshots
 
 Future: TypeAlias = "asyncio.Future[Any] | concurrent.futures.Future[Any]"
 
@@ -65,7 +65,7 @@ class CallLog:
         return call
 
     def returned(self, call: Call, result: object) -> None:
-        snapshot = NOTHING if result is self._target else self.snapshots.take(result)
+        snapshot = TARGET if result is self._target and result is not None else self.snapshots.take(result)
         self.events.append(Return(call, perf_counter_ns(), snapshot))
 
     def ended(self, call: Call, error: type[BaseException] | None = None) -> None:

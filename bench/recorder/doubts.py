@@ -1,6 +1,6 @@
 """Finds reasons to distrust a verdict: a pass that tested nothing, or a violation that rests on an unstated fact.
 
-Each function returns the reason with advice, or "". A reason never turns a violation into a pass.
+A reason includes advice, and is "" if there is none. It never turns a violation into a pass.
 """
 
 from collections import Counter, defaultdict
@@ -39,6 +39,38 @@ def unobserved_updates(history: History) -> str:
             if is_later_read or operation.output is not None or operation.f == "acquire":
                 return ""
     return "no call observed an update: read the object at the end" if updates else "no update succeeded"
+
+
+def unchecked_results(translation: Translation, history: History) -> Iterator[str]:
+    """Yield a warning for each method whose results were left out, although they may reveal the state."""
+    written = {(operation.key, operation.input) for operation in history if operation.f == "write"}
+    counts = Counter[tuple[str, str]]()
+    for call, operation in zip(translation.arguments, history, strict=True):
+        end = translation.returns.get(call)
+        if end is None or end.result is None or operation.outcome == "fail" or operation.output is not None:
+            continue
+        f, value = translation.names[call.name], end.result.value
+        is_informative = value not in (None, operation.input) and not isinstance(value, bool)
+        may_be_exchange = f == "write" and (operation.key, value) in written
+        if operation.outcome == "info" and f in RETURNING_VALUES:
+            counts[call.name, "they may be stored or missing values: use a placeholder that is never stored"] += 1
+        elif operation.outcome == "info":
+            counts[call.name, "if False means that it had no effect, pass failed=False"] += 1
+        elif is_informative and f in ("add", "remove"):
+            counts[call.name, "return whether the set changed, or None"] += 1
+        elif is_informative and may_be_exchange and call.name not in translation.specification.names:
+            counts[call.name, f"pass f={{{call.name!r}: 'exchange'}} for previous values, or else 'write'"] += 1
+    for (method, advice), count in counts.items():
+        yield f"results of {method}() were not checked ({count:,} in all): {advice}"
+
+
+def unclear_deletes(translation: Translation) -> Iterator[str]:
+    """Yield the deletes whose results may be acknowledgements, such as a constant True, or removed values."""
+    for method, f in translation.names.items():
+        if f == "delete" and method not in translation.specification.names and translation.returns_booleans(method):
+            has_both_booleans = [*map(type, translation.results[method])] == [bool, bool]
+            if not has_both_booleans:
+                yield method
 
 
 def similar_keys(translation: Translation) -> str:

@@ -4,7 +4,7 @@ import operator
 import os
 import warnings
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from functools import partial
@@ -91,7 +91,7 @@ class Recorder:
     ) -> History:
         """Assert that the calls so far are linearizable, and return their history.
 
-        Raises AssertionError for a violation, which is saved in `runs_dir`, and for an inconclusive check. Raises
+        Raises AssertionError for a violation or an inconclusive check, and saves the history in `runs_dir`. Raises
         UsageError if a call has no meaning in the model. `model` and `budget` are as in `splitbrain.check`.
         """
         __tracebackhide__ = True
@@ -164,6 +164,22 @@ class Recorder:
     def __iter__(self) -> Iterator[Any]:
         yield from self.__target
 
+    def __enter__(self) -> Any:
+        with self.__lock_operation("acquire"):
+            return self.__proxied(self.__target.__enter__())
+
+    def __exit__(self, *exception: object) -> Any:
+        with self.__lock_operation("release"):
+            return self.__target.__exit__(*exception)
+
+    async def __aenter__(self) -> Any:
+        with self.__lock_operation("acquire"):
+            return self.__proxied(await self.__target.__aenter__())
+
+    async def __aexit__(self, *exception: object) -> Any:
+        with self.__lock_operation("release"):
+            return await self.__target.__aexit__(*exception)
+
     def __bool__(self) -> bool:
         return self.__target is None or bool(self.__target)
 
@@ -175,7 +191,18 @@ class Recorder:
 
     def __invoke(self, name: str, method: Callable[..., object], /, *args: object, **kwargs: object) -> Any:
         result = method(*args, **kwargs) if self.__skips(name) else self.__log.invoke(name, method, args, kwargs)
+        return self.__proxied(result)
+
+    def __proxied(self, result: object) -> object:
         return self if result is self.__target else result  # Chained calls are recorded too.
+
+    def __lock_operation(self, name: str) -> AbstractContextManager[object]:
+        """Record one end of a `with` statement if the object is a lock. Other objects are only opened and closed."""
+        target = self.__target
+        if not hasattr(target, "__enter__") and not hasattr(target, "__aenter__"):
+            raise UsageError(f"{self!r} wraps no context manager: omit `with`, or use `with recorder.record(name)`")
+        is_lock = hasattr(target, "acquire") and hasattr(target, "release") and not self.__specification.keyed
+        return Recorder.record(self, name) if is_lock else nullcontext()
 
     def __skips(self, name: str) -> bool:
         is_in_block = not self.__open_blocks.isdisjoint(_ENCLOSING_BLOCKS.get())

@@ -22,20 +22,30 @@ from ..storage.recordings import create_recording
 from ..storage.run_directory import wrap_os_errors
 
 
-def save_failure(history: History, checked: CheckResult, model: str, runs: Path) -> list[str]:
-    """Return the commands that open the saved files. An error is returned too, so that it cannot hide the failure."""
+def save_failure(
+    history: History, checked: CheckResult, model: str, runs: Path, doubt: str = "", values: History | None = None
+) -> list[str]:
+    """Return the commands that open the saved files. An error is returned too, so that it cannot hide the failure.
+
+    `doubt` makes the verdict inconclusive. If `history` has only a store's keys, `values` is saved beside it.
+    """
     # The variable reads "tests/test_cache.py::test_get[1] (call)".
     test = os.environ.get("PYTEST_CURRENT_TEST", "").partition("::")[2].rpartition(" ")[0]
     try:
         with wrap_os_errors(runs):
             directory = create_recording(runs, test)
-            save(history, directory / HISTORY)
-            output_file.write(directory / REPORT, [_page(directory.name, checked).encode(errors="backslashreplace")])
+            save(history.with_warnings((*history.warnings, doubt)) if doubt else history, directory / HISTORY)
+            if values is not None:
+                save(values, directory / "values.jsonl")
+            page = _page(directory.name, checked, doubt)
+            output_file.write(directory / REPORT, [page.encode(errors="backslashreplace")])
     except SplitbrainError as error:
         return [f"note: saving failed: {error}"]
     path = shlex.quote(display_path(directory))
     option = f" --model {shlex.quote(model)}" if model else ""
-    return [f"Inspect:    splitbrain show {path}", f"Recheck:    splitbrain check {path}{option}"]
+    inspect = f"Inspect:    splitbrain show {path}"
+    # Only the recorder can raise or settle a doubt, so `check` would give another verdict.
+    return [inspect] if doubt else [inspect, f"Recheck:    splitbrain check {path}{option}"]
 
 
 def model_argument(model: Model | str | None) -> str:
@@ -52,14 +62,14 @@ def model_argument(model: Model | str | None) -> str:
     return model.name
 
 
-def _page(name: str, checked: CheckResult) -> str:
+def _page(name: str, checked: CheckResult, doubt: str) -> str:
     choice = checked.choice
     facts = [("model", choice.model.name)] if choice.model else []
     return render_check(
         name,
         checked.history,
         checked.verdicts,
-        checked.grade_and_reason,
+        ("vacuous", doubt) if doubt else checked.grade_and_reason,
         facts,
         warnings=checked.notes,
         checkers=choice.checkers,

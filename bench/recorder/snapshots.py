@@ -14,6 +14,7 @@ from msgspec import Struct
 from splitbrain.histories.operation import Value
 from splitbrain.histories.value import ATOMS, MAX_DEPTH, to_value
 
+_SEQUENCES: Final = (list, tuple, deque)
 _MAX_NESTING: Final = MAX_DEPTH // 3  # A dictionary takes two levels, and the argument list takes some.
 
 
@@ -22,9 +23,13 @@ class Snapshot(Struct, frozen=True):
 
     source: object
     value: Value
+    parts: "tuple[Snapshot, ...]" = ()
+    """The elements of a sequence that holds objects, each of which may be stored by reference."""
 
 
 NOTHING: Final = Snapshot(None, None)
+TARGET: Final = Snapshot(None, None)
+"""The result of a method that returns its own object, as for chained calls."""
 
 
 class Snapshots:
@@ -35,7 +40,11 @@ class Snapshots:
         self._lock = threading.RLock()
 
     def take(self, source: object) -> Snapshot:
-        return Snapshot(source, self._copy(source, ()))
+        items = list(source) if isinstance(source, _SEQUENCES) else None
+        if not items or ATOMS.issuperset(map(type, items)):
+            return Snapshot(source, self._copy(source, ()))
+        parts = tuple(Snapshot(item, self._copy(item, (id(source),))) for item in items)
+        return Snapshot(source, tuple(part.value for part in parts), parts)
 
     def has_seen(self, source: object) -> bool:
         """Return whether the object has a label."""
@@ -59,7 +68,7 @@ class Snapshots:
         if isinstance(source, bytes | bytearray | memoryview):
             return bytes(source).decode(errors="backslashreplace")
         # `list` copies a built-in container atomically, even if another thread is changing it.
-        if isinstance(source, list | tuple | deque):
+        if isinstance(source, _SEQUENCES):
             return tuple([self._copy(item, parents) for item in list(source)])
         if isinstance(source, Set | Mapping):
             items = list(source.items() if isinstance(source, Mapping) else source)

@@ -9,7 +9,7 @@ from typing import Final
 from splitbrain.checkers.checker import Checker
 from splitbrain.checkers.models import Model
 from splitbrain.errors import UsageError
-from splitbrain.histories.formats.vocabulary import OPERATIONS, normalize_name, operation, words
+from splitbrain.histories.formats.vocabulary import COUNTER_OPS, OPERATIONS, normalize_name, operation, words
 
 from .snapshots import Snapshot
 
@@ -28,6 +28,7 @@ STANDARD_QUEUES: Final[Mapping[type, str]] = {
 
 _UNCHECKED: Final = words("len contains keys values items qsize empty full task_done join locked ping close aclose")
 """Methods that change no data. They are left out, unless the model has them."""
+_UNSUPPORTED_MODELS: Final = words("bank versioned versioned-register multi-register transactions watch")
 _INSERTS: Final = words("put append add insert push enqueue")
 _REMOVALS: Final = words("get take pop popleft dequeue")
 _QUEUE: Final = dict.fromkeys(_INSERTS, "enqueue") | dict.fromkeys(_REMOVALS, "dequeue")
@@ -60,6 +61,8 @@ class Specification:
     model: Model | Checker | None = None
 
     def __post_init__(self) -> None:
+        if not self.own_model and self.model_kind in _UNSUPPORTED_MODELS:
+            raise UsageError(f"Recorder does not support the model {self.model_kind}: verify with your own Model")
         has_results = not all(isinstance(each, type) for each in (*self.missing, *self.failed))
         if self.own_model and (self.initial or self.evicts or has_results):
             raise UsageError(
@@ -90,8 +93,8 @@ class Specification:
             elif method in self.names or method not in _UNCHECKED:
                 subject = f"the model {self.own_model.name} has no" if self.own_model else "unknown"
                 raise UsageError(
-                    f"{subject} operation {name}: pass f={{{method!r}: NAME}} to Recorder, where NAME is an operation "
-                    "of the model, or None if the method changes no data; or verify with your own model"
+                    f"{subject} operation {name}: pass f={{{method!r}: NAME}} to Recorder, where NAME is None if the "
+                    f"method changes no data, or one of {', '.join(sorted(supported))}; or verify with your own model"
                 )
         return operations
 
@@ -110,7 +113,11 @@ class Specification:
             )
         if "acquire" in names:
             raise UsageError("name the type of lock, as in verify('mutex'), 'reentrant-mutex' or 'semaphore:2'")
-        is_set = not self.keyed and "write" not in names and names & {"contains", "discard", "delete"}
+        if names == {"add"}:
+            raise UsageError("add may update a set or a counter: call verify('set') or verify('counter')")
+        is_set = (
+            not self.keyed and names.isdisjoint({"write", *COUNTER_OPS}) and names & {"contains", "discard", "delete"}
+        )
         return _ALIASES["set"] if is_set else _REGISTER
 
 

@@ -12,7 +12,7 @@ A user's own model sees arguments and results as they were. For bundled models, 
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from itertools import count
 from typing import Final
 
@@ -27,18 +27,19 @@ from splitbrain.histories.operation import BY_KEY, Outcome, Value
 
 from .arguments import ArgumentReader, history_key
 from .call_log import Call, Return
-from .snapshots import NOTHING, Snapshot, Snapshots
+from .plain_data import require_faithful
+from .snapshots import NOTHING, TARGET, Snapshot, Snapshots
 from .specification import STANDARD_QUEUES, Specification, declares_error, is_among
 
 RETURNING_VALUES: Final = words("read dequeue pop peek exchange compare-exchange")
 """The operations that return a stored value, or null."""
 _INSERTS: Final = words("enqueue push")
 _PLAIN_WRITES: Final = _INSERTS | {"write"}
-_NONE_ELEMENT: Final = "<None>"
+NONE_ELEMENT: Final = "<None>"
 _EVICTION_NOTE: Final = "each cache miss is shown as a delete, because the key may have been evicted"
 
 
-class _Operation(Struct, frozen=True):
+class TranslatedCall(Struct, frozen=True):
     f: str
     key: Value
     input: Value
@@ -52,16 +53,22 @@ class Translation:
     def __init__(self, events: Sequence[Call | Return], specification: Specification, snapshots: Snapshots) -> None:
         self.specification = specification
         self.snapshots = snapshots
-        self.names = specification.operations({_call_of(event).name for event in events})
+        self.log = events
+        self.names = self._names({_call_of(event).name for event in events})
         self.events = [event for event in events if _call_of(event).name in self.names]
         self.returns = {event.call: event for event in self.events if isinstance(event, Return)}
+        self.results: dict[str, set[Value]] = {method: set() for method in self.names}
+        for call, end in self.returns.items():
+            if end.result:
+                self.results[call.name].add(end.result.value)
         reader = ArgumentReader(specification, snapshots)
         calls = (event for event in self.events if isinstance(event, Call))
         self.arguments = {call: reader.read(call, self.names[call.name]) for call in calls}
 
         self._has_sums = not specification.own_model and self._is_counter()
-        self._shared = self._shared_objects()
-        self._written = Counter((history_key(key), self._value(snapshot)) for key, snapshot in self._inputs())
+        self._shared: dict[int, Value] = {}
+        self._find_shared_objects()
+        self._written = Counter((history_key(key), self._value(snapshot)) for key, snapshot in self.inputs())
         self._spellings = {(key, value): value for key, value in self._written}
         for key, value in self._written:
             if isinstance(value, int | float):
@@ -73,18 +80,42 @@ class Translation:
         }
 
     def history(self) -> History:
-        operations = {call: self._operation(call) for call in self.arguments}
-        if self.specification.evicts:
-            operations = {call: _with_eviction(call, operation) for call, operation in operations.items()}
-        notes = [_EVICTION_NOTE] if self.specification.evicts else []
-        return History.from_events(_history_events(self.events, operations), notes).with_initial(self._initial())
+        operations = {call: self._translated(call) for call in self.arguments}
+        history = History.from_events(_history_events(self.events, operations), self._notes())
+        return history.with_initial(self._initial()).with_source(is_literal=True)
+
+    def inputs(self) -> Iterator[tuple[Snapshot | None, Snapshot]]:
+        """Yield each (key, value) that the object was given."""
+        yield from self.specification.initial or ()
+        for arguments in self.arguments.values():
+            yield from ((arguments.key, snapshot) for snapshot in arguments.inputs)
+
+    def returns_booleans(self, method: str) -> bool:
+        """Redis returns them as 0 and 1."""
+        return bool(self.results[method]) and self.results[method] <= {False, True}
+
+    def _names(self, methods: Set[str]) -> dict[str, str]:
+        return self.specification.operations(methods)
+
+    def _notes(self) -> list[str]:
+        chained = sorted({call.name for call, end in self.returns.items() if end.result is TARGET})
+        notes = [f"{method}() returned the object itself, which is recorded as null" for method in chained]
+        return [*notes, _EVICTION_NOTE] if self.specification.evicts else notes
+
+    def _translated(self, call: Call) -> TranslatedCall:
+        operation = self._operation(call)
+        return _with_eviction(call, operation) if self.specification.evicts else operation
 
     def _is_counter(self) -> bool:
         """Return whether some updates add numbers. A set has an `add` too, but its reads return no numbers."""
         operations = {*self.names.values()}
-        reads = (end.result for call, end in self.returns.items() if end.result and self.names[call.name] == "read")
-        adds_numbers = "add" in operations and any(isinstance(read.value, int | str) for read in reads)
-        return adds_numbers or not operations.isdisjoint(COUNTER_OPS)
+        if "add" not in operations or operations & COUNTER_OPS:
+            return bool(operations & COUNTER_OPS)
+        if self.specification.model:
+            return not self.specification.model_kind.startswith("set")
+        reads = (value for method, f in self.names.items() if f == "read" for value in self.results[method])
+        is_register = not operations <= {"add", "remove", "contains", "read", "delete"}
+        return is_register or any(isinstance(value, int | float | str) for value in reads)
 
     def _initial(self) -> Value:
         values = []
@@ -94,27 +125,24 @@ class Translation:
             values.append((str(history_key(key)), self._value(snapshot)))
         return (BY_KEY, tuple(values)) if values else None
 
-    def _inputs(self) -> Iterator[tuple[Snapshot | None, Snapshot]]:
-        """Yield each (key, value) that the object was given."""
-        yield from self.specification.initial or ()
-        for arguments in self.arguments.values():
-            yield from ((arguments.key, snapshot) for snapshot in arguments.inputs)
-
-    def _shared_objects(self) -> dict[int, Value]:
-        """Find the objects that were stored by reference, and return the first value of each, by its `id`.
+    def _find_shared_objects(self) -> None:
+        """Find the objects that were stored by reference, and keep the first value of each, by its `id`.
 
         After `put(job); job.append(1)`, a correct `get()` returns `job` with contents that no call has written.
         """
-        returned = {
-            id(end.result.source)
-            for call, end in self.returns.items()
-            if end.result and not any(end.result.source is each.source for each in self.arguments[call].inputs)
-        }
-        snapshots = [snapshot for _, snapshot in self._inputs() if id(snapshot.source) in returned]
-        return {id(snapshot.source): snapshot.value for snapshot in reversed(snapshots)}
+        returned = set()
+        for call, end in self.returns.items():
+            if end.result:
+                given = {id(each.source) for each in _with_parts(*self.arguments[call].inputs)}
+                returned |= {id(each.source) for each in _with_parts(end.result)} - given
+        for snapshot in _with_parts(*(snapshot for _, snapshot in self.inputs())):
+            if id(snapshot.source) in returned:
+                self._shared[id(snapshot.source)] = self._value(snapshot)
 
     def _value(self, snapshot: Snapshot) -> Value:
-        value = self._shared.get(id(snapshot.source), snapshot.value)
+        if id(snapshot.source) in self._shared:
+            return self._shared[id(snapshot.source)]
+        value = tuple(map(self._value, snapshot.parts)) or snapshot.value
         if self._has_sums and isinstance(value, str) and re.fullmatch("0|-?[1-9][0-9]{0,30}", value):
             return int(value)  # Redis returns a counter as text.
         return value
@@ -129,7 +157,7 @@ class Translation:
             return tuple(self._spellings.get((key, element), element) for element in value)
         return self._spellings.get((key, value), value)
 
-    def _operation(self, call: Call) -> _Operation:
+    def _operation(self, call: Call) -> TranslatedCall:
         specification = self.specification
         operation = self._request(call)
         end = self.returns.get(call)
@@ -144,18 +172,27 @@ class Translation:
             raise UsageError(f"record({call.name!r}) has no result: set `call.result` inside `with … as call`")
         result = end.result or NOTHING
         if specification.own_model:
+            require_faithful(call.name, result, is_argument=False)
             return replace(operation, output=self._value(result))
+        if result is TARGET and operation.f in READ_OPS:
+            raise UsageError(f"{call.name}() returned the object itself: return a copy, or make one inside record()")
         if operation.f in RETURNING_VALUES:
             return self._with_value(operation, call, result)
         return self._with_status(operation, call, result)
 
-    def _request(self, call: Call) -> _Operation:
+    def _request(self, call: Call) -> TranslatedCall:
         f, arguments = self.names[call.name], self.arguments[call]
         key = history_key(arguments.key)
         inputs = tuple(self._stored_value(call, snapshot) for snapshot in arguments.inputs)
-        operation = _Operation(f, key, inputs[0] if len(inputs) == 1 else inputs or None)
+        operation = TranslatedCall(f, key, inputs[0] if len(inputs) == 1 else inputs or None)
         if self.specification.own_model:
+            for snapshot in arguments.inputs:
+                require_faithful(call.name, snapshot, is_argument=True)
             return operation
+        if self._has_sums and f in {"add", *COUNTER_OPS} and type(operation.input) not in (int, type(None)):
+            amount = arguments.inputs[0].source
+            advice = "pass keyed=True to Recorder if it is a key" if isinstance(amount, str) else "use an integer"
+            raise UsageError(f"{call.name}() got the amount {amount!r:.60}: {advice}, or verify with your own model")
         if f == "push" and self.specification.model_kind == "priority-queue":
             _require_priority(arguments.inputs[0].source)
         if "append" in self.names.values() and not all(isinstance(value, str) for value in inputs):
@@ -164,12 +201,12 @@ class Translation:
                 "another model, as in verify('queue')"
             )
         if f in _INSERTS and operation.input is None:
-            return replace(operation, input=_NONE_ELEMENT)
+            return replace(operation, input=NONE_ELEMENT)
         if f == "pop" and self.specification.keyed and "push" not in self.names.values():
             return replace(operation, f="exchange")
         return operation
 
-    def _with_value(self, operation: _Operation, call: Call, result: Snapshot) -> _Operation:
+    def _with_value(self, operation: TranslatedCall, call: Call, result: Snapshot) -> TranslatedCall:
         """Complete an operation that returned a stored value, or a placeholder for a missing one."""
         missing = self.specification.missing
         default = self.arguments[call].default
@@ -181,7 +218,7 @@ class Translation:
             # None is an element. It may also mean an empty queue, unless that is reported differently.
             is_standard = type(getattr(call.method, "__self__", None)) in STANDARD_QUEUES
             is_element = is_standard or (bool(missing) and None not in missing)
-            return replace(operation, output=_NONE_ELEMENT) if is_element else replace(operation, outcome="info")
+            return replace(operation, output=NONE_ELEMENT) if is_element else replace(operation, outcome="info")
 
         if not is_among(result.source, (*missing, default.source) if default else missing):
             return replace(operation, output=value)
@@ -190,13 +227,16 @@ class Translation:
             return replace(operation, output=0) if is_zero_count else replace(operation, outcome="info")
         return replace(operation, outcome="info") if was_written else operation
 
-    def _with_status(self, operation: _Operation, call: Call, result: Snapshot) -> _Operation:
+    def _with_status(self, operation: TranslatedCall, call: Call, result: Snapshot) -> TranslatedCall:
         """Complete an operation whose result is a status, a sum or irrelevant."""
         f, value = operation.f, self._value(result)
         if f in ("cas", "create", "contains"):
             return replace(operation, output=bool(value) if value in (0, 1) else value)
         if is_among(result.source, self.specification.failed) or (f in ("acquire", "release") and value is False):
             return replace(operation, outcome="fail")
+        if f == "acquire" and (value is None or value is True):  # `with lock` has no result, and cannot be refused.
+            is_refused = value is None and result is not NOTHING and True in self.results[call.name]
+            return replace(operation, outcome="fail") if is_refused else operation
         if f in _PLAIN_WRITES and value is False:  # It may mean "rejected", or "the key is not new".
             write = (operation.key, operation.input)
             took_effect = write in self._observed and self._written[write] == 1 and operation.input is not None
@@ -208,6 +248,9 @@ class Translation:
                 f"{call.name}() may create a key or add to a set: pass f={{{call.name!r}: 'create'}} to Recorder, or "
                 "name the model, as in verify('set')"
             )
+        if f in ("add", "remove") and not self._has_sums:
+            is_checked = value is not None and self.results[call.name] <= {False, True, None}
+            return replace(operation, output=bool(value)) if is_checked else operation
         if self._has_sums and value is False:
             return replace(operation, outcome="info")
         return replace(operation, output=value)
@@ -217,13 +260,17 @@ def _call_of(event: Call | Return) -> Call:
     return event if isinstance(event, Call) else event.call
 
 
+def _with_parts(*snapshots: Snapshot) -> list[Snapshot]:
+    return [each for snapshot in snapshots for each in (*snapshot.parts, snapshot)]
+
+
 def _require_priority(element: object) -> None:
     priority = element[0] if isinstance(element, tuple | list) and element else element
     if not isinstance(priority, int | float | str) or priority == float("-inf"):
         raise UsageError(f"cannot order {element!r:.60}: use finite numbers, strings or (priority, value) pairs")
 
 
-def _with_missing_value(operation: _Operation) -> _Operation:
+def _with_missing_value(operation: TranslatedCall) -> TranslatedCall:
     """Complete an operation that raised a `missing` exception. That says nothing about the effect of a write."""
     if operation.f == "delete":
         return replace(operation, f="read")
@@ -233,7 +280,7 @@ def _with_missing_value(operation: _Operation) -> _Operation:
     return operation if is_read else replace(operation, outcome="info")
 
 
-def _with_eviction(call: Call, operation: _Operation) -> _Operation:
+def _with_eviction(call: Call, operation: TranslatedCall) -> TranslatedCall:
     """A miss is always legal, and the key then stays missing until the next write. So a miss is exactly a delete."""
     if operation.f not in ("read", "write", "delete", "exchange"):
         raise UsageError(f"evicts=True supports reads, writes and deletes, but not {call.name}(): use your own model")
@@ -242,7 +289,7 @@ def _with_eviction(call: Call, operation: _Operation) -> _Operation:
     return operation
 
 
-def _history_events(events: Sequence[Call | Return], operations: Mapping[Call, _Operation]) -> Iterator[Event]:
+def _history_events(events: Sequence[Call | Return], operations: Mapping[Call, TranslatedCall]) -> Iterator[Event]:
     """Number the calls and callers. A caller gets another process if its last call is open or its outcome unknown."""
     numbers = {call: number for number, call in enumerate(operations)}
     new_processes = count()

@@ -12,23 +12,30 @@ from typing import Any, Final
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.models import by_name
 from splitbrain.checkers.models.initial_values import SINGLE_VALUE_MODELS
-from splitbrain.errors import HistoryError, UsageError
+from splitbrain.checkers.models.values import same
+from splitbrain.checkers.verdict import caveats_in
+from splitbrain.errors import HistoryError, OperationError, UnsupportedOperationError, UsageError
+from splitbrain.histories.history import History
 from splitbrain.reports.formatting.labels import verdict_label
 
 from ..checking.check import check_until_counterexample, merged_verdict
-from ..checking.check_history import CheckOptions
+from ..checking.check_history import CheckOptions, CheckResult
 from ..checking.unchecked_responses import accepts_anything
 from . import doubts
 from .call_log import Call
+from .plain_data import strictly_same
+from .presence import UNCHECKED_DELETE, PresenceTranslation, needs_presence_check
 from .saving import save_failure
 from .specification import declares_error
 from .translation import Translation
 
 _CACHE_LIMITS: Final = ("maxsize", "max_size", "capacity", "size_limit", "ttl")
-_ROUTINE_ERRORS: Final = {
-    "missing": (KeyError, IndexError, queue.Empty, asyncio.QueueEmpty),
-    "failed": (queue.Full, asyncio.QueueFull),
+_MISSING: Final = (LookupError, queue.Empty, asyncio.QueueEmpty)
+_SIMILAR_MODELS: Final = {
+    "stack": ("queue", "priority-queue", "priority-queue:max"),
+    "rmw-register": ("rmw-register:0",),
 }
+"""For an inferred model, the others that have the same methods."""
 
 
 class Verification:
@@ -41,29 +48,37 @@ class Verification:
         self._model_option = model_option
         self._budget = budget
         self.history = translation.history()
-        self._checked = check_until_counterexample(self.history, CheckOptions(self._specification.model), budget)
+        self._checked = self._check(self.history)
+        self._checked_history = self.history
+
+        # With a default value, as in a `defaultdict` or `register:0`, a read does not show whether its key exists.
+        has_default = hasattr(target, "__missing__") or ":" in model_option
+        if self._checked.grade != "invalid" and not has_default and needs_presence_check(translation):
+            self._check_presence()
 
     def failure(self, runs: Path) -> list[str]:
         """Return the lines of the failure message, or none for a pass. The history of a failed check is saved."""
-        checked = self._checked
-        if reason := self._untested_reason():
-            return [f"INCONCLUSIVE  {reason}"]
-        if checked.grade == "valid":
+        if not self._translation.events:
+            return ["INCONCLUSIVE  no operations were recorded: call the recorder's methods instead of the object's"]
+        checked, history = self._checked, self._checked_history
+        may_be_excused = checked.grade == "invalid" and not self._specification.own_model
+        doubt = self._unstated_fact() if may_be_excused else self._untested_reason()
+        if checked.grade == "valid" and not doubt:
             return []
 
         verdict = merged_verdict(checked)
-        counterexample = verdict.explain().splitlines()
-        notes = [*self.history.warnings, *self._undeclared_errors()]
-        if checked.grade == "invalid" and not self._specification.own_model:
-            if reason := self._unstated_fact():
-                return [f"INCONCLUSIVE  {reason}", "Otherwise, this is a violation:", *counterexample]
-            if self._eviction_explains():
-                notes.append("if the object may evict or expire keys, pass evicts=True to Recorder")
+        lines = [f"INCONCLUSIVE  {doubt}" if doubt else f"{verdict_label(checked.grade)}  {verdict.reason}"]
+        notes = [*history.warnings, *self._undeclared_errors()]
+        if may_be_excused and doubt:
+            lines.append("Otherwise, this is a violation:")
+        elif may_be_excused and self._eviction_explains():
+            notes.append("if the object may evict or expire keys, pass evicts=True to Recorder")
+        values = None if history is self.history else self.history
         return [
-            f"{verdict_label(checked.grade)}  {verdict.reason}",
-            *counterexample,
+            *lines,
+            *verdict.explain().splitlines(),
             *(f"note: {note}" for note in notes),
-            *save_failure(self.history, checked, self._model_option, runs),
+            *save_failure(history, checked, self._model_option, runs, doubt, values),
         ]
 
     def warnings(self) -> Iterator[str]:
@@ -72,24 +87,58 @@ class Verification:
         if not any(map(all, pairwise(starts))):
             yield "no operations overlapped, so no race could occur: make more calls, or lower sys.setswitchinterval()"
         yield from self._undeclared_errors()
+        yield from self._checked.notes
+        yield from caveats_in(self._checked.verdicts)
+        if not self._specification.own_model:
+            yield from doubts.unchecked_results(self._translation, self.history)
+
+    def _check(self, history: History) -> CheckResult:
+        """Raises UsageError if the calls do not fit the model."""
+        model, own_model = self._specification.model, self._specification.own_model
+        try:
+            checked = check_until_counterexample(history, CheckOptions(model), self._budget)
+        except UnsupportedOperationError as error:
+            call = [*self._translation.arguments][error.operation]
+            raise UsageError(
+                f"the model {self._specification.model_kind} does not support {call.name}(): name another model, or "
+                "let verify() infer one"
+            ) from None
+        except OperationError as error:
+            raise UsageError(f"{error}: use record() to convert it, or verify with your own model") from None
+        if checked.grade == "invalid" and own_model and own_model.agrees is same:
+            # This check raises an error if the model returns objects that no result can match.
+            check_until_counterexample(history, CheckOptions(replace(own_model, agrees=strictly_same)), self._budget)
+        return checked
+
+    def _check_presence(self) -> None:
+        """Check the set of a store's keys. If that fails, it becomes the subject of the report."""
+        specification = replace(self._specification, model=None)
+        translation = PresenceTranslation(self._translation.log, specification, self._translation.snapshots)
+        history = translation.history()
+        checked = check_until_counterexample(history, CheckOptions(), self._budget)
+        if not all(checked.verdicts):
+            self._translation, self._specification, self._model_option = translation, specification, ""
+            self._checked, self._checked_history = checked, history
 
     def _undeclared_errors(self) -> Iterator[str]:
         declared = (*self._specification.missing, *self._specification.failed)
-        for error in self._errors():
-            for argument, routine in _ROUTINE_ERRORS.items():
-                if error in routine and not declares_error(declared, error):
-                    name = error.__name__
-                    yield f"calls that raised {name} have unknown outcomes: if it is expected, pass {argument}={name}"
+        for error, count in self._errors().most_common():
+            if not declares_error(declared, error):
+                name, total = error.__name__, len(self._translation.arguments)
+                advice = f"if it is expected and has no effect, pass failed={name}"
+                if issubclass(error, _MISSING):
+                    advice = f"if it means a missing value, pass missing={name}"
+                yield f"{count:,} of {total:,} calls raised {name}, so their outcomes are unknown: {advice}"
 
     def _errors(self) -> Counter[type[BaseException]]:
         return Counter(end.error for end in self._translation.returns.values() if end.error)
 
     def _untested_reason(self) -> str:
-        if not self._translation.events:
-            return "no operations were recorded: call the recorder's methods instead of the object's"
         errors = "".join(f"; {count:,} raised {error.__name__}" for error, count in self._errors().most_common(3))
         if not any(operation.outcome == "ok" for operation in self.history):
             return f"no operation succeeded{errors}"
+        if self._checked.has_only_writes and self._specification.evicts and "read" in self._translation.names.values():
+            return f"no read found a value, and evicts=True allows any miss: use fewer keys or a larger cache{errors}"
         if self._checked.grade != "valid":
             return ""
         if accepts_anything(self._checked.choice):
@@ -111,18 +160,25 @@ class Verification:
         ):
             return f"updates may return the previous value: pass f={increments} to Recorder, and name no model"
 
-        if specification.model is None and "push" in names.values():
-            for name in ("queue", "priority-queue", "priority-queue:max"):
-                if self._is_valid_with(model=by_name(name)):
-                    return f"the object may not be a stack: call verify({name!r}) or verify('stack')"
+        for method in doubts.unclear_deletes(self._translation):
+            if self._is_valid_with(names={**specification.names, method: UNCHECKED_DELETE}):
+                return (
+                    f"the result of {method}() may not mean that the key existed: pass f={{{method!r}: 'delete'}} to "
+                    f"Recorder if it does, or f={{{method!r}: {UNCHECKED_DELETE!r}}} to ignore it"
+                )
 
         model = self._checked.choice.model
+        inferred = model.name.partition(" ")[0] if model and specification.model is None else ""
+        for name in _SIMILAR_MODELS.get(inferred, ()):
+            if self._is_valid_with(model=by_name(name)):
+                return f"the verdict depends on the model: call verify({name!r}) or verify({inferred!r})"
+
         has_initial_value = specification.model_kind in (*SINGLE_VALUE_MODELS, "counter") and ":" in self._model_option
         may_hold_data = specification.initial is None and not has_initial_value
         return (
             doubts.similar_keys(self._translation)
-            or (doubts.initial_contents(self.history, model.name) if model and may_hold_data else "")
-            or ("" if has_initial_value else doubts.converted_values(self.history))
+            or (doubts.initial_contents(self._checked_history, model.name) if model and may_hold_data else "")
+            or ("" if has_initial_value else doubts.converted_values(self._checked_history))
         )
 
     def _eviction_explains(self) -> bool:
@@ -132,7 +188,9 @@ class Verification:
         """Return whether the violation disappears under a different specification."""
         specification = replace(self._specification, **changes)
         try:
-            history = Translation(self._translation.events, specification, self._translation.snapshots).history()
+            history = type(self._translation)(
+                self._translation.log, specification, self._translation.snapshots
+            ).history()
             checked = check_until_counterexample(history, CheckOptions(specification.model), self._budget)
         except (UsageError, HistoryError):  # The calls do not fit that specification.
             return False

@@ -49,7 +49,7 @@ class _Lock:
         history, notes = with_names_as_keys(history, "mutex")
         if may_have_durations and fencing_violations(None, history.operations):
             history = history.with_source(unjudged=_NAMES_OR_DURATIONS)
-        if _has_one_acknowledgement(history):
+        if not history.source.is_literal and _has_one_acknowledgement(history):
             history = without_responses(history, {"acquire"})
         require_tokens(history)  # Raises an error if integer tokens are mixed with other results.
 

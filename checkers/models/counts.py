@@ -15,6 +15,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from .drains import DrainOrderStep
+from .grow_only_sets import are_all_new
 from .model import Adapted, Model, State, Step
 from .object_stores import Stored
 from .operation_names import map_operations
@@ -31,7 +32,7 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
     """Adapt the history like `model.adapt`, but check results as counts for the operation names in `counting`."""
     adapted = model.adapt(model, history)
     # A set in which every count is already known to be correct.
-    if counting == {"add"} and history.initial is None and _are_all_new(history):
+    if counting == {"add"} and are_all_new(history):
         return adapted
     if not counting.isdisjoint(("enqueue", "push")):
         length_model = _with_count_checks(adapted.model, {"enqueue", "push"})
@@ -52,13 +53,6 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
     return Adapted(
         _with_count_checks(adapted.model, update_names), map_operations(adapted.history, counted), adapted.notes
     )
-
-
-def _are_all_new(history: History) -> bool:
-    """Return whether all adds are distinct and none reports otherwise, so that the fast set engine can be used."""
-    adds = [operation for operation in history if operation.f == "add" and operation.outcome != "fail"]
-    are_distinct = len({canonical((add.key, add.input)) for add in adds}) == len(adds)
-    return are_distinct and all(add.output in (1, None) for add in adds)
 
 
 def _with_count_checks(model: Model, update_names: Set[str]) -> Model:

@@ -14,7 +14,7 @@ from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.loading import resolve
 
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
-from .operation_names import functions, renamed
+from .operation_names import functions, outputs_of, renamed
 from .step_kinds import kind
 from .values import canonical, format_model_value
 
@@ -41,11 +41,19 @@ def grow_only_set() -> Model:
 
 
 def adapt(model: Model, history: History) -> Adapted:
-    """A history with `remove` or `contains` gets the model of mutable_sets.py."""
+    """A history with `remove`, `contains` or results of `add` to check gets the model of mutable_sets.py."""
     history = renamed(history, {"get": "read", "delete": "remove"})
-    if functions(history).isdisjoint(("remove", "contains")):
+    checks_adds = history.source.is_literal and outputs_of(history, "add") - {None} and not are_all_new(history)
+    if functions(history).isdisjoint(("remove", "contains")) and not checks_adds:
         return Adapted(model, history)
     return cast(Adapted, resolve(".mutable_sets:adapt", __package__)(model, history))
+
+
+def are_all_new(history: History) -> bool:
+    """Return whether all adds are distinct and none reports otherwise, so that the fast set engine can be used."""
+    adds = [operation for operation in history if operation.f == "add" and operation.outcome != "fail"]
+    are_distinct = len({canonical((add.key, add.input)) for add in adds}) == len(adds)
+    return history.initial is None and are_distinct and all(add.output in (1, None) for add in adds)
 
 
 @kind("set")

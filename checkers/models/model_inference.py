@@ -126,6 +126,8 @@ def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
 
 def starts_empty(history: History) -> bool:
     """Return whether the recorded initial value stands for no value. A register may really start as ""."""
+    if history.source.is_literal and functions(history) & {"write", "exchange", *COMPARING}:
+        return history.initial is None
     if history.initial == "":
         results = outputs_of(history, "read")
         swapped_in = {pair[-1] for pair in inputs(history, {"cas"}) if isinstance(pair, tuple) and pair}
@@ -156,6 +158,8 @@ def modified(history: History) -> bool:
     """Return whether a register has read-modify-write operations, or mixes writes with counter updates."""
     names = functions(history)
     is_mixed = bool(names & {"write", "put", "cas"}) and bool(names & {"add", "inc", "decr"})
+    # In other files, a deleted counter may read as null or as 0. A `Recorder` asks if that decides the verdict.
+    is_mixed |= history.source.is_literal and "delete" in names and bool(names & COUNTER_OPS)
     return (is_mixed or bool(names & {"exchange", "compare-exchange", "fetch-add"})) and register(history)
 
 

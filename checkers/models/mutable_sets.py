@@ -24,9 +24,12 @@ def adapt(model: Model, history: History) -> Adapted:
     """Build the model for the history. Raise InvalidResponseError for a response that is not a boolean."""
     # grow_only_sets.py passes its model here. Initial values per key replace its step, which removes the label.
     if kind_of(model) != "set":
-        raise UsageError("a set with remove or contains takes one initial value for all keys, as in [1,2]")
+        raise UsageError(
+            "a set with remove, contains or results of add takes one initial value for all keys, as in [1,2]"
+        )
     history = _with_booleans(history)
-    if have_no_input(history, {"remove", "contains"}):  # The keys are the elements, as in a map.
+    lookups = functions(history) & {"remove", "contains"}
+    if lookups and have_no_input(history, lookups):  # The keys are the elements, as in a map.
         if "read" in functions(history) or any(operation.key is None for operation in history):
             option = spelled("fields", "input=NAME")
             raise HistoryError(f"remove and contains have no element: specify its field with {option}")

@@ -1,29 +1,38 @@
 """Python's calling conventions cause neither false alarms nor empty passes."""
 
 import asyncio
+import html
 import queue
 import re
 import sqlite3
 import threading
 from collections import deque
 from concurrent.futures import Future
-from contextlib import closing, suppress
+from contextlib import closing, nullcontext, suppress
 from copy import deepcopy
 from dataclasses import dataclass
 from decimal import Decimal
+from enum import Enum
 from pathlib import Path
+from random import Random
 from types import SimpleNamespace
 
 import pytest
 
-from splitbrain import ANY, Model, Recorder, UsageError, check
+from splitbrain import ANY, Model, Recorder, UsageError, check, load
 
-pytestmark = pytest.mark.filterwarnings("ignore:no operations overlapped")
+pytestmark = pytest.mark.filterwarnings(
+    "ignore:no operations overlapped", "ignore:.* calls raised", "ignore:results of"
+)
 
 
 @dataclass
 class Job:
     steps: list
+
+
+class Color(Enum):
+    RED = 1
 
 
 def outcome(recorder, model=None):
@@ -49,6 +58,7 @@ def replayed(script, **options):
 
 
 KEYED = {"keyed": True}
+TWO_DELETES = "put(1, 5); delete(1) -> True; delete(1) -> True; get(1)"
 SCRIPTS = [
     # Missing values
     ("get(1, 0) -> 0; put(1, 5); get(1, default=0) -> 5", KEYED, "VALID"),
@@ -80,6 +90,35 @@ SCRIPTS = [
     ("setnx(1, 5) -> 1; setnx(1, 6) -> 0; cas(1, 5, 7) -> True; get(1) -> 7", KEYED, "VALID"),
     ("add(1); contains(1) -> True; discard(1); contains(1) -> False", {}, "VALID"),
     ("add(1); contains(1) -> False", {}, "INVALID"),
+    # Results that might be status codes or echoes in a file
+    *((f"{'incr() -> 1; ' * count}get() -> {count}", {}, "INVALID") for count in (2, 4, 6)),
+    ("add(2) -> 2; add(3) -> 3; get() -> 5", {}, "INVALID"),
+    ("set(199); incr() -> 200; incr() -> 200; get() -> 201", {}, "INVALID"),
+    ("add(1) -> True; add(1) -> True; read() -> [1]", {}, "INVALID"),
+    ("add(1) -> True; add(1) -> False; read() -> [1]", {}, "VALID"),
+    ("add(1) -> True; read() -> [1]", {"initial": [1]}, "INVALID"),
+    ("add(1) -> 1; add(1) -> 1; contains(1) -> 1", {}, "INVALID"),
+    ("add(1) -> 1; add(1) -> 1", {}, "add may update"),
+    ("get(); set('a'); get() -> 'a'", {"initial": ""}, "INVALID"),
+    ("get() -> []; set([1]); get() -> [1]", {"initial": []}, "VALID"),
+    # The presence of keys
+    ("put(1, 5); get(1) -> 5; delete(1) -> True; delete(1) -> False; contains(1) -> False", KEYED, "VALID"),
+    ("put(1, 5); delete(1) -> True; delete(1) -> True; delete(1) -> False", KEYED, "INVALID"),
+    (TWO_DELETES, KEYED, "INCONCLUSIVE.*invalidate"),
+    (TWO_DELETES, {**KEYED, "f": {"delete": "delete"}}, "INVALID"),
+    (TWO_DELETES, {**KEYED, "f": {"delete": "invalidate"}}, "VALID"),
+    ("put(1, 5); contains(1) -> False; get(1) -> 5", {**KEYED, "evicts": True}, "INVALID"),
+    ("put(1, 5); get(1) -> 5; contains(1) -> False", {**KEYED, "evicts": True}, "VALID"),
+    ("put(1, 5); get(1) -> 5; contains(1) -> False", KEYED, "INVALID.*evicts=True"),
+    ("put(1, 5); pop(1) -> 5; contains(1) -> True", KEYED, "INVALID"),
+    ("put(1, None); get(1); contains(1) -> True", KEYED, "VALID"),
+    ("contains(1) -> True; put(1, 5); get(1) -> 5", KEYED, "INCONCLUSIVE.*initial="),
+    ("contains(1) -> True; put(1, 5); get(1) -> 5", {**KEYED, "initial": {1: 4}}, "VALID"),
+    # Counters
+    ("incr(1) -> 1; delete(1); get(1); incr(1) -> 1", KEYED, "VALID"),
+    ("incr() -> 1; delete(); incr() -> 2", {}, "INVALID"),
+    ("incr() -> 1; delete(); get() -> 0", {}, "INCONCLUSIVE.*rmw-register:0"),
+    ("incr(0.5); get() -> 0.5", {}, "incr.. got the amount 0.5"),
     # Conversions
     ("set('a'); get() -> b'a'; set(7); get() -> b'7'; set(True); get() -> 1", {}, "VALID"),
     ("set(7); set(8); get() -> b'7'", {}, "INVALID"),
@@ -108,7 +147,7 @@ SCRIPTS = [
     ("set(1, ttl=5); get() -> 1; get()", {"evicts": True}, "VALID"),
     ("set(1); set(2); get() -> 1", {"evicts": True}, "INVALID"),
     ("set(1); get(); get() -> 1", {"evicts": True}, "INVALID"),
-    ("set(1); get()", {"evicts": True}, "INCONCLUSIVE"),
+    ("set(1); get()", {"evicts": True}, "INCONCLUSIVE  no read found a value"),
     ("set(1); get()", {}, "INVALID.*evicts=True"),
     ("set(1); get()", {"target": SimpleNamespace(maxsize=1)}, "INCONCLUSIVE.*evicts=True"),
     ("set(1); get()", {"target": SimpleNamespace(maxsize=1), "evicts": False}, "INVALID"),
@@ -137,10 +176,16 @@ SCRIPTS = [
 def test_scripts(script, options, expected):
     message = outcome(replayed(script, **options))
     assert re.match(expected, message, re.DOTALL), message
-    for saved in Path("runs").glob("recorded/*"):
-        verdict = check(saved)
-        assert not verdict
-        assert (verdict.grade == "invalid") == message.startswith("INVALID")
+    if script and message.startswith(("INVALID", "INCONCLUSIVE")):
+        (saved,) = Path("runs").glob("recorded/*")
+        if "Recheck:" in message or message.startswith("INVALID"):
+            verdict = check(saved)
+            assert not verdict
+            assert (verdict.grade == "invalid") == message.startswith("INVALID")
+        else:
+            doubt = message.splitlines()[0].removeprefix("INCONCLUSIVE  ")
+            assert doubt in load(saved).warnings
+            assert doubt[1:] in html.unescape((saved / "report.html").read_text())
 
 
 @pytest.mark.parametrize("kind", [queue.Queue, queue.SimpleQueue, queue.LifoQueue, queue.PriorityQueue])
@@ -288,3 +333,118 @@ def test_a_weak_pass_warns():
     with pytest.warns(UserWarning, match="no operations overlapped|missing=KeyError") as caught:
         replayed("get() -> KeyError; set(1); get() -> 1").verify()
     assert [warning.filename for warning in caught] == [__file__] * 2
+
+
+@pytest.mark.parametrize(
+    ("script", "warning"),
+    [
+        ("set(1); get() -> 1; get() -> OSError; get() -> OSError", "2 of 4 calls raised OSError"),
+        ("set(1); set(2) -> False; get() -> 1", "failed=False"),
+        ("set(1); set(2) -> 1; set(3) -> 1; get() -> 3", "2 in all.*exchange"),
+        ("set(0); set(1); get(default=0) -> 0; get() -> 1", "placeholder"),
+        ("add(5) -> 1; add(6) -> 2; read() -> [5, 6]", "whether the set changed"),
+    ],
+)
+def test_unchecked_results_cause_a_warning(script, warning):
+    with pytest.warns(UserWarning, match=warning):
+        replayed(script).verify()
+
+
+@pytest.mark.parametrize(
+    ("script", "model", "expected"),
+    [
+        ("transfer(1, 2, 3)", "bank:10", "Recorder does not support the model bank"),
+        ("set(1); incr() -> 2", "kv", "the model kv does not support incr()"),
+        ("cas(1, 2) -> 7", "cas-register", "operation 0: the output of a cas"),
+        ("incr() -> 1; " * 6 + "get() -> 6", "counter-bounds", "INVALID"),
+        ("acquire() -> 1; release() -> 1; acquire() -> 1", "lock", "INVALID"),
+        ("acquire() -> True; acquire(); release()", "mutex", "VALID"),
+    ],
+)
+def test_named_models(script, model, expected):
+    assert outcome(replayed(script), model).startswith(expected)
+
+
+@pytest.mark.parametrize(
+    ("script", "output", "expected"),
+    [
+        ("go() -> Color.RED", Color.RED, "your model returns"),
+        ("go() -> Color.RED", 1, "VALID"),
+        ("go() -> Color.RED", 2, "INVALID"),
+        ("go() -> [Job([])]", [Job([])], "your model returns"),
+        ("go() -> Job([])", {"steps": []}, "VALID"),
+        ("go() -> b'a'", b"a", "your model returns"),
+        ("go() -> Decimal(3)", 3, "your model would see"),
+        ("go([Decimal(3)]) -> 1", 1, "your model would see"),
+        ("go(Color.RED) -> 1", 1, "your model would see"),
+    ],
+)
+def test_a_custom_model_uses_plain_data(script, output, expected):
+    model = Model("constant", {"go"}, 0, lambda state, _: [(output, state)])
+    assert outcome(replayed(script), model).startswith(expected)
+
+
+def test_a_read_may_not_return_the_object_itself():
+    target = SimpleNamespace(get=lambda: target)
+    recorder = Recorder(target)
+    recorder.get()
+    assert "returned the object itself" in outcome(recorder)
+
+
+def test_the_objects_of_a_pool_may_be_mutated():
+    idle = [{"uses": 0}, Job([])]
+    pool = Recorder(SimpleNamespace(put=idle.append, get=lambda: idle.pop(0), drain=idle.copy), initial=idle)
+    connection = pool.get()
+    connection["uses"] += 1
+    pool.put(connection)
+    connection["uses"] += 1
+    pool.drain()
+    pool.verify("queue")
+    pool.get()
+    assert outcome(pool, "queue").startswith("INVALID")
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_the_presence_of_keys_agrees_with_a_dictionary(seed):
+    random, store, lines = Random(seed), {0: 0}, ["put(0, 0)", "get(0) -> 0"]
+    for value in range(20):
+        name, key = random.choice(["put", "delete", "contains"]), random.randrange(2)
+        lines.append(f"put({key}, {value})" if name == "put" else f"{name}({key}) -> {key in store}")
+        if name == "put":
+            store[key] = value
+        elif name == "delete":
+            store.pop(key, None)
+    options = {"keyed": True, "initial": None, "f": {"delete": "delete"}}
+    replayed("; ".join(lines), **options).verify()
+    wrong = random.choice([index for index, line in enumerate(lines) if line.endswith(("True", "False"))])
+    lines[wrong] = lines[wrong].replace("-> ", "-> not ")
+    assert outcome(replayed("; ".join(lines), **options)).startswith("INVALID")
+    assert len([*Path("runs").glob("recorded/*/values.jsonl")]) == 1
+
+
+def test_with_is_forwarded():
+    lock = Recorder(threading.Lock())
+    with suppress(OSError), lock:
+        assert not lock.acquire(blocking=False)
+        raise OSError
+    lock.acquire()
+    assert [each.outcome for each in lock.verify("mutex")] == ["ok", "fail", "ok", "ok"]
+    with Recorder(nullcontext(5)) as value:
+        assert value == 5
+    with pytest.raises(UsageError, match="no context manager"), Recorder({}):
+        pass
+
+
+@pytest.mark.parametrize(("permits", "expected"), [(1, "VALID"), (2, "INVALID")])
+def test_async_with_acquires_a_lock(permits, expected):
+    lock = Recorder(asyncio.Semaphore(permits))
+
+    async def hold():
+        async with lock:
+            await asyncio.sleep(0)
+
+    async def main():
+        await asyncio.gather(hold(), hold())
+
+    asyncio.run(main())
+    assert outcome(lock, "mutex").startswith(expected)
