@@ -58,6 +58,7 @@ class StuckPoint:
     """The end of the longest partial linearization: its length, some possible states, and the operations to show.
 
     Unless it `is_confirmed`, no order of the earlier responses was found in time, so it has neither length nor states.
+    `omitted` has the indexes of the operations that reports only count, because they do not explain the rejection.
     """
 
     linearized: int
@@ -65,6 +66,7 @@ class StuckPoint:
     operations: tuple[Operation, ...]
     order: InitVar[Sequence[int]] = ()
     is_confirmed: bool = True
+    omitted: tuple[int, ...] = ()
 
     def __post_init__(self, order: Sequence[int]) -> None:
         object.__setattr__(self, "_order", order)  # Not a field, because it is too long for JSON results.
@@ -152,6 +154,9 @@ class Verdict:
 
     `reason` is a one-sentence explanation. `details` is JSON-like data for `results.json`. `judged` is the number of
     completed operations that were checked; Splitbrain counts them if the checker omits it.
+
+    If the history is linearizable, `linearization` maps each key to the indexes of its operations, in a valid order.
+    Failed operations are omitted, and so may be those with an unknown outcome.
     """
 
     checker: str
@@ -160,6 +165,7 @@ class Verdict:
     evidence: tuple[Evidence, ...] = ()
     details: Mapping[str, object] = field(default_factory=dict)
     judged: int | None = None
+    linearization: Mapping[Value, Sequence[int]] = field(default_factory=dict, compare=False, kw_only=True)
 
     def __post_init__(self) -> None:
         """Also accept the strings "valid", "invalid" and "unknown". Raise UsageError for any other validity."""

@@ -59,6 +59,8 @@ ECHO: Final = "<input>"
 ALL: Final = "<all>"
 OTHER: Final = "<other>"
 """Wildcard tokens: a response equal to the input, all responses, and all unrecognized errors."""
+BLANK_ERROR: Final = "<blank>"
+"""The token for `error=""` where other operations have null. In Python, `str(TimeoutError())` is empty."""
 
 
 class UnsupportedChoice(Struct, frozen=True):
@@ -68,6 +70,11 @@ class UnsupportedChoice(Struct, frozen=True):
     advice: str
     only_adds: bool = False
     """Whether it can only add violations, so that an invalid history stays invalid."""
+
+
+MISREAD_VALUES: Final = UnsupportedChoice(
+    "another field or encoding", "pass --fields input=NAME,output=NAME, or record read and written values in one form"
+)
 
 
 class Ambiguity(Struct, frozen=True):
@@ -80,6 +87,11 @@ class Ambiguity(Struct, frozen=True):
     """Whether the other choices can only remove violations, so that a valid history stays valid."""
     only_adds: bool = False
     """Whether they can only add violations, so that an invalid history stays invalid."""
+
+    @property
+    def default(self) -> Options:
+        """The options of the choice that was applied."""
+        return next(iter(self.choices.values()))
 
     def __str__(self) -> str:
         taken, *others = map(command_line, self.choices.values())

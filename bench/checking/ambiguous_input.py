@@ -89,8 +89,7 @@ class _Interpretation(Struct, frozen=True):
         options = dict(self.options)
         for ambiguity in self.ambiguities[:count]:
             if _can_change(ambiguity, self.grade):
-                default_choice = next(iter(ambiguity.choices.values()))
-                options.update(default_choice)
+                options.update(ambiguity.default)
         return {key: value for key, value in options.items() if key not in self.unused}
 
 
@@ -115,12 +114,43 @@ def compare_interpretations(
         subjects = ", or ".join(ambiguity.subject for ambiguity in default.ambiguities)
         agreement = f"the file does not specify {subjects}; every interpretation gives this verdict"
         return Comparison(agreement if default.grade else "")
-    ambiguity = decisive.ambiguity
-    alternatives = [search.alternative(label, options) for label, options in ambiguity.choices.items()]
-    if ambiguity.doubt:  # a further choice, which cannot be checked
-        alternatives.append(Alternative(ambiguity.doubt.label, "unknown", "", ambiguity.doubt.advice))
+    asked = [decisive.ambiguity]
+    if _is_about_extra_fields(decisive.ambiguity):
+        asked = [*filter(_is_about_extra_fields, default.ambiguities)]
+        alternatives = _alternatives_for_extra_fields(search, asked)
+    else:
+        alternatives = [search.alternative(label, options) for label, options in decisive.ambiguity.choices.items()]
+    doubts = dict.fromkeys(each.doubt for each in asked if each.doubt)  # further choices, which cannot be checked
+    alternatives += [Alternative(doubt.label, "unknown", "", doubt.advice) for doubt in doubts]
+    subject = f"what {_field_list(asked)} are" if len(asked) > 1 else decisive.ambiguity.subject
     beginning = "There are too many interpretations to check. Specify" if decisive.is_cut_short else "It depends on"
-    return Comparison(f"{beginning} {ambiguity.subject}:", tuple(alternatives))
+    return Comparison(f"{beginning} {subject}:", tuple(alternatives))
+
+
+def _is_about_extra_fields(ambiguity: Ambiguity) -> bool:
+    """Whether it concerns ignored fields that may have an uncheckable meaning, such as a write's `acks=2`."""
+    return ambiguity.doubt is not None and {flag for flag, _ in ambiguity.default} == {"none"}
+
+
+def _alternatives_for_extra_fields(search: "_InterpretationSearch", asked: Sequence[Ambiguity]) -> list[Alternative]:
+    """Offer to ignore all the fields at once, and each other meaning that is a condition or changes the verdict."""
+    ignore_all = {key: value for ambiguity in asked for key, value in ambiguity.default.items()}
+    irrelevant = search.alternative("all irrelevant" if len(asked) > 1 else "irrelevant", ignore_all)
+    alternatives = [irrelevant]
+    for ambiguity in asked:
+        ignore_others = {key: value for key, value in ignore_all.items() if key not in ambiguity.default}
+        prefix = f"{_field_list([ambiguity])}: " if len(asked) > 1 else ""
+        for label, options in [*ambiguity.choices.items()][1:]:
+            other = search.alternative(prefix + label, {**options, **ignore_others})
+            is_same = (other.grade, other.next_question) == (irrelevant.grade, irrelevant.next_question)
+            if not is_same or ("fields", "ifabsent") in options:
+                alternatives.append(other)
+    return alternatives
+
+
+def _field_list(ambiguities: Sequence[Ambiguity]) -> str:
+    *others, last = (f"`{field}`" for ambiguity in ambiguities for _, field in ambiguity.default)
+    return f"{', '.join(others)} and {last}" if others else last
 
 
 def _can_change(ambiguity: Ambiguity, grade: str) -> bool:

@@ -61,7 +61,7 @@ from .checker_choice import (
 )
 from .culprit_lines import with_culprit_lines
 from .options import CheckOptions as CheckOptions
-from .rereading import reread_for
+from .rereading import queue_names, reread_for
 from .stages import Verdicts, check_in_stages
 from .unchecked_responses import with_ignored_responses
 
@@ -109,7 +109,9 @@ def check_history(
     budget = clock.left() if len(history) >= RECORDS_PER_CHECK else budget
     if history.reading is not None and not options.is_shared:  # Shared options may be meant for another file.
         require_effect(history.reading.unused, options.read_options, history.reading)
-    if history.reading and not (_may_be_ambiguous(history.reading) or options.own_model):
+    if history.reading and not (
+        _may_be_ambiguous(history.reading) or options.own_model or queue_names(options, history)
+    ):
         history = history.with_source(file=None)  # Nothing is ambiguous, so the file's bytes need not be kept.
     check = _Check(replace(options, store=store_of(file, history.reading)), budget, name or source, run_of(file))
     lines = LineNumbers(history, file, options.format, options.read_options)

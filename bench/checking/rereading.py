@@ -4,13 +4,17 @@ from collections.abc import Mapping, Sequence
 
 from splitbrain.checkers.checker import Checker, model_in
 from splitbrain.checkers.models import Model
+from splitbrain.checkers.models.operation_names import functions, outputs_of, renamed
 from splitbrain.checkers.signatures import signatures_of
 from splitbrain.histories import initial
 from splitbrain.histories.field_mapping import (
+    MISREAD_VALUES,
     OWN_MODEL,
     FieldMapping,
+    Options,
     option_token,
 )
+from splitbrain.histories.formats.vocabulary import PUT_AND_GET, READ_OPS, operation
 from splitbrain.histories.history import History
 from splitbrain.histories.source import is_part
 
@@ -21,6 +25,9 @@ def reread_for(options: CheckOptions, history: History) -> History:
     """Reread the file, using the user's model and initial values to resolve its ambiguities."""
     if options.own_model is not None:
         return _for_own_model(history)
+    if names := queue_names(options, history):
+        choices = {("f", f): kind for f, kind in names.items()}
+        history = history.reread(choices) if history.reading and history.reread else renamed(history, names)
     model = options.chosen if isinstance(options.chosen, Model) else None
     if options.workload is not None and options.chosen is None:
         history = _with_workload_names(history, options.workload.checkers, options.names)
@@ -28,8 +35,23 @@ def reread_for(options: CheckOptions, history: History) -> History:
     if (model is None and options.initial is None) or history.reading is None or history.reread is None:
         return history
     model_functions = set() if model is None else {*model.functions, *model.others}
-    choices = _implied_choices(history.reading, _initial_tokens(model, options.initial), model_functions)
+    initial_tokens = _initial_tokens(model, options.initial)
+    choices = _implied_choices(history.reading, initial_tokens, model_functions)
+    choices |= _choices_for_lost_writes(history, history.reading, initial_tokens)
     return history.reread(choices) if choices else history
+
+
+def queue_names(options: CheckOptions, history: History) -> dict[str, str]:
+    """Return the new names of `put` and `get`, if the user has chosen a bundled queue or stack."""
+    chosen = options.chosen
+    if chosen is None or options.own_model is not None:
+        return {}
+    supported = chosen.functions if isinstance(chosen, Model) else signatures_of(chosen, history) or ()
+    for kinds in PUT_AND_GET.values():
+        if kinds["put"] in supported:
+            unmapped = sorted(functions(history) - {*options.names, *supported})
+            return {f: kinds[operation(f)] for f in unmapped if operation(f) in kinds}
+    return {}
 
 
 def _with_workload_names(history: History, checkers: Sequence[Checker], user_names: Mapping[str, str]) -> History:
@@ -83,6 +105,16 @@ def _implied_choices(
         if len(known_names) == 1:
             choices["f", f] = known_names[0]
     return choices
+
+
+def _choices_for_lost_writes(history: History, mapping: FieldMapping, initial_tokens: set[str]) -> Options:
+    """Accept the mapping if reads return only initial values, and no other field has the written ones."""
+    for ambiguity in mapping.questions:
+        if ambiguity.doubt == MISREAD_VALUES and len(ambiguity.choices) == 1:
+            reads = [f for f, kind in mapping.names.items() if kind in READ_OPS]
+            if all(option_token(value) in initial_tokens for f in reads for value in outputs_of(history, f) - {None}):
+                return ambiguity.default
+    return {}
 
 
 def _for_own_model(history: History) -> History:

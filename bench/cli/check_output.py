@@ -31,6 +31,9 @@ _Content = TypeVar("_Content")
 _VALUES: Final = ("key", "keys", "value")
 """The JSON fields that contain history data, in which client names must not be replaced."""
 
+MAX_LISTED_OPERATIONS: Final = 10_000
+"""The JSON result of a longer history omits the linearization."""
+
 
 def headline(checked: CheckResult) -> Line:
     """Return the verdict line."""
@@ -173,6 +176,10 @@ def hint(model: str) -> str:
     return f"it is valid with --model {model}; the history does not show which model applies"
 
 
+def _linearization(verdict: Verdict) -> list[dict[str, object]] | None:
+    return [{"key": key, "order": [*order]} for key, order in verdict.linearization.items()] or None
+
+
 def to_json(checked: CheckResult) -> str:
     """Encode the result as a single-line JSON object."""
     from splitbrain.checkers.consistency.grading import as_data
@@ -193,6 +200,7 @@ def to_json(checked: CheckResult) -> str:
             "judged": checked.operations_checked,
             "evidence": [each for verdict in verdicts for each in verdict.evidence],
             "explanation": [*explained, *_named_rows(checked)],
+            "linearization": _linearization(first) if len(checked.history) <= MAX_LISTED_OPERATIONS else None,
             "valid_instead": checked.alternative_model,
             "beyond": None
             if checked.stage.graded is None

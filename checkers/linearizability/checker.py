@@ -15,7 +15,7 @@ Start reading at `_key_verdict_stages`.
 
 from array import array
 from collections import Counter
-from collections.abc import Callable, Container, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 from hashlib import blake2b
 from math import inf
@@ -473,7 +473,10 @@ class _Linearizable(Struct, frozen=True):
         if unsettled and validity is not Validity.INVALID:
             validity = Validity.UNKNOWN
             reason = f"{on_key(unsettled[0])} {UNRESOLVED_TIES_REASON}".lstrip()
-        verdict = Verdict(self.name, validity, reason, details=_details(self.model, decided))
+        orders = {each.key: array("i", each.result.order) for each in decided}
+        details = _details(self.model, decided, orders.values())
+        linearization = orders if validity is Validity.VALID else {}
+        verdict = Verdict(self.name, validity, reason, details=details, linearization=linearization)
         yield verdict
         if validity is not Validity.INVALID:
             return
@@ -554,8 +557,7 @@ def _count(number: int, noun: str) -> str:
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
-def _details(model: Model, verdicts: Sequence[KeyVerdict]) -> dict[str, object]:
-    orders = [array("i", verdict.result.order) for verdict in verdicts]
+def _details(model: Model, verdicts: Sequence[KeyVerdict], orders: "Collection[array[int]]") -> dict[str, object]:
     witness = blake2b(b"".join(orders), digest_size=8).hexdigest()  # A fingerprint of the linearizations.
     validities = Counter(verdict.validity for verdict in verdicts)
     engines: dict[str, dict[str, object]] = {}

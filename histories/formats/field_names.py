@@ -67,7 +67,7 @@ NAMES: Final[dict[str, str]] = {
     + " opval payload body amount delta increment addend by step new newvalue",
     "output": "out output outputs result results answer returnvalue retval ret return response resp res reply returned "
     + _expand_templates(
-        _VALUE_TEMPLATES, "out output read resp response result reply return returned ret received observed got"
+        _VALUE_TEMPLATES, "out output read resp response result reply return returned ret received observed got get"
     )
     + " read received observed actual got granted acquired gotlock lockacquired lockgranted obtained locked members "
     "elements balances previous",

@@ -51,6 +51,9 @@ OPERATIONS: Final = {
 VAGUE_ALIASES: Final = {"read": words("snapshot audit current total value list"), "write": words("assign save")}
 """Names that are reads or writes only if the file has no others. Otherwise, they may be admin operations."""
 
+PUT_AND_GET: Final = {"queue": {"put": "enqueue", "get": "dequeue"}, "stack": {"put": "push", "get": "pop"}}
+"""The kinds of `put` and `get` on Python's `Queue` and `LifoQueue`."""
+
 _SET_ALIASES: Final = {
     **dict.fromkeys(words("add sadd insert"), "add"),
     **dict.fromkeys(words("remove srem discard erase delete del"), "remove"),

@@ -82,6 +82,7 @@ class Explanation:
         rows: The operations around the culprit.
         omitted: The number of earlier operations that are not in `rows`.
         later: The number of later operations that are not in `rows`.
+        concurrent: The number of operations that overlap the culprit and are not in `rows`.
         faults: The active faults, or "" if the history has no nemesis events.
         about: The anomaly's definition, or "" if it is unknown.
         steps: Sentences that justify the headline.
@@ -100,6 +101,7 @@ class Explanation:
     later: int = 0
     title: str = ""
     """The headline without times, if it has any."""
+    concurrent: int = 0
 
     def lines(self) -> tuple[str, ...]:
         """Return the explanation as aligned plain text, starting with the headline."""
@@ -113,17 +115,17 @@ class Explanation:
             ("> " if row.culprit else "  ") + "  ".join(c.ljust(w) for c, w in zip(cell, widths, strict=True)).rstrip()
             for row, cell in zip(self.rows, cells, strict=True)
         )
-        before = [self.left_out] if self.omitted or self.later else []
+        before = [self.left_out] if self.left_out else []
         after = [self.faults] if self.faults else []
         return (self.headline, *self.steps, *before, *body, *after)
 
     @property
     def left_out(self) -> str:
-        """The line that says how many operations are not shown."""
-        counts = {"earlier": self.omitted, "later": self.later}
+        """The line that says how many operations are not shown, or "" if all are."""
+        counts = {"earlier": self.omitted, "later": self.later, "concurrent": self.concurrent}
         counts_text = " and ".join(f"{count:,} {word}" for word, count in counts.items() if count)
-        is_one = self.omitted + self.later == 1
-        return f"{counts_text} {'operation is' if is_one else 'operations are'} not shown."
+        is_one = sum(counts.values()) == 1
+        return f"{counts_text} {'operation is' if is_one else 'operations are'} not shown." if counts_text else ""
 
 
 def explain(verdict: Verdict, history: History, origin: int | None = None) -> tuple[str, ...]:
@@ -301,9 +303,10 @@ def _explanation(
             explanation, headline=stuck_headline(evidence, evidence.stuck, culprit, when), title=title
         )
     as_recorded = replace(evidence, optional=frozenset(), relaxed=())
-    nearby = (recorded.get(op.index, op) for op in evidence.stuck.operations)
+    nearby = (recorded.get(op.index, op) for op in evidence.stuck.operations if op.index not in evidence.stuck.omitted)
     rows = tuple(replace(_row(op, as_recorded, row_clock), name=f"operation {op.index}") for op in nearby)
-    return replace(explanation, rows=rows, steps=tuple(state_lines(evidence.stuck, culprit)), omitted=0, later=0)
+    steps = tuple(state_lines(evidence.stuck, culprit))
+    return replace(explanation, rows=rows, steps=steps, omitted=0, later=0, concurrent=len(evidence.stuck.omitted))
 
 
 def _write_to_another_key(evidence: Evidence, history: History) -> Operation | None:

@@ -27,8 +27,10 @@ MAX_UNNAMED_PROOF_OPERATIONS, MAX_NAMED_PROOF_OPERATIONS = 14, 40
 """A longer proof is explained by the dead end. The limit depends on whether its anomaly has a name."""
 
 MAX_DISPLAYED_STATES: Final = 4
-MAX_DISPLAYED_OPERATIONS: Final = 8
-"""The number of states to show, and of operations besides the concurrent ones."""
+MAX_DISPLAYED_OPERATIONS: Final = 6
+"""The number of states and of operations to show. An operation that a state refers to is always shown."""
+MIN_OMITTED_OPERATIONS: Final = 3
+"""Fewer operations are listed, because their count would take a line too."""
 MAX_CONCURRENT_OPERATIONS: Final = 30
 
 
@@ -60,18 +62,20 @@ def counterexample(
         return Evidence(last.key, conflicting, result.conflict.anomaly, last.index, is_proof=False)
     evidence = _from_dead_end(model, operations, result, culprit, proof, overall)
     if evidence is None and culprit is not None:
-        return _unconfirmed(operations, culprit)
+        return _unconfirmed(model, operations, culprit)
     return evidence
 
 
-def _unconfirmed(operations: Sequence[Operation], culprit: Operation) -> Evidence:
+def _unconfirmed(model: Model, operations: Sequence[Operation], culprit: Operation) -> Evidence:
     """Show where the search got stuck, without a further search.
 
     Confirming that this is the first invalid response takes a linearization of all earlier ones. With many timeouts,
     that can be far harder to find than the verdict.
     """
-    nearby = sorted((culprit, *_concurrent(operations, culprit)), key=lambda operation: operation.index)
-    stuck = StuckPoint(linearized=0, states=(), operations=tuple(nearby), is_confirmed=False)
+    concurrent = _concurrent(operations, culprit)
+    nearby = sorted((culprit, *concurrent), key=lambda operation: operation.index)
+    omitted = _omitted(model, concurrent, room=MAX_DISPLAYED_OPERATIONS - 1)
+    stuck = StuckPoint(linearized=0, states=(), operations=tuple(nearby), is_confirmed=False, omitted=omitted)
     return Evidence(culprit.key, stuck.operations, UNNAMED, culprit.index, stuck=stuck, is_proof=False)
 
 
@@ -89,6 +93,12 @@ def _concurrent(operations: Sequence[Operation], culprit: Operation) -> list[Ope
     begun = (each for each in operations if each.call < return_of(culprit) and each.outcome != "fail")
     overlapping = (each for each in begun if each.index != culprit.index and overlaps(each))
     return sorted(overlapping, key=return_of)[-MAX_CONCURRENT_OPERATIONS:]
+
+
+def _omitted(model: Model, concurrent: Sequence[Operation], room: int) -> tuple[int, ...]:
+    """Return the indexes of the concurrent operations for which there is no room. Updates are shown before reads."""
+    rest = sorted(concurrent, key=lambda operation: bool(model.is_read(operation)))[max(room, 0) :]
+    return tuple(sorted(operation.index for operation in rest)) if len(rest) >= MIN_OMITTED_OPERATIONS else ()
 
 
 def _from_dead_end(
@@ -144,13 +154,15 @@ def _stuck_point(model: Model, operations: Sequence[Operation], order: Order, en
     for point in reversed(order.points):  # Fill up with the last operations that changed the state.
         if len(selected) < MAX_DISPLAYED_OPERATIONS and not same(point.before, point.after):
             selected.setdefault(point.operation.index, point.operation)
-    for operation in _concurrent(operations, end.operation):
-        selected.setdefault(operation.index, operation)
+    concurrent = [operation for operation in _concurrent(operations, end.operation) if operation.index not in selected]
+    omitted = _omitted(model, concurrent, room=MAX_DISPLAYED_OPERATIONS - len(selected))
+    selected |= {operation.index: operation for operation in concurrent}
     return StuckPoint(
         linearized=len(order.operations),
         states=tuple(_possible_state(model, each, end.operation) for each in refusals),
         operations=tuple(selected[index] for index in sorted(selected)),
         order=[operation.index for operation in order.operations],
+        omitted=omitted,
     )
 
 

@@ -10,6 +10,7 @@ from typing import Final
 
 from ...field_mapping import (
     ALL,
+    BLANK_ERROR,
     ECHO,
     MEANINGS,
     OWN,
@@ -190,6 +191,8 @@ class MappingBuilder:
             return meanings[0]
         if token == ALL:
             subject = f"what {f} returns" if "previous" in meanings else f"how the responses to {f} are encoded"
+        elif token == BLANK_ERROR:
+            subject = "what an empty error message means"
         elif token == ECHO:
             subject = f"why {f} returns its input"
         else:

@@ -36,8 +36,15 @@ def infer_function_field(builder: MappingBuilder, columns: Mapping[str, Sequence
         best = next(iter(builder.fields_for("f")), candidate.field)
         is_nested = f"{field}.".startswith(f"{best}.") or best.startswith(f"{field}.")  # `op.op` is in `op`
         # `request.op` may be `op` in completions.
-        if is_nested or (stem(field) == stem(best) and candidate.known_count):
+        is_copy = stem(field) == stem(best) and candidate.known_count
+        if is_nested or (is_copy and not _disagree(columns[field], columns.get(best, ()))):
             builder.assign("f", field)
+
+
+def _disagree(column: Sequence[Any], other: Sequence[Any]) -> bool:
+    """Whether the column only contradicts the other one, as the `op` inside a stored document does."""
+    pairs = [(name, rival) for name, rival in zip(column[:SAMPLE_RECORDS], other, strict=False) if name is not None]
+    return bool(pairs) and all(rival not in (None, name) for name, rival in pairs)
 
 
 class _Candidate:

@@ -10,7 +10,10 @@ from typing import Final
 
 from splitbrain.errors import HistoryError, NoTimesError
 
+from ...dataframe import EXPORTED_COLUMNS
+from ...field_mapping import Options, field_option
 from ..field_names import candidate_meanings, fields_suggesting
+from ..mapping.fault_records import fault_rows
 from ..mapping.layout import functions_of
 from ..parsers.times import is_time
 from ..rows.table import Table, values_at
@@ -20,6 +23,11 @@ from .events import SAMPLE_RECORDS, EventSearch
 from .function_field import infer_function_field
 
 _TIMES: Final = frozenset(("time", "call", "return", "duration"))
+_EXPORTED_MEANINGS: Final = {
+    "process": "client",
+    **{column: column for column in ("f", "key", "input", "output", "outcome", "call", "return", "node")},
+    **dict.fromkeys(("index", "invoked", "completed", "error"), "none"),
+}
 _TIME_FORMAT_ADVICE: Final = "write numbers, or dates as in 2024-05-31T12:00:00.5Z"
 
 
@@ -27,6 +35,8 @@ def infer_layout(builder: MappingBuilder, table: Table) -> None:
     """Infer the fields that `mapping.layout` needs. Raises `HistoryError` if the records are not a history."""
     if table.source.truncation_error and not table.lines:
         raise table.source.truncation_error
+    if table.raw.keys() >= EXPORTED_COLUMNS:
+        builder.options = {**_options_for_exported_table(builder, table), **builder.options}
     apply_field_options(builder, table)
     search = EventSearch(builder, table)
     infer_function_field(builder, search.columns)
@@ -34,7 +44,9 @@ def infer_layout(builder: MappingBuilder, table: Table) -> None:
     if not any(f):
         raise search.missing_field_error("the operation name", "f=NAME")
 
-    rows = [row for row, name in enumerate(f) if name][:SAMPLE_RECORDS]
+    named_rows = [row for row, name in enumerate(f) if name]
+    faults = fault_rows(builder.build(), table)
+    rows = ([row for row in named_rows if row not in faults] or named_rows)[:SAMPLE_RECORDS]
     is_whole = bool(builder.fields_for("call", "return")) or table.format == "paired"
     are_events = bool(builder.fields_for("type")) and not is_whole
     for by_name in (True, False):
@@ -51,6 +63,19 @@ def infer_layout(builder: MappingBuilder, table: Table) -> None:
         _require_valid_times(table, field, rows)
     error = search.missing_field_error("the start and end times", "call=NAME,return=NAME, or for events type=NAME")
     raise NoTimesError(error.reason, error.path)
+
+
+def _options_for_exported_table(builder: MappingBuilder, table: Table) -> Options:
+    """Map the columns of a saved `History.to_pandas()`, except those that the user has mapped.
+
+    The event positions in `call` and `return` give the order, and `outcome` already reflects each error.
+    """
+    mapped = {name if flag == "none" else text.partition(":")[0] for (flag, name), text in builder.options.items()}
+    options = {**field_option("rounded")}
+    for column, meaning in _EXPORTED_MEANINGS.items():
+        if column in table and column not in mapped:
+            options |= field_option("none" if builder.is_user_specified(meaning) else meaning, column)
+    return options
 
 
 def require_readable_times(builder: MappingBuilder, table: Table) -> None:

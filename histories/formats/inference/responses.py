@@ -41,8 +41,10 @@ from .counts import counts_in_responses
 from .deletes import ask_about_deletes
 from .hints import types
 from .kinds import rename_by_context, rename_by_responses
+from .queues import ask_about_queues
 from .read_responses import meanings_for_read
 from .response_index import MAX_STATUS_TOKENS, TESTING_OPS, ResponseIndex, known_text_meaning
+from .unwritten_reads import ask_about_unwritten_reads
 from .write_responses import has_inverted_codes, meanings_for_update, possible_error_codes
 
 _SPECIAL: Final = frozenset((None, 0, 1, -1, ()))
@@ -71,6 +73,7 @@ def infer_responses(builder: MappingBuilder, history: History) -> None:
     # Conditional writes have already been renamed, so their recorded names must be added.
     has_conditions = bool(builder.fields_for("ifabsent", "ifmatch", "expected"))
     builder.assign_kinds({*history.columns.functions, *(builder.names if has_conditions else ())})
+    ask_about_queues(builder, history)
     responses = ResponseViews(history, builder.build())
     names_only_fields = all(flag in ("fields", "none") for flag, _ in builder.options)
     # Fast path: no response can be a token.
@@ -92,6 +95,7 @@ def infer_responses(builder: MappingBuilder, history: History) -> None:
         for f in index.responses:
             step(index, f)
     ask_about_deletes(index)
+    ask_about_unwritten_reads(index)
 
 
 def _decide_set_responses(index: ResponseIndex) -> None:

@@ -96,3 +96,16 @@ def _decide(
         builder.spellings[token] = meaning
         if meaning == "value":
             table.keep_text(fields, text)
+
+
+def fields_with_blank_errors(builder: MappingBuilder, table: Table) -> list[str]:
+    """Return the error fields that have both empty cells and words such as `None`. A table parses both as null."""
+    if not table.source.spellings or builder.fields_for("outcome"):
+        return []
+    fields = []
+    for field in builder.fields_for("error"):
+        cells = zip(table.spellings_of(field), table.column(field), strict=True)
+        nulls = {text for text, value in cells if value is None}
+        if nulls > {""} and table.types.get(field, set()) <= {str, int}:
+            fields.append(field)
+    return fields

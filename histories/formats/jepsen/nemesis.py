@@ -3,7 +3,7 @@
 For example, the lines `kill`, `kill`, `start`, `start` are one fault, which lasts from the first line to the fourth.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import count
 from typing import Any, Final
 
@@ -51,9 +51,23 @@ def faults(lines: Iterable[tuple[str, Any, int]], *, once: bool = False) -> Iter
             yield NemesisEvent(what="stop", time=time, fault=name, detail=detail)
         elif not is_second_line and not name.startswith("stop"):
             fault_id = next(fault_ids)
-            # A bare `start` names no fault, and a bare `stop` ends it.
-            active[fault_id] = "nemesis" if name == "start" else name.removeprefix("start-")
+            active[fault_id] = _fault_started_by(name)
             yield NemesisEvent(what="start", time=time, unit=fault_id, fault=active[fault_id], detail=detail)
+
+
+def faults_with_ends(lines: Sequence[tuple[str, Any, int]], ends: Sequence[int | None]) -> Iterator[NemesisEvent]:
+    """Like `faults`, for one record per action. A fault that no later action ends lasts until the end of its record."""
+    events = [*faults(lines, once=True)]
+    end_of = {(_fault_started_by(name), time): end for (name, _, time), end in zip(lines, ends, strict=True)}
+    stopped = {event.unit for event in events if event.what == "stop"}
+    unended = [(event, end_of[str(event.fault), event.time]) for event in events if event.unit not in stopped]
+    events += [replace(start, what="stop", time=end) for start, end in unended if end is not None]
+    return iter(sorted(events, key=lambda event: event.time))
+
+
+def _fault_started_by(name: str) -> str:
+    """A bare `start` names no fault, and a bare `stop` ends it."""
+    return "nemesis" if name == "start" else name.removeprefix("start-")
 
 
 def _ends(name: str, fault: str) -> bool:

@@ -17,7 +17,7 @@ from functools import cache
 from itertools import chain
 from typing import Any, Final
 
-from ...field_mapping import FieldMapping, option_token
+from ...field_mapping import BLANK_ERROR, FieldMapping, option_token
 from ..error_texts import is_missing, is_silent_on_key, text_of_error
 from ..rows.table import Table, values_at
 from ..vocabulary import COMPARING, CONDITIONAL, FAILURE, OPERATIONS, READ_OPS, is_blank
@@ -207,6 +207,16 @@ class Cells:
                 errors.append(text_of_error(raw) if value or raw == {} else None)
         return errors
 
+    def _with_blank_errors(self, errors: list[Any]) -> list[Any]:
+        """Mark each error "" if other operations have null, and no status says how they ended."""
+        for field in () if self.fields("outcome") else self.fields("error"):
+            texts = self.in_completions(field)
+            ended = (text for text, end in zip(texts, self.layout.completed, strict=True) if end is not None)
+            if "" in texts and any(text != "" and is_blank(text) for text in ended):
+                both = zip(errors, texts, strict=True)
+                errors = [BLANK_ERROR if text == "" and error is None else error for error, text in both]
+        return errors
+
     def endings(self) -> Iterator[tuple[str, list[Any]]]:
         """Yield (field role, column) for each column that says how operations ended: types, statuses, errors, remarks.
 
@@ -227,7 +237,7 @@ class Cells:
             yield "type", types
         yield from (("outcome", column) for column in self._outcome_columns())
         if self.fields("error") and not are_jepsen_types:
-            yield "error", self.error_words()
+            yield "error", self._with_blank_errors(self.error_words())
         for field in self.fields("remark"):
             yield "remark", [*map(failure_in, values_at(self.table.column(field), self.layout.completion_rows))]
 

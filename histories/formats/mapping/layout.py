@@ -26,6 +26,7 @@ from ..parsers.lines import ignored_line_warnings
 from ..parsers.times import duration_ns, is_missing_time, nanoseconds
 from ..rows.table import Table, values_at
 from ..vocabulary import CONNECT_ERROR, NEMESIS, OPERATIONS, READ_ONLY_OPS, UNITS, known_meaning, operation
+from .fault_records import fault_rows
 
 MAX_PENDING_OPERATIONS: Final = 1000
 """The most pending operations per process. Matching a completion scans all of them."""
@@ -44,6 +45,7 @@ class Layout(Struct):
         invoked: The invocation times in nanoseconds.
         completed: The completion times in nanoseconds, or None.
         faults: The row and time of each nemesis record.
+        fault_ends: The end time of each nemesis record that has one, by row.
     """
 
     invocation_rows: list[int] = []
@@ -52,6 +54,7 @@ class Layout(Struct):
     invoked: list[int] = []
     completed: list[int | None] = []
     faults: list[tuple[int, int]] = []
+    fault_ends: dict[int, int] = {}
     warnings: list[str] = []
     has_times: bool = True
     """If False, event positions are used as times."""
@@ -61,7 +64,8 @@ def layout_of(mapping: FieldMapping, table: Table) -> Layout:
     """Return the table's layout under this mapping, cached. Raises `HistoryError`."""
     meanings = ("f", "type", "client", "id", "time", "index") if mapping.invocations else ("f", "call", "return")
     key = [*map(mapping.fields.get, (*meanings, "duration")), mapping.units, mapping.invocations]
-    return table.cached(key, lambda: _layout(mapping, table))
+    faults = () if mapping.invocations else fault_rows(mapping, table)
+    return table.cached((key, faults), lambda: _layout(mapping, table))
 
 
 def functions_of(mapping: FieldMapping, table: Table) -> list[Any]:
@@ -105,7 +109,8 @@ def _operation_layout(mapping: FieldMapping, table: Table) -> Layout:
     if table.source.truncation_error:  # Other operations may have observed the effect of the truncated one.
         raise table.source.truncation_error
     f = functions_of(mapping, table)
-    rows = [row for row, name in enumerate(f) if name]
+    faults = fault_rows(mapping, table)
+    rows = [row for row, name in enumerate(f) if name and row not in faults]
     has_times = any(map(mapping.fields.get, ("call", "return", "duration")))
     calls, ends, durations = (_times(mapping, table, meaning, rows) for meaning in ("call", "return", "duration"))
     if not has_times:  # The operations are sequential, in line order.
@@ -122,8 +127,28 @@ def _operation_layout(mapping: FieldMapping, table: Table) -> Layout:
         if end == 0 < call:  # An end time that was never set: the operation did not return.
             ends[index] = None
 
-    skipped_lines = [table.lines[row] for row, name in enumerate(f) if not name]
-    return Layout(rows, [*rows], [], calls, ends, warnings=ignored_line_warnings(skipped_lines), has_times=has_times)
+    layout = Layout(rows, [*rows], [], calls, ends, has_times=has_times)
+    if faults:
+        _add_faults(layout, mapping, table, sorted(faults))
+    untimed = faults - {row for row, _ in layout.faults}
+    layout.warnings = ignored_line_warnings(
+        [table.lines[row] for row, name in enumerate(f) if not name or row in untimed]
+    )
+    return layout
+
+
+def _add_faults(layout: Layout, mapping: FieldMapping, table: Table, rows: Sequence[int]) -> None:
+    """Add the nemesis records that have a time, in time order."""
+    times = (_times(mapping, table, meaning, rows) for meaning in ("call", "return", "duration"))
+    for row, call, end, duration in zip(rows, *times, strict=True):
+        if call is None and end is None:
+            continue
+        start = end - (duration or 0) if call is None else call
+        stop = start + (duration or 0) if end is None else end
+        layout.faults.append((row, start))
+        if stop > start:
+            layout.fault_ends[row] = stop
+    layout.faults.sort(key=lambda fault: fault[1])
 
 
 def _event_layout(mapping: FieldMapping, table: Table) -> Layout:

@@ -17,7 +17,7 @@ from ...event import NemesisEvent
 from ...field_mapping import OWN, FieldMapping
 from ...history import History
 from ...operation import BY_KEY, Value
-from ..jepsen.nemesis import faults
+from ..jepsen.nemesis import faults, faults_with_ends
 from ..jepsen.value_conventions import apply_conventions, with_own_keys
 from ..parsers.forms import key_of, text_of, value_of
 from ..parsers.lines import connect_error_warnings
@@ -166,7 +166,9 @@ def faults_in(cells: Cells) -> Iterator[NemesisEvent]:
     names = cells.table.first_filled(cells.fields("f", "type"))
     values = cells.table.first_filled(cells.fields("value", "input"))
     lines = ((str(names[row]), values[row], time) for row, time in cells.layout.faults)
-    return faults(lines, once=cells.table.format == "events")
+    if cells.mapping.invocations:
+        return faults(lines, once=cells.table.format == "events")
+    return faults_with_ends([*lines], [cells.layout.fault_ends.get(row) for row, _ in cells.layout.faults])
 
 
 def _require_pairs(cells: Cells, history: History) -> None:

@@ -303,6 +303,12 @@ def _with_merged_keys(history: History) -> History:
     return history.with_columns(changed, f'keys mix numbers and strings: "{key}" was interpreted as {key}')
 
 
+def without_option_tag(text: str) -> str:
+    """Return the content of an optional value: `5` for `Optional[5]`, `Some("5")` or `some:5`."""
+    content = re.sub(r"^(?:Optional|Some)[(\[]\"?(.*?)\"?[)\]]$", r"\1", text.strip())
+    return re.sub(r"(?i)^(?:some|just):", "", content)
+
+
 def _decodings(response: Any) -> Iterator[Any]:
     """Yield possible decodings of a response: a string, a literal, bytes, base64, JSON, or a one-cell query result."""
     from ast import literal_eval
@@ -316,7 +322,7 @@ def _decodings(response: Any) -> Iterator[Any]:
         with suppress(ValueError, TypeError):
             yield bytes(response).decode()
     if type(response) is str:
-        yield re.sub(r"^(?:Optional|Some)[(\[]\"?(.*?)\"?[)\]]$", r"\1", response.strip())
+        yield without_option_tag(response)
         with suppress(ValueError, SyntaxError, RecursionError, MemoryError, msgspec.DecodeError):
             parsed = literal_eval(response) if response.startswith(("b'", 'b"', "'")) else msgspec.json.decode(response)
             if isinstance(parsed, dict):

@@ -19,7 +19,7 @@ from ..inference.fields import infer_fields
 from ..inference.layout import infer_layout
 from ..inference.outcomes import infer_outcomes
 from ..inference.responses import infer_responses
-from ..inference.spellings import infer_spellings
+from ..inference.spellings import fields_with_blank_errors, infer_spellings
 from ..jepsen.history import unused_fields
 from ..known_formats import read_natively
 from ..mapping.apply import apply
@@ -108,6 +108,7 @@ def _as_recorded(
         selection.add_values(field, examples)
     excerpt = excerpt.with_rows(selection.rows())
     coverage.require_decided_statuses(Cells(builder.build(), excerpt), options)
+    require(not fields_with_blank_errors(builder, excerpt), "an empty cell that may be an error")
     infer_outcomes(builder, excerpt)
     return builder, assembled(builder.build(), excerpt, timeline, selection)
 

@@ -33,6 +33,7 @@ from ...column_functions import (
 )
 from ...columns import NO_TIME
 from ...field_mapping import FieldMapping, option_token
+from ..mapping.fault_records import client_field, is_fault_name
 from ..mapping.layout import JEPSEN_SLACK_DIVISOR
 from ..vocabulary import CONNECT_ERROR, NEMESIS
 from .scan import ABSENT, NULL, NeedsGeneralReaderError, Scan, TimeType, require, row_numbers
@@ -70,7 +71,7 @@ def timeline_of(scan: Scan, mapping: FieldMapping, format: str) -> Timeline:
     if mapping.invocations:
         timeline = _event_timeline(scan, mapping, format, names, has_name)
     else:
-        timeline = _operation_timeline(scan, mapping, has_name)
+        timeline = _operation_timeline(scan, mapping, _without_faults(scan, mapping, names, has_name))
     if "process" in scan.cells and not (mapping.invocations and mapping.fields["client"] == ("process",)):
         is_nemesis = _flags(scan, scan.column("process"), lambda process: process == NEMESIS)
         operation_rows = timeline.invocations + timeline.completions
@@ -86,16 +87,25 @@ def positions(count: int) -> "array[int]":
     return array("q", range(count))
 
 
-def _operation_timeline(scan: Scan, mapping: FieldMapping, has_name: "array[int]") -> Timeline:
+def _without_faults(scan: Scan, mapping: FieldMapping, names: "array[int]", has_name: "array[int]") -> "array[int]":
+    """For each record, whether it is an operation. This mirrors `fault_records.fault_rows`."""
+    is_operation = has_name[:]
+    for field in client_field(mapping, scan.cells):
+        if rows := rows_with(_flags(scan, scan.column(field), lambda client: client == NEMESIS), {True}):
+            scatter(is_operation, filter_rows(rows, _flags(scan, names, is_fault_name), {True}), False)
+    return is_operation
+
+
+def _operation_timeline(scan: Scan, mapping: FieldMapping, is_operation: "array[int]") -> Timeline:
     calls = mapping.fields.get("call", ())
     ends = mapping.fields.get("return", ())
     require(len(calls) == len(ends) == 1, "no single fields for the start and the end")
-    rows = rows_with(has_name, {True})
+    rows = rows_with(is_operation, {True})
     invoked = take_rows(scan.times[calls[0]], rows)
     completed = take_rows(scan.times[ends[0]], rows)
     for index in rows_with(take_rows(scan.cells[ends[0]], rows), {TimeType.ZERO}):
         completed[index] = NO_TIME if invoked[index] > 0 else 0  # An end of 0 after a later start means no end.
-    return Timeline(rows, rows, invoked, completed, array("i"), rows_with(has_name, {False}))
+    return Timeline(rows, rows, invoked, completed, array("i"), rows_with(is_operation, {False}))
 
 
 def _event_timeline(

@@ -130,3 +130,15 @@ def test_a_boolean_differs_from_the_equal_number(engine, written, read):
     write = Operation(index=0, process=0, f="write", input=written, outcome="ok", call=0, return_=1)
     reader = Operation(index=1, process=0, f="read", output=read, outcome="ok", call=2, return_=3)
     assert linearizable("register", engine).check(History([write, reader]), Budget()).validity is Validity.INVALID
+
+
+@pytest.mark.usefixtures("no_short_proof")
+def test_concurrent_reads_are_counted_instead_of_listed():
+    records = [
+        {"client": 0, "op": "write", "in": 1, "call": 1, "return": 2},
+        {"client": 0, "op": "cas", "in": [1, 3], "out": False, "call": 3, "return": 50},
+        *({"client": n, "op": "read", "out": 1, "call": 3 + n, "return": 25 + n} for n in range(1, 21)),
+    ]
+    lines = check(records, "cas-register").explain().splitlines()
+    rows = lines[lines.index("16 concurrent operations are not shown.") + 1 :]
+    assert [row.removeprefix(">").split()[4] for row in rows] == ["write", "cas", *["read"] * 4]

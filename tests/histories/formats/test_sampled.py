@@ -193,3 +193,16 @@ def test_timestamps_are_converted_exactly() -> None:
 def test_malformed_timestamps_are_left_to_the_general_reader(time: str) -> None:
     with pytest.raises(NeedsGeneralReaderError):
         Scan(f'{{"t": {time}}}'.encode(), "", {"t": 1})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("client", ["client", "process"])
+def test_faults_and_empty_errors_among_operations_are_read_natively(client: str, small_samples: None) -> None:
+    operations = [each | {"error": None} for each in generated(iter, "unique")]
+    last = operations[-1]
+    operations.append(last | {"client": 9, "op": "write", "in": 10**6, "out": None, "error": ""})
+    for position, name in ((0, "kill"), (200, "partition")):
+        times = {field: operations[position][field] for field in ("call", "return")}
+        operations.insert(position, {"client": "nemesis", "op": name, "in": "n1", **times})
+    text = "".join(f"{json.dumps(each)}\n" for each in operations)
+    assert is_read_alike(text.replace("client", client).encode())

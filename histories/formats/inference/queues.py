@@ -1,0 +1,62 @@
+"""Recognizes Python's queues, whose `put` and `get` have the names of a store's operations.
+
+put a, put b, get → a, get → b      a correct queue, or a register with a stale read
+put a, get → a, get → a             a register, because a queue returns each element once
+"""
+
+from collections import Counter
+from typing import Final
+
+from ...column_functions import distinct
+from ...field_mapping import Ambiguity
+from ...history import History
+from ...operation import Value
+from ..vocabulary import PUT_AND_GET, normalize_name, parts_of, words
+from .builder import MappingBuilder
+
+_EXAMINED_OPERATIONS: Final = 1000
+_QUEUE_METHODS: Final = words("put get putnowait getnowait")
+
+
+def ask_about_queues(builder: MappingBuilder, history: History) -> None:
+    """Offer to check `put` and `get` as a queue or a stack, unless the file shows that `get` removes nothing."""
+    if not _has_queue_methods(builder) or not _may_have_queues_as_keys(builder, history):
+        return
+    is_long = len(history) > _EXAMINED_OPERATIONS
+    removed = _count_removals(builder, history)
+    if removed is None or not (removed or is_long):
+        return
+    choices = {"a register": {("f", f): kind for f, kind in builder.names.items()}}
+    for collection, kinds in PUT_AND_GET.items():
+        choices[f"a {collection}"] = {("f", f): kinds[kind] for f, kind in builder.names.items()}
+    # One result does not suggest a queue, and a faulty queue does not act like a register for long.
+    trusts_valid_register = removed == 1 or is_long
+    subject = "what `put` and `get` operate on"
+    builder.ambiguities[subject] = Ambiguity(subject, choices, only_excuses=trusts_valid_register)
+    builder.ambiguous_names += tuple(builder.names)
+
+
+def _has_queue_methods(builder: MappingBuilder) -> bool:
+    if {*builder.names.values()} != {"put", "get"} or any(("f", f) in builder.options for f in builder.names):
+        return False
+    return all(normalize_name(f.rpartition(".")[2])[0] in _QUEUE_METHODS for f in builder.names)
+
+
+def _may_have_queues_as_keys(builder: MappingBuilder, history: History) -> bool:
+    """Whether the operations have no keys, or keys such as `queue=jobs`."""
+    has_keys = any(distinct(history.columns.key[:_EXAMINED_OPERATIONS]))
+    return not has_keys or any("queue" in parts_of(field) for field in builder.fields_for("key"))
+
+
+def _count_removals(builder: MappingBuilder, history: History) -> int | None:
+    """Count the elements that the first gets returned. Return None if one was returned more often than it was put."""
+    operations = history.at(range(min(len(history), _EXAMINED_OPERATIONS)))
+    is_complete = len(operations) == len(history)
+    added = Counter(op.input for op in operations if builder.names[op.f] == "put")
+    removed = Counter[Value]()
+    for op in operations:
+        returns_element = builder.names[op.f] == "get" and op.output is not None and op.output in added
+        # A get that is still waiting may receive the element of a later put.
+        if returns_element and (is_complete or op.precedes(operations[-1])):
+            removed[op.output] += 1
+    return removed.total() if removed <= added else None

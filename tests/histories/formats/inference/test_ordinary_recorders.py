@@ -1,0 +1,265 @@
+"""Files of obvious recorders, in each syntax and layout. At most one question leads to the right verdict.
+
+Each history is sequential, so the right verdict follows from how it was built.
+"""
+
+import csv
+import io
+import json
+import shlex
+
+import pytest
+
+import splitbrain
+
+pytestmark = pytest.mark.slow
+
+
+def paired(calls):
+    """One record for each (request, response)."""
+    return [
+        {"client": n % 2, **request, **response, "start": 100 * n + 11, "end": 100 * n + 53}
+        for n, (request, response) in enumerate(calls)
+    ]
+
+
+def events(calls):
+    return [
+        {"client": n % 2, "event": event, "op": request["op"], **fields, "time": 100 * n + delay}
+        for n, (request, response) in enumerate(calls)
+        for event, fields, delay in (("call", request, 11), ("return", response, 53))
+    ]
+
+
+def json_lines(records):
+    return "".join(f"{json.dumps(record)}\n" for record in records)
+
+
+def printed(records):
+    return "".join(f"INFO {record}\n" for record in records)
+
+
+def table(records):
+    text = io.StringIO()
+    writer = csv.DictWriter(text, [*{name: None for record in records for name in record}])
+    writer.writeheader()
+    writer.writerows({name: str(value) for name, value in record.items()} for record in records)
+    return text.getvalue()
+
+
+@pytest.fixture(
+    params=[(paired, json_lines), (paired, table), (paired, printed), (events, json_lines), (events, table)],
+    ids=lambda pair: "-".join(each.__name__ for each in pair),
+)
+def verdict(request, check_text):
+    """Check the calls. If there is a question, follow the one choice whose command contains `answer`."""
+    layout, syntax = request.param
+
+    def check(calls, *options, answer=None):
+        text = syntax(layout(calls))
+        output = check_text(text, "--json", *options)
+        assert output.exit_code <= 2, output.output
+        result = json.loads(output.stdout)
+        if not result["depends_on"] or answer is None:
+            return result["grade"]
+        chosen = [each for each in result["depends_on"] if answer in each["options"]]
+        assert len(chosen) == 1, check_text(text, *options).output
+        return check(calls, *options, *shlex.split(chosen[0]["options"]))
+
+    return check
+
+
+def store(put, get, *, stale=False):
+    """Write and read 11 to 16 on two keys. A `stale` store returns the previous value in the last read."""
+    calls = []
+    for value in range(11, 17):
+        key = "ab"[value % 2]
+        calls += [put(key, value), get(key, 14 if stale and value == 16 else value)]
+    return calls
+
+
+def put(key, value, **response):
+    return {"op": "put", "key": key, "arg": value}, response
+
+
+def get(key, value, **response):
+    return {"op": "get", "key": key}, {"result": value, **response}
+
+
+BOTH_STORES = pytest.mark.parametrize(("stale", "expected"), [(False, "valid"), (True, "invalid")])
+
+
+@BOTH_STORES
+@pytest.mark.parametrize("no_error", [None, "None"])
+@pytest.mark.parametrize("timeout", [put("b", 99, error=""), get("b", None, error="")], ids=["put", "get"])
+def test_an_empty_error_may_be_a_timeout(verdict, timeout, no_error, stale, expected):
+    calls = store(lambda *a: put(*a, error=no_error), lambda *a: get(*a, error=no_error), stale=stale)
+    assert verdict([*calls, timeout, get("b", 15, error=no_error)], answer="=info") == expected
+
+
+@BOTH_STORES
+def test_an_empty_error_on_every_operation_is_a_success(verdict, stale, expected):
+    assert verdict(store(lambda *a: put(*a, error=""), lambda *a: get(*a, error=""), stale=stale)) == expected
+
+
+def queue(returned, suffix="", **fields):
+    puts = [({"op": f"put{suffix}", "arg": f"job-{n}", **fields}, {}) for n in "123"]
+    return puts + [({"op": f"get{suffix}", **fields}, {"result": f"job-{n}"}) for n in returned]
+
+
+@pytest.mark.parametrize("notation", [{}, {"suffix": "_nowait"}, {"queue": "jobs"}], ids=str)
+def test_put_and_get_may_use_a_queue(verdict, notation):
+    assert verdict(queue("123", **notation), answer="enqueue") == "valid"
+    assert verdict(queue("1", **notation), answer="enqueue") == "valid"
+    assert verdict(queue("321", **notation), answer="push") == "valid"
+    for broken in ("321", "13", "112"):
+        assert verdict(queue(broken, **notation), answer="enqueue") == "invalid"
+
+
+@pytest.mark.parametrize(("model", "order"), [("queue", "123"), ("stack", "321"), ("unordered-queue", "213")])
+def test_a_named_queue_has_put_and_get(verdict, model, order):
+    assert verdict(queue(order), "--model", model) == "valid"
+    assert verdict(queue("33"), "--model", model) == "invalid"
+
+
+@pytest.mark.parametrize("model", ["kv", "register"])
+def test_a_named_register_is_not_a_queue(verdict, model):
+    assert verdict(queue("123"), "--model", model) == "invalid"
+
+
+OBJECTS = {
+    "plain": lambda n: {"id": n, "items": [n * 10]},
+    "single": lambda n: {"n": n},
+    "value": lambda n: {"value": n, "ttl": 5},
+    "key": lambda n: {"key": f"k{n}", "value": n},
+    "status": lambda n: {"status": "failed", "error": f"e{n}"},
+    "nested": lambda n: {"user": {"name": f"u{n}", "age": n}},
+    "record": lambda n: {"type": "order", "time": n, "op": "add"},
+    "struct": lambda n: {"Name": f"u{n}"},
+    "varying": lambda n: {f"f{n}": True},
+    "list": lambda n: [{"n": n}],
+}
+ARGUMENTS = {
+    "list": lambda key, *value: {"args": [key, *value]},
+    "own-key": lambda key, *value: {"key": key, "args": [*value]},
+    "map": lambda *arguments: {"args": dict(zip(("key", "value"), arguments, strict=False))},
+    "field": lambda *arguments: dict(zip(("key", "value"), arguments, strict=False)),
+}
+
+
+@pytest.mark.parametrize("arguments", ARGUMENTS.values(), ids=ARGUMENTS)
+@pytest.mark.parametrize("shape", OBJECTS.values(), ids=OBJECTS)
+def test_objects_are_values(verdict, shape, arguments):
+    def write(key, value):
+        return {"op": "put", **arguments(key, shape(value))}, {"result": None}
+
+    def read(key, value):
+        return {"op": "get", **arguments(key)}, {"result": shape(value)}
+
+    assert [verdict(store(write, read, stale=stale)) for stale in (False, True)] == ["valid", "invalid"]
+
+
+@BOTH_STORES
+@pytest.mark.parametrize("names", ["PutValue GetValue", "Value Loaded", "Arg Saw", "WVal RVal", "Stored Result"])
+def test_unused_fields_may_be_zero(verdict, names, stale, expected):
+    written, returned = names.split()
+
+    def write(key, value):
+        return {"op": "put", "key": key, written: value}, {returned: 0}
+
+    def read(key, value):
+        return {"op": "get", "key": key, written: 0}, {returned: value}
+
+    calls = [read("a", 0), *store(write, read, stale=stale)]
+    assert verdict(calls, "--initial", "0", answer=f"output={returned}") == expected
+    assert verdict(store(write, lambda key, _: read(key, 0)), "--initial", "0", answer=f"={written}") == "invalid"
+
+
+@BOTH_STORES
+@pytest.mark.parametrize("tag", ["some:{}", "Some({})", "{}"])
+@pytest.mark.parametrize("verdict", [(events, json_lines), (events, table)], indirect=True)
+def test_one_list_may_hold_the_key_and_both_values(verdict, tag, stale, expected):
+    def write(key, value):
+        return {"op": "write", "payload": ["", key, f"str:v{value}"]}, {"payload": ["unit", "", ""]}
+
+    def read(key, value):
+        return {"op": "read", "payload": ["", key, ""]}, {"payload": [tag.format(f"str:v{value}"), "", ""]}
+
+    assert verdict(store(write, read, stale=stale), answer="output=payload.0") == expected
+
+
+@pytest.mark.parametrize("encoded", [lambda n: n * 1000, lambda n: f"{n * 7919:x}z", lambda _: 77], ids="nsc")
+def test_the_mapping_is_suspected_if_no_read_returns_a_written_value(verdict, encoded):
+    calls = store(put, lambda key, value: get(key, encoded(value)))
+    assert verdict(calls) == "unknown"
+    assert verdict(calls, answer="=value") == "invalid"
+
+
+def test_one_unwritten_value_is_a_violation(verdict):
+    assert verdict([*store(put, get), get("a", 77)]) == "invalid"
+
+
+@pytest.mark.parametrize("initial", [None, 0, 77, "start", {"a": 77, "b": 78}], ids=str)
+def test_a_store_that_loses_every_write_is_invalid(verdict, initial):
+    calls = store(put, lambda key, _: get(key, initial[key] if isinstance(initial, dict) else initial))
+    assert verdict(calls, *([] if initial is None else ["--initial", json.dumps(initial)])) == "invalid"
+
+
+@BOTH_STORES
+@pytest.mark.parametrize("nested", [False, True])
+def test_one_answer_ignores_all_options_of_a_write(verdict, nested, stale, expected):
+    def write(key, value):
+        options = {"acks": 2, "flush": value % 3 == 0, "codec": "raw", "size": value * 3, "log_index": value + 50}
+        return {"op": "put", "key": key, "arg": value, **({"opts": options} if nested else options)}, {}
+
+    assert verdict(store(write, get, stale=stale)) == "unknown"
+    assert verdict(store(write, get, stale=stale), answer="--fields none=") == expected
+
+
+@BOTH_STORES
+@pytest.mark.parametrize("syntax", [json_lines, table, printed])
+@pytest.mark.parametrize("client", ["client", "process", "worker"])
+def test_records_of_the_nemesis_are_faults(tmp_path, client, syntax, stale, expected):
+    records = [
+        {"client": "nemesis", "op": "kill", "arg": "n1", "start": 5, "end": 7},
+        *paired(store(put, get, stale=stale)),
+        {"client": "nemesis", "op": "partition", "targets": ["n2"], "start": 400, "end": 900},
+        {"client": "nemesis", "op": "restart", "start": 300},
+        {"client": "nemesis", "op": "pause"},
+    ]
+    path = tmp_path / "history"
+    path.write_text(syntax(records).replace("client", client))
+    history = splitbrain.load(path)
+    assert [(event.what, event.fault, event.time) for event in history.nemesis] == [
+        ("start", "kill", 5),
+        ("stop", "kill", 300),
+        ("start", "partition", 400),
+        ("stop", "partition", 900),
+    ]
+    assert len(history.warnings) == 1  # The pause has no time.
+    assert splitbrain.check(path).grade == expected
+
+
+@BOTH_STORES
+def test_the_paired_format_has_faults_and_empty_errors_too(check_text, stale, expected):
+    calls = [*store(put, get, stale=stale), put("b", 99, error=""), get("b", 15)]
+    for faults in ([], [{"client": "nemesis", "op": "kill", "start": 5, "end": 7}]):
+        text = json_lines([*paired(calls), *faults])
+        for name, fixed in {"arg": "in", "result": "out", "start": "call", "end": "return"}.items():
+            text = text.replace(f'"{name}"', f'"{fixed}"')
+        assert check_text(text).exit_code == (1 if stale else 2)
+        assert check_text(text, "--answers", "<blank>=info").stdout.startswith(expected.upper())
+
+
+@BOTH_STORES
+def test_an_exported_table_keeps_its_operations(tmp_path, stale, expected):
+    pytest.importorskip("pandas")
+    calls = [*store(put, get, stale=stale), put("a", 98, error="timeout"), put("a", 99, error="rejected")]
+    history = splitbrain.History.from_records(paired(calls))
+    frame = history.to_pandas()
+    path = tmp_path / "table"
+    for text in (frame.to_csv(), frame.to_csv(index=False, sep=";"), frame.to_json(orient="records")):
+        path.write_text(text)
+        columns = ["f", "key", "input", "output", "outcome"]
+        assert splitbrain.load(path).to_pandas()[columns].equals(frame[columns])
+        assert splitbrain.check(path).grade == expected
