@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from splitbrain.errors import HistoryError, UsageError
 
+from .formats.field_names import EXPORTED_COLUMNS
 from .history import History
 from .operation import Operation
 from .value import to_value
@@ -43,11 +44,6 @@ def to_pandas(history: History) -> "pd.DataFrame":
     }
     return pd.DataFrame(columns)
 
-
-EXPORTED_COLUMNS: Final = frozenset(
-    ("index", "process", "f", "key", "input", "output", "outcome", "call", "return", "invoked")
-)
-"""The columns that identify a frame produced by `to_pandas`."""
 
 MAX_EXACT_INTEGER: Final = 2**53
 """Floats represent all integers up to this value exactly."""

@@ -70,6 +70,8 @@ class UnsupportedChoice(Struct, frozen=True):
     advice: str
     only_adds: bool = False
     """Whether it can only add violations, so that an invalid history stays invalid."""
+    is_of_extra_field: bool = False
+    """Whether it is a meaning of an ignored field. One question covers all such fields."""
 
 
 MISREAD_VALUES: Final = UnsupportedChoice(

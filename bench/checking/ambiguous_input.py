@@ -129,7 +129,8 @@ def compare_interpretations(
 
 def _is_about_extra_fields(ambiguity: Ambiguity) -> bool:
     """Whether it concerns ignored fields that may have an uncheckable meaning, such as a write's `acks=2`."""
-    return ambiguity.doubt is not None and {flag for flag, _ in ambiguity.default} == {"none"}
+    doubt = ambiguity.doubt
+    return doubt is not None and doubt.is_of_extra_field and {flag for flag, _ in ambiguity.default} == {"none"}
 
 
 def _alternatives_for_extra_fields(search: "_InterpretationSearch", asked: Sequence[Ambiguity]) -> list[Alternative]:
@@ -142,8 +143,9 @@ def _alternatives_for_extra_fields(search: "_InterpretationSearch", asked: Seque
         prefix = f"{_field_list([ambiguity])}: " if len(asked) > 1 else ""
         for label, options in [*ambiguity.choices.items()][1:]:
             other = search.alternative(prefix + label, {**options, **ignore_others})
-            is_same = (other.grade, other.next_question) == (irrelevant.grade, irrelevant.next_question)
-            if not is_same or ("fields", "ifabsent") in options:
+            is_same = other.grade == irrelevant.grade != "unknown"
+            is_condition = ("fields", "ifabsent") in options or ("fields", "swapped") in options
+            if is_condition or not is_same:
                 alternatives.append(other)
     return alternatives
 

@@ -14,7 +14,6 @@ from splitbrain.histories.field_mapping import (
     Options,
     option_token,
 )
-from splitbrain.histories.formats.vocabulary import PUT_AND_GET, READ_OPS, operation
 from splitbrain.histories.history import History
 from splitbrain.histories.source import is_part
 
@@ -47,11 +46,13 @@ def queue_names(options: CheckOptions, history: History) -> dict[str, str]:
     if chosen is None or options.own_model is not None:
         return {}
     supported = chosen.functions if isinstance(chosen, Model) else signatures_of(chosen, history) or ()
-    for kinds in PUT_AND_GET.values():
-        if kinds["put"] in supported:
-            unmapped = sorted(functions(history) - {*options.names, *supported})
-            return {f: kinds[operation(f)] for f in unmapped if operation(f) in kinds}
-    return {}
+    if "enqueue" not in supported and "push" not in supported:
+        return {}
+    from splitbrain.histories.formats.vocabulary import PUT_AND_GET, operation  # slow to load
+
+    kinds = PUT_AND_GET["queue" if "enqueue" in supported else "stack"]
+    unmapped = sorted(functions(history) - {*options.names, *supported})
+    return {f: kinds[operation(f)] for f in unmapped if operation(f) in kinds}
 
 
 def _with_workload_names(history: History, checkers: Sequence[Checker], user_names: Mapping[str, str]) -> History:
@@ -111,8 +112,9 @@ def _choices_for_lost_writes(history: History, mapping: FieldMapping, initial_to
     """Accept the mapping if reads return only initial values, and no other field has the written ones."""
     for ambiguity in mapping.questions:
         if ambiguity.doubt == MISREAD_VALUES and len(ambiguity.choices) == 1:
-            reads = [f for f, kind in mapping.names.items() if kind in READ_OPS]
-            if all(option_token(value) in initial_tokens for f in reads for value in outputs_of(history, f) - {None}):
+            reads = [f for f, kind in mapping.names.items() if kind in ("read", "get")]
+            returned = {option_token(value) for f in reads for value in outputs_of(history, f) - {None}}
+            if returned and returned <= initial_tokens:
                 return ambiguity.default
     return {}
 

@@ -100,6 +100,11 @@ RANKS: Final = {
 STANDARD_NAMES: Final = words("process client clientid f op operation key value in out input output call return")
 """Names that take precedence over other names with the same meaning."""
 
+EXPORTED_COLUMNS: Final = frozenset(
+    ("index", "process", "f", "key", "input", "output", "outcome", "call", "return", "invoked")
+)
+"""The columns that identify a frame produced by `to_pandas`."""
+
 TABLES: Final = words("table tablename collection")
 NAMESPACES: Final = TABLES | words("bucket namespace keyspace schema")
 NUMBERED_NAMESPACES: Final = words("db database run runid runno trial seed test testname")

@@ -24,7 +24,9 @@ from ...field_mapping import (
 from ..vocabulary import READ_OPS, VAGUE_ALIASES, WRITE_OPS, known_meaning, operation, set_operations
 
 UNUSED_ARGUMENT: Final = UnsupportedChoice(
-    "an argument that matters", "no bundled model supports it: use a custom model with --model module:NAME"
+    "an argument that matters",
+    "no bundled model supports it: use a custom model with --model module:NAME",
+    is_of_extra_field=True,
 )
 
 _SHARED_MEANINGS: Final = ("rounded", "retry")

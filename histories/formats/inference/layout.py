@@ -10,9 +10,8 @@ from typing import Final
 
 from splitbrain.errors import HistoryError, NoTimesError
 
-from ...dataframe import EXPORTED_COLUMNS
 from ...field_mapping import Options, field_option
-from ..field_names import candidate_meanings, fields_suggesting
+from ..field_names import EXPORTED_COLUMNS, candidate_meanings, fields_suggesting
 from ..mapping.fault_records import fault_rows
 from ..mapping.layout import functions_of
 from ..parsers.times import is_time

@@ -27,7 +27,7 @@ def ask_about_misplaced_values(sample: Sample) -> None:
     outputs = sample.field_for("output", "value")
     written = inputs.inputs(WRITE_OPS)
     read = outputs.responses(VALUE_READS)
-    if has_stated_outputs(builder) or sample.present_kinds & (COUNTER_OPS | {"add", "append", "transfer"}):
+    if has_stated_outputs(builder) or sample.present_kinds & (COUNTER_OPS | {"add", "append", "put-if", "transfer"}):
         return
     if len(written) < MIN_WRITES or not read or written & (read | elements(read)) or _has_versions(written | read):
         return
@@ -61,9 +61,9 @@ def _has_versions(values: set[object]) -> bool:
 def _positions(sample: Sample, field: Field) -> list[Field]:
     """Return a field for each position in the field's lists, such as `data.0`."""
     values = field.inputs() | field.responses()
-    if tuple not in types(values) or dict in sample.table.types.get(field.name, {dict}):
+    if types(values) != {tuple} or dict in sample.table.types.get(field.name, {dict}):
         return []
-    length = max(len(value) for value in values if type(value) is tuple)
+    length = max(map(len, values))
     return [sample.field(f"{field.name}.{index}") for index in range(length)] if length <= _MAX_POSITIONS else []
 
 

@@ -19,9 +19,11 @@ from .rules import any_holds
 from .sample import Field, Sample
 
 CONDITION: Final = UnsupportedChoice(
-    "a write condition", "map it to ifmatch or ifabsent with --fields, or record such writes as a cas"
+    "a write condition",
+    "map it to ifmatch or ifabsent with --fields, or record such writes as a cas",
+    is_of_extra_field=True,
 )
-TRANSACTION: Final = UnsupportedChoice("a transaction id", "name it with --fields txn=FIELD")
+TRANSACTION: Final = UnsupportedChoice("a transaction id", "name it with --fields txn=FIELD", is_of_extra_field=True)
 
 _ANNOTATIONS: Final = words("note notes comment comments remark remarks")
 _CONDITION_WORDS: Final = r"(?i)(?<![a-z])(?:if|unless|only|when|[nx]x|cas|ttl)(?![a-z])|expect|expir|condition|match"

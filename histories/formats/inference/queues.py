@@ -15,22 +15,29 @@ from ..vocabulary import PUT_AND_GET, normalize_name, parts_of, words
 from .builder import MappingBuilder
 
 _EXAMINED_OPERATIONS: Final = 1000
+_MIN_REMOVALS: Final = {"queue": 2, "stack": 3}
+"""Fewer results suggest neither. After `put a, put b`, the usual examples of a stale read return a, or b and then a."""
 _QUEUE_METHODS: Final = words("put get putnowait getnowait")
 
 
 def ask_about_queues(builder: MappingBuilder, history: History) -> None:
     """Offer to check `put` and `get` as a queue or a stack, unless the file shows that `get` removes nothing."""
-    if not _has_queue_methods(builder) or not _may_have_queues_as_keys(builder, history):
+    if not _has_queue_methods(builder):
+        return
+    is_named = _names_a_queue(builder)
+    if not is_named and any(distinct(history.columns.key[:_EXAMINED_OPERATIONS])):
         return
     is_long = len(history) > _EXAMINED_OPERATIONS
     removed = _count_removals(builder, history)
-    if removed is None or not (removed or is_long):
+    if removed is None and not is_named:
         return
     choices = {"a register": {("f", f): kind for f, kind in builder.names.items()}}
     for collection, kinds in PUT_AND_GET.items():
-        choices[f"a {collection}"] = {("f", f): kinds[kind] for f, kind in builder.names.items()}
-    # One result does not suggest a queue, and a faulty queue does not act like a register for long.
-    trusts_valid_register = removed == 1 or is_long
+        if is_named or is_long or (removed or 0) >= _MIN_REMOVALS[collection]:
+            choices[f"a {collection}"] = {("f", f): kinds[kind] for f, kind in builder.names.items()}
+    if len(choices) == 1:
+        return
+    trusts_valid_register = is_long and not is_named  # A faulty queue does not act like a register for long.
     subject = "what `put` and `get` operate on"
     builder.ambiguities[subject] = Ambiguity(subject, choices, only_excuses=trusts_valid_register)
     builder.ambiguous_names += tuple(builder.names)
@@ -42,10 +49,9 @@ def _has_queue_methods(builder: MappingBuilder) -> bool:
     return all(normalize_name(f.rpartition(".")[2])[0] in _QUEUE_METHODS for f in builder.names)
 
 
-def _may_have_queues_as_keys(builder: MappingBuilder, history: History) -> bool:
-    """Whether the operations have no keys, or keys such as `queue=jobs`."""
-    has_keys = any(distinct(history.columns.key[:_EXAMINED_OPERATIONS]))
-    return not has_keys or any("queue" in parts_of(field) for field in builder.fields_for("key"))
+def _names_a_queue(builder: MappingBuilder) -> bool:
+    """Whether there is an operation such as `get_nowait` or `Queue.get`, or a key such as `queue=jobs`."""
+    return any({"queue", "nowait"} & {*parts_of(name)} for name in (*builder.names, *builder.fields_for("key")))
 
 
 def _count_removals(builder: MappingBuilder, history: History) -> int | None:

@@ -31,6 +31,8 @@ def ask_about_unwritten_reads(index: ResponseIndex) -> None:
     reads = index.names_of(VALUE_READS)
     if has_stated_outputs(builder) or _has_known_format(index) or index.has_counter or "transfer" in index.kinds:
         return
+    if builder.fields_for("tag") or "put-if" in index.kinds:  # Inputs and responses then have tags.
+        return
     if sum(len(index.rows(f)) for f in index.names_of(WRITE_OPS)) < MIN_WRITES:
         return
     if any(_has_written_value(index, response) for f in reads for response in index.responses[f]):

@@ -21,7 +21,7 @@ import msgspec
 
 from splitbrain.errors import HistoryError
 
-from ..field_names import RANKS, candidate_meanings
+from ..field_names import ARGUMENT_LISTS, RANKS, candidate_meanings
 from ..vocabulary import INVOKE, OPERATIONS, normalize_name, operation
 from . import logs, printed
 from .lines import CUT_OFF, UNDECODABLE, Record, Source, describe_json_error, shorten
@@ -162,6 +162,8 @@ def _nested_records(wrapper: Record, operation_shapes: set[tuple[str, ...]]) -> 
     They are in its lists, or are a single object whose field names equal an earlier operation's (`operation_shapes`).
     """
     lists = [name for name, value in wrapper.items() if _is_list_of(dict, value) and are_operations(value)]
+    if ARGUMENT_LISTS.intersection(lists) and are_operations([wrapper]):  # An argument may look like a record.
+        return []
     inherited = {("client" if name == "id" else name): value for name, value in wrapper.items() if name not in lists}
     records = [inherited | record for name in lists for record in wrapper[name]]
     for name, value in wrapper.items():

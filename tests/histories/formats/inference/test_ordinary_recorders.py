@@ -110,7 +110,7 @@ def queue(returned, suffix="", **fields):
 @pytest.mark.parametrize("notation", [{}, {"suffix": "_nowait"}, {"queue": "jobs"}], ids=str)
 def test_put_and_get_may_use_a_queue(verdict, notation):
     assert verdict(queue("123", **notation), answer="enqueue") == "valid"
-    assert verdict(queue("1", **notation), answer="enqueue") == "valid"
+    assert verdict(queue("12", **notation), answer="enqueue") == "valid"
     assert verdict(queue("321", **notation), answer="push") == "valid"
     for broken in ("321", "13", "112"):
         assert verdict(queue(broken, **notation), answer="enqueue") == "invalid"
@@ -147,6 +147,7 @@ ARGUMENTS = {
 }
 
 
+@pytest.mark.parametrize("verdict", [(paired, json_lines), (events, table)], indirect=True, ids=["paired", "events"])
 @pytest.mark.parametrize("arguments", ARGUMENTS.values(), ids=ARGUMENTS)
 @pytest.mark.parametrize("shape", OBJECTS.values(), ids=OBJECTS)
 def test_objects_are_values(verdict, shape, arguments):
