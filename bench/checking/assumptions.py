@@ -20,6 +20,7 @@ from splitbrain.checkers.models.model_inference import may_have_versions
 from splitbrain.checkers.models.operation_names import functions
 from splitbrain.checkers.models.values import canonical, format_model_value, is_default
 from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.formats.inference.queues import PUT_AND_GET_SUBJECT
 from splitbrain.histories.history import History
 from splitbrain.histories.initial import as_json
 from splitbrain.histories.jepsen_store import Store
@@ -51,6 +52,8 @@ class Assumption(Struct, frozen=True):
     note.
     """
     model: Model | None = None
+    has_note: bool = True
+    """Whether the other verdict is mentioned if the user is not asked."""
 
     def alternatives(self, grade: str) -> tuple[Alternative, ...]:
         """Return both choices with their verdicts. `grade` is the verdict of the other choice."""
@@ -60,7 +63,7 @@ class Assumption(Struct, frozen=True):
 
     def notes(self, grade: str, sentence: str) -> tuple[str, ...]:
         """Describe the other choice's verdict, unless that choice is unusual and does not make the history valid."""
-        if not self.asks_if and grade != "valid":
+        if not self.has_note or (not self.asks_if and grade != "valid"):
             return ()
         _, options = self.other
         return (f"with {options} it is {verdict_name(grade)}: {sentence}",)
@@ -106,6 +109,17 @@ def assumption_about_versions(choice: CheckerChoice, history: History, store: St
     taken = ("plain values", "--model kv")
     other = ("[value, version]", "--model versioned")
     return Assumption("what the pairs are", taken, other, store, model=by_name("versioned"))
+
+
+def assumption_about_priorities(choice: CheckerChoice, history: History, store: Store) -> Assumption | None:
+    """Offer a priority queue if `put` and `get` may use a queue. No renaming of operations selects that model."""
+    if not choice.is_inferred or not choice.model or not history.reading:
+        return None
+    if all(ambiguity.subject != PUT_AND_GET_SUBJECT for ambiguity in history.reading.questions):
+        return None
+    taken = ("a queue" if choice.model.name == "queue" else "a register", f"--model {quote(choice.model.name)}")
+    other = ("a priority queue", "--model priority-queue")
+    return Assumption(PUT_AND_GET_SUBJECT, taken, other, store, model=by_name("priority-queue"), has_note=False)
 
 
 def _assumption_about_initial_values(history: History, store: Store) -> Assumption | None:

@@ -61,7 +61,7 @@ from .checker_choice import (
 )
 from .culprit_lines import with_culprit_lines
 from .options import CheckOptions as CheckOptions
-from .rereading import queue_names, reread_for
+from .rereading import queue_names, reread_for, with_queue_names
 from .stages import Verdicts, check_in_stages
 from .unchecked_responses import with_ignored_responses
 
@@ -244,12 +244,18 @@ class _Check(Struct, frozen=True):
         if result.choice.ignores_initial_values:
             reason = f"{verdict.checker} assumes empty keys, but the file has initial values: choose another model"
             return self.unknown_result(result.history, result.field_mapping, f"{reason} ({verdict.reason})"), ()
-        from .assumptions import assumption_about_deletes, assumption_about_versions, doubtful_assumption
+        from .assumptions import (
+            assumption_about_deletes,
+            assumption_about_priorities,
+            assumption_about_versions,
+            doubtful_assumption,
+        )
 
         options = self.options
         assumption = assumption_about_deletes(result.choice, result.history, options.store)
         if assumption is None and options.initial is None:
             assumption = assumption_about_versions(result.choice, result.history, options.store)
+            assumption = assumption or assumption_about_priorities(result.choice, history, options.store)
             assumption = assumption or doubtful_assumption(result.choice, verdict, options.store)
         if assumption is None:
             return None, ()
@@ -258,7 +264,7 @@ class _Check(Struct, frozen=True):
             self, options=replace(options, initial=assumption.initial, store=assumption.store, chosen=chosen)
         )
         try:
-            other = next(other_check._stages(history))
+            other = next(other_check._stages(with_queue_names(other_check.options, history)))
         except HistoryError:  # The operations do not allow the other choice.
             return None, ()
         if other.grade not in assumption.asks_if:

@@ -24,9 +24,7 @@ def reread_for(options: CheckOptions, history: History) -> History:
     """Reread the file, using the user's model and initial values to resolve its ambiguities."""
     if options.own_model is not None:
         return _for_own_model(history)
-    if names := queue_names(options, history):
-        choices = {("f", f): kind for f, kind in names.items()}
-        history = history.reread(choices) if history.reading and history.reread else renamed(history, names)
+    history = with_queue_names(options, history)
     model = options.chosen if isinstance(options.chosen, Model) else None
     if options.workload is not None and options.chosen is None:
         history = _with_workload_names(history, options.workload.checkers, options.names)
@@ -38,6 +36,14 @@ def reread_for(options: CheckOptions, history: History) -> History:
     choices = _implied_choices(history.reading, initial_tokens, model_functions)
     choices |= _choices_for_lost_writes(history, history.reading, initial_tokens)
     return history.reread(choices) if choices else history
+
+
+def with_queue_names(options: CheckOptions, history: History) -> History:
+    """Apply `queue_names`. A file is read again, because the meanings of responses depend on the operation."""
+    names = queue_names(options, history)
+    if names and history.reading and history.reread:
+        return history.reread({("f", f): kind for f, kind in names.items()})
+    return renamed(history, names) if names else history
 
 
 def queue_names(options: CheckOptions, history: History) -> dict[str, str]:

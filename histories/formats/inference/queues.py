@@ -11,8 +11,10 @@ from ...column_functions import distinct
 from ...field_mapping import Ambiguity
 from ...history import History
 from ...operation import Value
-from ..vocabulary import PUT_AND_GET, normalize_name, parts_of, words
+from ..vocabulary import PUT_AND_GET, normalize_name, operation, parts_of, words
 from .builder import MappingBuilder
+
+PUT_AND_GET_SUBJECT: Final = "what `put` and `get` operate on"
 
 _EXAMINED_OPERATIONS: Final = 1000
 _MIN_REMOVALS: Final = {"queue": 2, "stack": 3}
@@ -28,23 +30,25 @@ def ask_about_queues(builder: MappingBuilder, history: History) -> None:
     if not is_named and any(distinct(history.columns.key[:_EXAMINED_OPERATIONS])):
         return
     is_long = len(history) > _EXAMINED_OPERATIONS
-    removed = _count_removals(builder, history)
+    removed = _count_removals(history)
     if removed is None and not is_named:
         return
-    choices = {"a register": {("f", f): kind for f, kind in builder.names.items()}}
+    is_queue = "enqueue" in builder.names.values()  # because a get has raised `Empty`
+    choices = {"a queue" if is_queue else "a register": {("f", f): kind for f, kind in builder.names.items()}}
     for collection, kinds in PUT_AND_GET.items():
         if is_named or is_long or (removed or 0) >= _MIN_REMOVALS[collection]:
-            choices[f"a {collection}"] = {("f", f): kinds[kind] for f, kind in builder.names.items()}
+            choices[f"a {collection}"] = {("f", f): kinds[operation(f)] for f in builder.names}
     if len(choices) == 1:
         return
     trusts_valid_register = is_long and not is_named  # A faulty queue does not act like a register for long.
-    subject = "what `put` and `get` operate on"
-    builder.ambiguities[subject] = Ambiguity(subject, choices, only_excuses=trusts_valid_register)
+    builder.ambiguities[PUT_AND_GET_SUBJECT] = Ambiguity(
+        PUT_AND_GET_SUBJECT, choices, only_excuses=is_queue or trusts_valid_register
+    )
     builder.ambiguous_names += tuple(builder.names)
 
 
 def _has_queue_methods(builder: MappingBuilder) -> bool:
-    if {*builder.names.values()} != {"put", "get"} or any(("f", f) in builder.options for f in builder.names):
+    if {*map(operation, builder.names)} != {"put", "get"} or any(("f", f) in builder.options for f in builder.names):
         return False
     return all(normalize_name(f.rpartition(".")[2])[0] in _QUEUE_METHODS for f in builder.names)
 
@@ -54,14 +58,14 @@ def _names_a_queue(builder: MappingBuilder) -> bool:
     return any({"queue", "nowait"} & {*parts_of(name)} for name in (*builder.names, *builder.fields_for("key")))
 
 
-def _count_removals(builder: MappingBuilder, history: History) -> int | None:
+def _count_removals(history: History) -> int | None:
     """Count the elements that the first gets returned. Return None if one was returned more often than it was put."""
     operations = history.at(range(min(len(history), _EXAMINED_OPERATIONS)))
     is_complete = len(operations) == len(history)
-    added = Counter(op.input for op in operations if builder.names[op.f] == "put")
+    added = Counter(op.input for op in operations if operation(op.f) == "put")
     removed = Counter[Value]()
     for op in operations:
-        returns_element = builder.names[op.f] == "get" and op.output is not None and op.output in added
+        returns_element = operation(op.f) == "get" and op.output is not None and op.output in added
         # A get that is still waiting may receive the element of a later put.
         if returns_element and (is_complete or op.precedes(operations[-1])):
             removed[op.output] += 1

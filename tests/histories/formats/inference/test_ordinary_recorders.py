@@ -122,6 +122,22 @@ def test_a_named_queue_has_put_and_get(verdict, model, order):
     assert verdict(queue("33"), "--model", model) == "invalid"
 
 
+@pytest.mark.parametrize("ending", [[], [({"op": "get"}, {"error": "Empty"})]], ids=["drained", "raises"])
+def test_put_and_get_may_use_the_other_queues_of_python(verdict, ending):
+    first, second, *rest = queue("123")
+    assert verdict([second, first, *rest, *ending], answer="priority-queue") == "valid"
+    assert verdict([*queue("321"), *ending], answer="push") == "valid"
+    assert verdict([*queue("231"), *ending]) == "invalid"
+
+
+def test_every_part_of_an_object_is_checked(verdict):
+    calls = store(
+        lambda key, n: ({"op": "put", "key": key, "value": {"value": n, "stock": 1}}, {}),
+        lambda key, n: get(key, {"value": n, "stock": 0 if n == 16 else 1}),
+    )
+    assert verdict(calls) == "invalid"
+
+
 @pytest.mark.parametrize("model", ["kv", "register"])
 def test_a_named_register_is_not_a_queue(verdict, model):
     assert verdict(queue("123"), "--model", model) == "invalid"
