@@ -148,15 +148,18 @@ class Violation:
         return f"{self.what} since the completion of operation {self.operation} at {self.time / 1e9:.3f} s"
 
 
+class DetailsWithOrders(dict[str, object]):
+    """A verdict's details. Each key's linearization is not an entry, because it is too long for stored results."""
+
+    orders: Mapping[Value, Sequence[int]] = {}
+
+
 @dataclass(frozen=True, repr=False)
 class Verdict:
     """The result of one checker on one history.
 
     `reason` is a one-sentence explanation. `details` is JSON-like data for `results.json`. `judged` is the number of
     completed operations that were checked; Splitbrain counts them if the checker omits it.
-
-    If the history is linearizable, `linearization` maps each key to the indexes of its operations, in a valid order.
-    Failed operations are omitted, and so may be those with an unknown outcome.
     """
 
     checker: str
@@ -165,13 +168,20 @@ class Verdict:
     evidence: tuple[Evidence, ...] = ()
     details: Mapping[str, object] = field(default_factory=dict)
     judged: int | None = None
-    linearization: Mapping[Value, Sequence[int]] = field(default_factory=dict, compare=False, kw_only=True)
 
     def __post_init__(self) -> None:
         """Also accept the strings "valid", "invalid" and "unknown". Raise UsageError for any other validity."""
         if self.validity not in tuple(Validity):
             raise UsageError(f"a verdict must be valid, invalid or unknown, not {self.validity!r}")
         object.__setattr__(self, "validity", Validity(self.validity))
+
+    @property
+    def linearization(self) -> Mapping[Value, Sequence[int]]:
+        """For a linearizable history, the indexes of each key's operations in a valid order. Otherwise it is empty.
+
+        Failed operations are omitted, and operations with an unknown outcome may be.
+        """
+        return self.details.orders if self and isinstance(self.details, DetailsWithOrders) else {}
 
     @property
     def grade(self) -> str:

@@ -15,7 +15,7 @@ Start reading at `_key_verdict_stages`.
 
 from array import array
 from collections import Counter
-from collections.abc import Callable, Collection, Container, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 from hashlib import blake2b
 from math import inf
@@ -36,7 +36,7 @@ from ..models.catalogue import model_of
 from ..models.model import UNNAMED, Model
 from ..models.values import format_model_value, on_key
 from ..signatures import Signature, Signatures
-from ..verdict import Evidence, Validity, Verdict
+from ..verdict import DetailsWithOrders, Evidence, Validity, Verdict
 from .columnar_pass import QUICK_CONFIGURATIONS, QUICK_CONFIGURATIONS_PER_OPERATION, ColumnarResult, check_columns
 from .engines import choose, kernel
 from .engines.engine import EngineResult, InapplicableError
@@ -473,10 +473,7 @@ class _Linearizable(Struct, frozen=True):
         if unsettled and validity is not Validity.INVALID:
             validity = Validity.UNKNOWN
             reason = f"{on_key(unsettled[0])} {UNRESOLVED_TIES_REASON}".lstrip()
-        orders = {each.key: array("i", each.result.order) for each in decided}
-        details = _details(self.model, decided, orders.values())
-        linearization = orders if validity is Validity.VALID else {}
-        verdict = Verdict(self.name, validity, reason, details=details, linearization=linearization)
+        verdict = Verdict(self.name, validity, reason, details=_details(self.model, decided))
         yield verdict
         if validity is not Validity.INVALID:
             return
@@ -557,14 +554,15 @@ def _count(number: int, noun: str) -> str:
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
-def _details(model: Model, verdicts: Sequence[KeyVerdict], orders: "Collection[array[int]]") -> dict[str, object]:
+def _details(model: Model, verdicts: Sequence[KeyVerdict]) -> dict[str, object]:
+    orders = [array("i", verdict.result.order) for verdict in verdicts]
     witness = blake2b(b"".join(orders), digest_size=8).hexdigest()  # A fingerprint of the linearizations.
     validities = Counter(verdict.validity for verdict in verdicts)
     engines: dict[str, dict[str, object]] = {}
     for name in dict.fromkeys(verdict.engine for verdict in verdicts):
         results = [verdict.result for verdict in verdicts if verdict.engine == name]
         engines[name] = {"keys": len(results), "native": any(result.native for result in results)}
-    return {
+    entries = {
         "model": model.name,
         "operations": sum(verdict.operations for verdict in verdicts),
         "keys": {each.value: validities[each] for each in Validity},
@@ -583,3 +581,6 @@ def _details(model: Model, verdicts: Sequence[KeyVerdict], orders: "Collection[a
             for each in sorted(verdicts, key=lambda each: each.validity is Validity.VALID)[:MAX_LISTED_KEYS]
         ],
     }
+    details = DetailsWithOrders(entries)
+    details.orders = {verdict.key: order for verdict, order in zip(verdicts, orders, strict=True)}
+    return details

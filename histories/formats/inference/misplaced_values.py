@@ -33,7 +33,7 @@ def ask_about_misplaced_values(sample: Sample) -> None:
         return
 
     ignored = [sample.field(name) for name in builder.fields_for("none") if ("none", name) not in builder.options]
-    input_parts = _positions(sample, inputs)
+    input_parts = _positions(sample, inputs) if types(written) == {tuple} else []
     other_inputs = [field for field in ignored if field.is_exclusive_to(MUTATING_OPS)]
     other_outputs = [field for field in ignored if field.is_exclusive_to(VALUE_READS, completions=True)]
     keys = [] if builder.fields_for("key") else [part for part in input_parts if _is_key(part)]
@@ -60,10 +60,10 @@ def _has_versions(values: set[object]) -> bool:
 
 def _positions(sample: Sample, field: Field) -> list[Field]:
     """Return a field for each position in the field's lists, such as `data.0`."""
-    values = field.inputs() | field.responses()
-    if types(values) != {tuple} or dict in sample.table.types.get(field.name, {dict}):
+    lists = [value for value in field.inputs() | field.responses() if type(value) is tuple]
+    if not lists or dict in sample.table.types.get(field.name, {dict}):
         return []
-    length = max(map(len, values))
+    length = max(map(len, lists))
     return [sample.field(f"{field.name}.{index}") for index in range(length)] if length <= _MAX_POSITIONS else []
 
 

@@ -17,8 +17,8 @@ from .builder import MappingBuilder
 PUT_AND_GET_SUBJECT: Final = "what `put` and `get` operate on"
 
 _EXAMINED_OPERATIONS: Final = 1000
-_MIN_REMOVALS: Final = {"queue": 2, "stack": 3}
-"""Fewer results suggest neither. After `put a, put b`, the usual examples of a stale read return a, or b and then a."""
+_MIN_REMOVALS: Final = 2
+"""One result does not suggest a queue: `put a, put b, get → a` is the usual example of a stale read."""
 _QUEUE_METHODS: Final = words("put get putnowait getnowait")
 
 
@@ -31,15 +31,13 @@ def ask_about_queues(builder: MappingBuilder, history: History) -> None:
         return
     is_long = len(history) > _EXAMINED_OPERATIONS
     removed = _count_removals(history)
-    if removed is None and not is_named:
+    may_remove = removed is not None and (removed >= _MIN_REMOVALS or is_long)
+    if not may_remove and not is_named:
         return
     is_queue = "enqueue" in builder.names.values()  # because a get has raised `Empty`
     choices = {"a queue" if is_queue else "a register": {("f", f): kind for f, kind in builder.names.items()}}
     for collection, kinds in PUT_AND_GET.items():
-        if is_named or is_long or (removed or 0) >= _MIN_REMOVALS[collection]:
-            choices[f"a {collection}"] = {("f", f): kinds[operation(f)] for f in builder.names}
-    if len(choices) == 1:
-        return
+        choices[f"a {collection}"] = {("f", f): kinds[operation(f)] for f in builder.names}
     trusts_valid_register = is_long and not is_named  # A faulty queue does not act like a register for long.
     builder.ambiguities[PUT_AND_GET_SUBJECT] = Ambiguity(
         PUT_AND_GET_SUBJECT, choices, only_excuses=is_queue or trusts_valid_register

@@ -22,6 +22,8 @@ VALUE_READS: Final = READ_OPS - {"size", "contains", "generate"}
 """The operations that return written values."""
 UNWRITTEN_READS: Final = "why no read returns a written value"
 
+_MIN_READS: Final = 2
+"""A single unwritten value says nothing about the mapping."""
 _USUAL_INITIAL_VALUES: Final = (0, ())
 
 
@@ -38,6 +40,8 @@ def ask_about_unwritten_reads(index: ResponseIndex) -> None:
     if any(_has_written_value(index, response) for f in reads for response in index.responses[f]):
         return
 
+    if sum(bool(cell) for f in reads for cell in index.cells_of(f, index.columns.output)) < _MIN_READS:
+        return
     suspects = [f for f in reads if _has_unexplained_values(index, f) and not builder.user_meaning(f, ALL)]
     if suspects:
         choices = {"the store is faulty": {("answers", f"{option_token(f)}:{ALL}"): "value" for f in suspects}}

@@ -1,9 +1,11 @@
 """A valid verdict has its linearization, which is replayed here without the checker's models."""
 
 import json
+from dataclasses import replace
 from itertools import combinations
 from random import Random
 
+import msgspec
 import pytest
 
 from splitbrain import History, check
@@ -46,3 +48,9 @@ def test_json_has_the_order_of_a_valid_history(cli, tmp_path, read, expected):
     path = tmp_path / "history.csv"
     path.write_text(f"client,op,key,value,start,end\n0,read,x,{read},1,9\n1,write,x,5,2,3\n")
     assert json.loads(cli("check", path, "--json").stdout)["linearization"] == expected
+
+
+def test_the_order_is_copied_with_a_verdict_but_not_stored():
+    verdict = check(correct_store(Random(0), 1, 3))
+    assert replace(verdict, judged=1).linearization == verdict.linearization != {}
+    assert msgspec.to_builtins(verdict).keys() == {"checker", "validity", "reason", "evidence", "details", "judged"}

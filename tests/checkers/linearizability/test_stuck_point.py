@@ -54,7 +54,13 @@ def test_the_wrong_operation_is_named_with_its_possible_states(size: int, wrong:
         balances = {at: sum(each.input or 0 for each in operations[: at + 1]) for at in range(wrong - 3, wrong + 2, 2)}
         assert evidence.stuck is not None
         assert {each.produced_by: int(each.expected) for each in evidence.stuck.states} == balances
-        assert msgspec.to_builtins(evidence)["stuck"].keys() == {"linearized", "states", "operations", "is_confirmed"}
+        assert msgspec.to_builtins(evidence)["stuck"].keys() == {
+            "linearized",
+            "states",
+            "operations",
+            "is_confirmed",
+            "omitted",
+        }
         assert smallest([verdict]) is None
 
 
