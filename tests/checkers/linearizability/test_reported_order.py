@@ -52,5 +52,6 @@ def test_json_has_the_order_of_a_valid_history(cli, tmp_path, read, expected):
 
 def test_the_order_is_copied_with_a_verdict_but_not_stored():
     verdict = check(correct_store(Random(0), 1, 3))
-    assert replace(verdict, judged=1).linearization == verdict.linearization != {}
-    assert msgspec.to_builtins(verdict).keys() == {"checker", "validity", "reason", "evidence", "details", "judged"}
+    copy = replace(verdict, judged=1)
+    assert copy.linearization == verdict.linearization != {}
+    assert msgspec.to_builtins(copy).keys() == {"checker", "validity", "reason", "evidence", "details", "judged"}
