@@ -58,6 +58,7 @@ class StuckPoint:
     """The end of the longest partial linearization: its length, some possible states, and the operations to show.
 
     Unless it `is_confirmed`, no order of the earlier responses was found in time, so it has neither length nor states.
+    `omitted` has the indexes of the operations that reports only count, because they do not explain the rejection.
     """
 
     linearized: int
@@ -65,6 +66,7 @@ class StuckPoint:
     operations: tuple[Operation, ...]
     order: InitVar[Sequence[int]] = ()
     is_confirmed: bool = True
+    omitted: tuple[int, ...] = ()
 
     def __post_init__(self, order: Sequence[int]) -> None:
         object.__setattr__(self, "_order", order)  # Not a field, because it is too long for JSON results.
@@ -146,6 +148,12 @@ class Violation:
         return f"{self.what} since the completion of operation {self.operation} at {self.time / 1e9:.3f} s"
 
 
+class DetailsWithOrders(dict[str, object]):
+    """A verdict's details. Each key's linearization is not an entry, because it is too long for stored results."""
+
+    orders: Mapping[Value, Sequence[int]] = {}
+
+
 @dataclass(frozen=True, repr=False)
 class Verdict:
     """The result of one checker on one history.
@@ -166,6 +174,14 @@ class Verdict:
         if self.validity not in tuple(Validity):
             raise UsageError(f"a verdict must be valid, invalid or unknown, not {self.validity!r}")
         object.__setattr__(self, "validity", Validity(self.validity))
+
+    @property
+    def linearization(self) -> Mapping[Value, Sequence[int]]:
+        """For a linearizable history, the indexes of each key's operations in a valid order. Otherwise it is empty.
+
+        Failed operations are omitted, and operations with an unknown outcome may be.
+        """
+        return self.details.orders if self and isinstance(self.details, DetailsWithOrders) else {}
 
     @property
     def grade(self) -> str:

@@ -36,7 +36,7 @@ from ..models.catalogue import model_of
 from ..models.model import UNNAMED, Model
 from ..models.values import format_model_value, on_key
 from ..signatures import Signature, Signatures
-from ..verdict import Evidence, Validity, Verdict
+from ..verdict import DetailsWithOrders, Evidence, Validity, Verdict
 from .columnar_pass import QUICK_CONFIGURATIONS, QUICK_CONFIGURATIONS_PER_OPERATION, ColumnarResult, check_columns
 from .engines import choose, kernel
 from .engines.engine import EngineResult, InapplicableError
@@ -562,7 +562,7 @@ def _details(model: Model, verdicts: Sequence[KeyVerdict]) -> dict[str, object]:
     for name in dict.fromkeys(verdict.engine for verdict in verdicts):
         results = [verdict.result for verdict in verdicts if verdict.engine == name]
         engines[name] = {"keys": len(results), "native": any(result.native for result in results)}
-    return {
+    entries = {
         "model": model.name,
         "operations": sum(verdict.operations for verdict in verdicts),
         "keys": {each.value: validities[each] for each in Validity},
@@ -581,3 +581,6 @@ def _details(model: Model, verdicts: Sequence[KeyVerdict]) -> dict[str, object]:
             for each in sorted(verdicts, key=lambda each: each.validity is Validity.VALID)[:MAX_LISTED_KEYS]
         ],
     }
+    details = DetailsWithOrders(entries)
+    details.orders = {verdict.key: order for verdict, order in zip(verdicts, orders, strict=True)}
+    return details

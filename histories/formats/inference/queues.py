@@ -1,0 +1,70 @@
+"""Recognizes Python's queues, whose `put` and `get` have the names of a store's operations.
+
+put a, put b, get → a, get → b      a correct queue, or a register with a stale read
+put a, get → a, get → a             a register, because a queue returns each element once
+"""
+
+from collections import Counter
+from typing import Final
+
+from ...column_functions import distinct
+from ...field_mapping import Ambiguity
+from ...history import History
+from ...operation import Value
+from ..vocabulary import PUT_AND_GET, normalize_name, operation, parts_of, words
+from .builder import MappingBuilder
+
+PUT_AND_GET_SUBJECT: Final = "what `put` and `get` operate on"
+
+_EXAMINED_OPERATIONS: Final = 1000
+_MIN_REMOVALS: Final = 2
+"""One result does not suggest a queue: `put a, put b, get → a` is the usual example of a stale read."""
+_QUEUE_METHODS: Final = words("put get putnowait getnowait")
+
+
+def ask_about_queues(builder: MappingBuilder, history: History) -> None:
+    """Offer to check `put` and `get` as a queue or a stack, unless the file shows that `get` removes nothing."""
+    if not _has_queue_methods(builder):
+        return
+    is_named = _names_a_queue(builder)
+    if not is_named and any(distinct(history.columns.key[:_EXAMINED_OPERATIONS])):
+        return
+    is_long = len(history) > _EXAMINED_OPERATIONS
+    removed = _count_removals(history)
+    may_remove = removed is not None and (removed >= _MIN_REMOVALS or is_long)
+    if not may_remove and not is_named:
+        return
+    is_queue = "enqueue" in builder.names.values()  # because a get has raised `Empty`
+    choices = {"a queue" if is_queue else "a register": {("f", f): kind for f, kind in builder.names.items()}}
+    for collection, kinds in PUT_AND_GET.items():
+        choices[f"a {collection}"] = {("f", f): kinds[operation(f)] for f in builder.names}
+    trusts_valid_register = is_long and not is_named  # A faulty queue does not act like a register for long.
+    builder.ambiguities[PUT_AND_GET_SUBJECT] = Ambiguity(
+        PUT_AND_GET_SUBJECT, choices, only_excuses=is_queue or trusts_valid_register
+    )
+    builder.ambiguous_names += tuple(builder.names)
+
+
+def _has_queue_methods(builder: MappingBuilder) -> bool:
+    if {*map(operation, builder.names)} != {"put", "get"} or any(("f", f) in builder.options for f in builder.names):
+        return False
+    return all(normalize_name(f.rpartition(".")[2])[0] in _QUEUE_METHODS for f in builder.names)
+
+
+def _names_a_queue(builder: MappingBuilder) -> bool:
+    """Whether there is an operation such as `get_nowait` or `Queue.get`, or a key such as `queue=jobs`."""
+    return any({"queue", "nowait"} & {*parts_of(name)} for name in (*builder.names, *builder.fields_for("key")))
+
+
+def _count_removals(history: History) -> int | None:
+    """Count the elements that the first gets returned. Return None if one was returned more often than it was put."""
+    operations = history.at(range(min(len(history), _EXAMINED_OPERATIONS)))
+    is_complete = len(operations) == len(history)
+    added = Counter(op.input for op in operations if operation(op.f) == "put")
+    removed = Counter[Value]()
+    for op in operations:
+        returns_element = operation(op.f) == "get" and op.output is not None and op.output in added
+        # A get that is still waiting may receive the element of a later put.
+        if returns_element and (is_complete or op.precedes(operations[-1])):
+            removed[op.output] += 1
+    return removed.total() if removed <= added else None
