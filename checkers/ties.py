@@ -17,21 +17,18 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Se
 from functools import wraps
 from itertools import count, groupby
 from operator import attrgetter
-from typing import Final, NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple, TypeAlias, TypeVar
 
 from msgspec.structs import replace
 
 from splitbrain.histories.columns import NEVER, Columns
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
+from splitbrain.support.advice import TIME_OPTION
 
 from .checker import Budget
 from .linearizability.remaining_budget import Deadline
 from .verdict import Validity, Verdict
-
-_OUT_OF_TIME: Final = (
-    "timed out while ordering operations with equal timestamps: increase --time, or record finer times"
-)
 
 C = TypeVar("C")
 
@@ -64,7 +61,9 @@ def allows_for_ties(check: Callable[[C, History, Budget], Verdict]) -> Callable[
             return verdict
         for operations in _certain_orders(history):
             if deadline.spent():
-                return Verdict(verdict.checker, Validity.UNKNOWN, _OUT_OF_TIME)
+                advice = f"increase {TIME_OPTION}, or record finer times"
+                reason = f"timed out while ordering operations with equal timestamps: {advice}"
+                return Verdict(verdict.checker, Validity.UNKNOWN, reason)
             verdict = check(checker, history.with_operations(operations), deadline.left())
             if verdict.validity is Validity.INVALID:
                 break

@@ -15,7 +15,7 @@ import msgspec
 from msgspec import Struct
 
 from splitbrain.errors import UsageError
-from splitbrain.support.advice import Advice
+from splitbrain.support.advice import Advice, advice_with
 
 Options: TypeAlias = Mapping[tuple[str, str], str]
 """Entries of `--fields`, `--answers` and `--f`: `--fields key=term` is `{("fields", "key"): "term"}`.
@@ -68,7 +68,7 @@ class UnsupportedChoice(Struct, frozen=True):
     """A possible interpretation of a file that cannot be checked, so no option selects it."""
 
     label: str
-    advice: str
+    advice: str | Advice
     only_adds: bool = False
     """Whether it can only add violations, so that an invalid history stays invalid."""
     is_of_extra_field: bool = False
@@ -76,7 +76,8 @@ class UnsupportedChoice(Struct, frozen=True):
 
 
 MISREAD_VALUES: Final = UnsupportedChoice(
-    "another field or encoding", "pass --fields input=NAME,output=NAME, or record read and written values in one form"
+    "another field or encoding",
+    advice_with("pass {}, or record read and written values in one form", "fields", "input=NAME,output=NAME"),
 )
 
 

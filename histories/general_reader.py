@@ -10,6 +10,7 @@ from functools import partial
 from typing import Final
 
 from splitbrain.errors import HistoryError, UsageError
+from splitbrain.support.advice import spelled
 from splitbrain.support.garbage_collection import without_collector
 
 from . import etcd_report, files
@@ -44,7 +45,8 @@ def read(
             if format != "splitbrain":
                 return _with_or_without_calls(name, data, format, options, spellings)
             if any(flag not in ("f", "model") for flag, _ in options):
-                raise UsageError("--fields and --answers apply only to third-party history files: omit them for a run")
+                options_text = f"{spelled('fields')} and {spelled('answers')}"
+                raise UsageError(f"{options_text} apply only to third-party history files: omit them for a run")
             from .formats import jsonl
 
             return jsonl.read(name, data)

@@ -6,6 +6,7 @@ from typing import Any
 import msgspec
 
 from splitbrain.errors import HistoryError, UsageError
+from splitbrain.support.advice import spelled
 
 from .history import History
 from .operation import BY_KEY, Value
@@ -49,6 +50,7 @@ def with_initial(history: History, initial: Value) -> History:
     """
     if history.null_stands_for is not None:  # The format's initial value, such as 0, was loaded as null.
         if initial not in (None, history.null_stands_for):
-            raise UsageError(f"in this format every key starts as {history.null_stands_for}: omit --initial")
+            option = spelled("initial")
+            raise UsageError(f"in this format every key starts as {history.null_stands_for}: omit {option}")
         return history
     return history.with_initial(initial)

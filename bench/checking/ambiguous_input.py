@@ -121,7 +121,7 @@ def compare_interpretations(
     else:
         alternatives = [search.alternative(label, options) for label, options in decisive.ambiguity.choices.items()]
     doubts = dict.fromkeys(each.doubt for each in asked if each.doubt)  # further choices, which cannot be checked
-    alternatives += [Alternative(doubt.label, "unknown", "", doubt.advice) for doubt in doubts]
+    alternatives += [Alternative(doubt.label, "unknown", "", str(doubt.advice)) for doubt in doubts]
     subject = f"what {_field_list(asked)} are" if len(asked) > 1 else decisive.ambiguity.subject
     beginning = "There are too many interpretations to check. Specify" if decisive.is_cut_short else "It depends on"
     return Comparison(f"{beginning} {subject}:", tuple(alternatives))

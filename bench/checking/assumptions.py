@@ -97,7 +97,7 @@ def assumption_about_deletes(choice: CheckerChoice, history: History, store: Sto
         return None
     name = f"{kind}:{initial}"
     taken = ("nothing", spelled("model", kind))
-    other = (initial, str(Advice(f"--model {quote(name)}", f"model={name!r}")))
+    other = (initial, _model_option(name))
     return Assumption("the value of a deleted key", taken, other, store, initial, model=by_name(name))
 
 
@@ -118,9 +118,13 @@ def assumption_about_priorities(choice: CheckerChoice, history: History, store: 
         return None
     if all(ambiguity.subject != PUT_AND_GET_SUBJECT for ambiguity in history.reading.questions):
         return None
-    taken = ("a queue" if choice.model.name == "queue" else "a register", f"--model {quote(choice.model.name)}")
-    other = ("a priority queue", "--model priority-queue")
+    taken = ("a queue" if choice.model.name == "queue" else "a register", _model_option(choice.model.name))
+    other = ("a priority queue", spelled("model", "priority-queue"))
     return Assumption(PUT_AND_GET_SUBJECT, taken, other, store, model=by_name("priority-queue"), has_note=False)
+
+
+def _model_option(name: str) -> str:
+    return str(Advice(f"--model {quote(name)}", f"model={name!r}"))
 
 
 def _assumption_about_initial_values(history: History, store: Store) -> Assumption | None:

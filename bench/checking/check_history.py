@@ -13,7 +13,7 @@ ambiguities, and its `answers` the meanings of responses. `history.reread` reads
 import os
 from collections.abc import Iterator
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 from msgspec.structs import astuple, replace
@@ -50,7 +50,7 @@ from splitbrain.histories.jepsen_store import file_of, store_of
 from splitbrain.histories.line_numbers import LineNumbers
 from splitbrain.histories.store import load_with
 from splitbrain.histories.time_limit import RECORDS_PER_CHECK, OutOfTimeError, time_limit
-from splitbrain.support.advice import TIME_OPTION
+from splitbrain.support.advice import TIME_OPTION, Advice, spelled
 
 from ..storage.file_names import HISTORY
 from .check_result import CheckResult as CheckResult
@@ -79,11 +79,6 @@ if TYPE_CHECKING:
     from splitbrain.reports.model.record import RunRecord
 
     from .ambiguous_input import Comparison
-
-_OUT_OF_TIME: Final = (
-    "timed out before every interpretation of the file was checked: increase --time, or choose one "
-    "with the options shown under `Read as`"
-)
 
 
 def check_history(
@@ -171,7 +166,10 @@ class _Check(Struct, frozen=True):
         try:
             comparison = self._compare_interpretations(history)
         except OutOfTimeError:
-            yield self.unknown_result(history, history.reading, _OUT_OF_TIME)
+            choose = Advice("the options shown under `Read as`", "fields= and answers=")
+            advice = f"increase {TIME_OPTION}, or choose one with {choose}"
+            reason = f"timed out before every interpretation of the file was checked: {advice}"
+            yield self.unknown_result(history, history.reading, reason)
             return
         if comparison is not None and comparison.alternatives:
             result = self.unknown_result(history, history.reading, comparison.sentence)
@@ -339,7 +337,8 @@ class _Check(Struct, frozen=True):
         if record is not None and record.grade in ("invalid", "crashed"):
             return result
         if record is None or record.grade in ("unknown", "interrupted"):
-            reason = "the run's own checkers reached no verdict and are not loaded: pass --workload or --model"
+            option = Advice("--workload or --model", "model=")
+            reason = f"the run's own checkers reached no verdict and are not loaded: pass {option}"
             return replace(result, stage=_unknown(reason))
         own = Verdict("of the run", Validity.VALID, f"according to the run's own checkers: {record.sentence}")
         return replace(result, stage=Verdicts((own,)))
@@ -390,7 +389,7 @@ def _without_excluded(history: History) -> History:
     """Remove the operations that --f excludes, and add a warning with their count."""
     included = history.filter(lambda operation: operation.f != IGNORED_OPERATION)
     if len(included) < len(history):
-        warning = f"--f excluded {len(history) - len(included):,} of {len(history):,} operations"
+        warning = f"{spelled('f')} excluded {len(history) - len(included):,} of {len(history):,} operations"
         return included.with_warnings((*included.warnings, warning))
     return included
 

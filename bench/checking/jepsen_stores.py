@@ -26,6 +26,7 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.jepsen_store import Store
 from splitbrain.histories.operation import Operation
+from splitbrain.support.advice import spelled
 
 from .checker_choice import CheckerChoice
 
@@ -62,7 +63,8 @@ def _workload_checkers(history: History, workload: str, store: Store, engine: st
             adapted = model.adapt(model, history)
             return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), model, adapted.notes)
     if not store.consistency_models:  # All other workloads are transactional.
-        note = "no jepsen.log or test.jepsen names the consistency model; choose another one with --level"
+        option = spelled("level")
+        note = f"no jepsen.log or test.jepsen names the consistency model; choose another one with {option}"
         return CheckerChoice(history, (transactions.isolation(),), notes=(note,))
     return CheckerChoice(history, tuple(map(_isolation, store.consistency_models)))
 
@@ -85,7 +87,7 @@ def _isolation(model: str) -> Checker:
     try:
         return transactions.isolation(_LEVELS.get(model, model))
     except UsageError:
-        advice = "choose a level with --level (`splitbrain list levels` lists them)"
+        advice = f"choose a level with {spelled('level')} (`splitbrain list levels` lists them)"
         raise NoModelError(
             f"the test requires the consistency model {model}, which is not supported: {advice}"
         ) from None

@@ -22,7 +22,7 @@ HOLDER_RELEASES = "only its holder releases it"
 """The assumption of the models that track a lock's holder."""
 AMBIGUOUS_NAMES_REASON = (
     "no two clients request the same lock, so the values may instead name concurrent holders of a single lock: "
-    "pass --model {}:single, or --fields key=FIELD if they name locks"
+    "pass {}, or {} if they name locks"
 )
 
 
@@ -45,7 +45,8 @@ def with_names_as_keys(history: History, model_name: str) -> tuple[History, tupl
     history = history.with_operations(named)
     if _may_name_holders(history):
         # With `unjudged` set, the history can still fail, but cannot be reported as valid.
-        history = history.with_source(unjudged=AMBIGUOUS_NAMES_REASON.format(model_name))
+        reason = AMBIGUOUS_NAMES_REASON.format(spelled("model", f"{model_name}:single"), spelled("fields", "key=FIELD"))
+        history = history.with_source(unjudged=reason)
     return history, notes
 
 

@@ -13,6 +13,7 @@ from msgspec import structs
 
 from splitbrain.histories.history import History
 from splitbrain.histories.transactions.columns import OK, Transactions
+from splitbrain.support.advice import Advice, spelled
 from splitbrain.support.garbage_collection import without_collector
 
 from ..checker import Budget, Checker
@@ -106,7 +107,7 @@ class Isolation:
         verdict = _with_timed_levels(verdict)
         if self._is_default or not respects_time(self.level) or verdict.validity is not Validity.VALID:
             return verdict
-        reason = f"{_NO_TIMES_REASON}: record them, or pass --level {verdict.checker}, which holds"
+        reason = f"{_NO_TIMES_REASON}: record them, or pass {spelled('level', verdict.checker)}, which holds"
         return replace(_unknown(self.level, reason), details=verdict.details)
 
     def _unproven_session_levels(self, history: History, verdict: Verdict, clock: Deadline) -> dict[str, LevelVerdict]:
@@ -295,7 +296,8 @@ def _by_linearizability(history: History, undecided: IsolationVerdict, level: st
             reason=f"{display_name(proven)} is violated; weaker levels are unknown because {why}",
         )
     if result.validity is Validity.UNKNOWN and transactions.omitted:
-        limit = "the search reached its limit: increase --time or --memory, or write each value only once"
+        option = Advice("--time or --memory", "budget=")
+        limit = f"the search reached its limit: increase {option}, or write each value only once"
         return verdict_of(undecided, level, limit_reason=limit)
     return None
 

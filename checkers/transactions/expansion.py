@@ -28,6 +28,7 @@ from splitbrain.histories.operation import Value
 from splitbrain.histories.transactions.columns import APPEND, DELETE, EXISTS, FAIL, IF_EMPTY, OK, READS, SCAN, WRITES
 from splitbrain.histories.transactions.open_reads import INITIAL, AmbiguousRead, Impossible, Numbered, recorded
 from splitbrain.histories.transactions.predicates import Comparison, meets, parse
+from splitbrain.support.advice import spelled
 
 from ..models.values import canonical, format_model_value, same
 from .limits import until_spent
@@ -106,7 +107,7 @@ class Expansion:
         """Convert an `exists` step to a read. Return no step if the history does not show where the row came from."""
         if self.initial is None and key not in self.inserted:
             why = f"operation {operation} found a row of key {format_model_value(key)}, which was never inserted"
-            self.omitted = self.omitted or f"{why} (specify the initial rows with --initial)"
+            self.omitted = self.omitted or f"{why} (specify the initial rows with {spelled('initial')})"
             return []
         if where is None:
             return [("r", key, _ANY_ROW)]

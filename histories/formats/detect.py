@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 import msgspec
 
 from splitbrain.errors import HistoryError, UsageError
+from splitbrain.support.advice import spelled
 
 from .. import archives
 from ..field_mapping import OWN_MODEL, Options
@@ -71,7 +72,7 @@ def records_in(
     if native and allow_fixed_mapping and (plain := plain_history(data, format, options)):
         return plain
     if format == "jepsen-log" and not has_fixed_mapping:
-        raise UsageError("--fields does not apply to a Jepsen log, which has no named fields")
+        raise UsageError(f"{spelled('fields')} does not apply to a Jepsen log, which has no named fields")
     if format.startswith("jepsen"):
         from .jepsen import history, log
 
@@ -88,7 +89,8 @@ def records_in(
     first = [*islice(records, 1)]
     if format == "etcd" or any(map(etcd.is_request, first)):
         if not has_fixed_mapping:
-            raise UsageError("--fields does not apply to an etcd report, whose fields are fixed: remove the option")
+            option = spelled("fields")
+            raise UsageError(f"{option} does not apply to an etcd report, whose fields are fixed: remove the option")
         return etcd.read(source)
     return Table(source, chain(first, records), format)
 

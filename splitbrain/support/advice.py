@@ -33,7 +33,13 @@ def advice_for_python() -> Iterator[None]:
         _IS_FOR_PYTHON.reset(token)
 
 
-def spelled(option: str, value: str | Mapping[str, str]) -> str:
-    """Spell one option with its value."""
+def spelled(option: str, value: str | Mapping[str, str] = "") -> str:
+    """Spell one option, with its value if there is one."""
+    return str(advice_with("{}", option, value))
+
+
+def advice_with(template: str, option: str, value: str | Mapping[str, str] = "") -> Advice:
+    """Insert an option at `{}`. Unlike `spelled`, this works in a constant, whose reader is not yet known."""
     text = value if isinstance(value, str) else ",".join(map("=".join, value.items()))
-    return str(Advice(f"--{option} {text}", f"{option}={value!r}"))
+    shell, python = (f"--{option} {text}", f"{option}={value!r}") if value else (f"--{option}", f"{option}=")
+    return Advice(template.format(shell), template.format(python))

@@ -42,3 +42,16 @@ def test_options_that_cannot_apply_are_rejected():
         check(History(), fields="key=shelf")
     with pytest.raises(UsageError, match="f must map names"):
         check(CALLS, f=["append"])
+
+
+@pytest.mark.parametrize("extra", ["batch", "ttl", "if_version", "w"])
+@pytest.mark.parametrize("operations", [("write", "read"), ("begin", "frob"), ("begin", "read")])
+def test_advice_names_no_command_line_option(extra, operations):
+    calls = [
+        {**call, "op": op, "result": None, extra: 7 + call["start"]} for call, op in zip(CALLS, operations, strict=True)
+    ]
+    try:
+        message = check(calls).reason
+    except HistoryError as error:
+        message = str(error)
+    assert "--" not in message

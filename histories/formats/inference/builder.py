@@ -8,6 +8,8 @@ name, and its *kind* is the name that models use.
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
+from splitbrain.support.advice import advice_with
+
 from ...field_mapping import (
     ALL,
     BLANK_ERROR,
@@ -25,7 +27,7 @@ from ..vocabulary import READ_OPS, VAGUE_ALIASES, WRITE_OPS, known_meaning, oper
 
 UNUSED_ARGUMENT: Final = UnsupportedChoice(
     "an argument that matters",
-    "no bundled model supports it: use a custom model with --model module:NAME",
+    advice_with("no bundled model supports it: use a custom model with {}", "model", "module:NAME"),
     is_of_extra_field=True,
 )
 

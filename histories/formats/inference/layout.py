@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from splitbrain.errors import HistoryError, NoTimesError
+from splitbrain.support.advice import spelled
 
 from ...field_mapping import Options, field_option
 from ..field_names import EXPORTED_COLUMNS, candidate_meanings, fields_suggesting
@@ -98,7 +99,8 @@ def require_readable_times(builder: MappingBuilder, table: Table) -> None:
                 continue
             why = f"`{field}` is {cell!r}, which is not a recognized timestamp"
             if may_be_interval:
-                raise table.error_at(row, f"{why}: {_TIME_FORMAT_ADVICE}, or pass --fields none={field}")
+                option = spelled("fields", f"none={field}")
+                raise table.error_at(row, f"{why}: {_TIME_FORMAT_ADVICE}, or pass {option}")
             table.source.warnings.append(f"{why}, so line order is used")
             break
 
@@ -119,8 +121,9 @@ def _reject_spreadsheet_days(builder: MappingBuilder, table: Table) -> None:
         unit = UNITS[builder.units.get("duration", "ns")] / UNITS["s"]
         longest = max((duration for duration in durations if type(duration) in (int, float)), default=0)
         if max(days) - min(days) < unit * longest:  # As seconds, all times would fit within one operation.
-            option = f"{'call' if builder.fields_for('call') else 'return'}={clocks[0]}:s"
-            advice = f"write dates as in 2024-05-31T12:00:00.5Z, or pass --fields {option} if these are seconds"
+            meaning = "call" if builder.fields_for("call") else "return"
+            option = spelled("fields", f"{meaning}={clocks[0]}:s")
+            advice = f"write dates as in 2024-05-31T12:00:00.5Z, or pass {option} if these are seconds"
             raise table.error_at(0, f"`{clocks[0]}` may count days, as in a spreadsheet: {advice}")
 
 
@@ -161,7 +164,8 @@ def _apply_field_option(builder: MappingBuilder, table: Table, meaning: str, tex
         normalized, unit = normalize_name(field)
         matches = [name for name in table.raw if normalize_name(name) == (normalized, "")]
         if not matches:
-            why = f"--fields {meaning}={field}: no record has that field; available fields: {', '.join(table.raw)}"
+            option = spelled("fields", f"{meaning}={field}")
+            why = f"{option}: no record has that field; available fields: {', '.join(table.raw)}"
             raise HistoryError(why, table.source.path)
         if unit:  # `duration=latency_ms` adds a unit to `latency`.
             builder.units[meaning] = unit

@@ -12,6 +12,8 @@ from collections import defaultdict
 from itertools import groupby
 from typing import Any, Final
 
+from splitbrain.support.advice import advice_with
+
 from ...field_mapping import UnsupportedChoice
 from ..field_names import IGNORABLE_FIELDS, MACHINES, MAX_MEAN_TRANSACTION_SIZE, base_name, names_transaction
 from ..vocabulary import MUTATING_OPS, known_meaning, words
@@ -20,10 +22,12 @@ from .sample import Field, Sample
 
 CONDITION: Final = UnsupportedChoice(
     "a write condition",
-    "map it to ifmatch or ifabsent with --fields, or record such writes as a cas",
+    advice_with("map it to ifmatch or ifabsent with {}, or record such writes as a cas", "fields"),
     is_of_extra_field=True,
 )
-TRANSACTION: Final = UnsupportedChoice("a transaction id", "name it with --fields txn=FIELD", is_of_extra_field=True)
+TRANSACTION: Final = UnsupportedChoice(
+    "a transaction id", advice_with("name it with {}", "fields", "txn=FIELD"), is_of_extra_field=True
+)
 
 _ANNOTATIONS: Final = words("note notes comment comments remark remarks")
 _CONDITION_WORDS: Final = r"(?i)(?<![a-z])(?:if|unless|only|when|[nx]x|cas|ttl)(?![a-z])|expect|expir|condition|match"

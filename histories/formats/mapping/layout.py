@@ -19,6 +19,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.advice import spelled
 
 from ...field_mapping import FieldMapping, option_token
 from ..parsers.forms import are_steps
@@ -250,7 +251,7 @@ def _sort_events(
         last_row_by_owner[owners[row]] = row
         if time_by_row[before] > time_by_row[row]:
             why = ", and ".join(f"at {time_by_row[event]} ns on line {table.lines[event]}" for event in (before, row))
-            advice = "sort the lines, and pass --fields time= to use line order"
+            advice = f"sort the lines, and pass {spelled('fields', 'time=')} to use line order"
             raise table.error_at(row, f"process {owners[row]} was {why}: {advice}")
     return sorted(rows, key=time_by_row.__getitem__), "time"
 

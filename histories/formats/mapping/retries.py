@@ -11,6 +11,8 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from splitbrain.support.advice import spelled
+
 from ...field_mapping import FieldMapping
 from ...history import History
 from ...operation import Operation
@@ -46,7 +48,8 @@ def with_merged_retries(mapping: FieldMapping, table: Table, history: History, r
         elif _request(attempts[0]) != _request(operation):
             why = f"another request, on line {table.lines[rows[attempts[0].index]]}, has the same id"
             fields = "+".join(dict.fromkeys((*mapping.fields.get("client", ()), *mapping.fields["retry"])))
-            raise table.error_at(row, f"{why}: name all fields that identify a request, as in --fields retry={fields}")
+            option = spelled("fields", f"retry={fields}")
+            raise table.error_at(row, f"{why}: name all fields that identify a request, as in {option}")
         attempts.append(operation)
 
     for attempt in _attempts_with_different_responses(requests):

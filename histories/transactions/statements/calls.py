@@ -6,6 +6,7 @@ from functools import cache
 from typing import Any, Final
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.advice import spelled
 
 from ...formats.inference.builder import MappingBuilder
 from ...formats.inference.rounding import infer_rounding
@@ -63,13 +64,14 @@ def first_field(builder: MappingBuilder, meaning: str) -> Any:
 
 def _why_unknown(text: object, record: Record) -> str:
     if text is None and "initial" in record:
-        return "use --initial to specify the initial values of a statement log"
+        return f"use {spelled('initial')} to specify the initial values of a statement log"
     if re.match(r"(?i)\s*rollback\b.*\bto\b", str(text)):
         return "rollback to a savepoint is not supported: remove it and the statements that it undoes from the log"
     if re.match(r"(?i)\s*(?:savepoint|release)\s", str(text)):
-        return "savepoints are not supported: if nothing is rolled back to one, pass --f savepoint=none,release=none"
+        option = spelled("f", "savepoint=none,release=none")
+        return f"savepoints are not supported: if nothing is rolled back to one, pass {option}"
     known = "begin, commit, rollback, read, write, append, delete or scan, or none if it changes no row"
-    return f"unknown statement {str(text)[:40]!r}: use --f to map it to {known}"
+    return f"unknown statement {str(text)[:40]!r}: use {spelled('f')} to map it to {known}"
 
 
 def _calls(log: Log, builder: MappingBuilder) -> tuple[Iterator[_Call], Labels]:

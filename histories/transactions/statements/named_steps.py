@@ -16,6 +16,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.advice import spelled
 
 from ...field_mapping import ALL
 from ...formats.inference.builder import MappingBuilder
@@ -61,7 +62,8 @@ class _Reader:
         """Set the outcome and the steps of a statement."""
         response = self.responses.read(statement, has_input=statement.kind in (WRITE, APPEND))
         if is_select_without_table(statement, self.builder.options):  # or a name such as `select for update`
-            raise HistoryError(f"use --f to specify whether {statement.text[:40]!r} is a read, a scan or none")
+            option = spelled("f")
+            raise HistoryError(f"use {option} to specify whether {statement.text[:40]!r} is a read, a scan or none")
         if statement.kind not in STEPS:
             return
 
@@ -93,7 +95,8 @@ class _Reader:
     def _key(self, statement: Statement) -> Value:
         key = self._key_and_value(statement)[0]
         if key is None:
-            raise HistoryError(f"this {statement.text} has no key: specify the key field with --fields key=FIELD")
+            option = spelled("fields", "key=FIELD")
+            raise HistoryError(f"this {statement.text} has no key: specify the key field with {option}")
         if self._cell(statement, "where"):
             advice = "record a scan, and a step for each row that it changed"
             raise HistoryError(f"this {statement.text} has a predicate: {advice}")
@@ -101,10 +104,12 @@ class _Reader:
 
     def _query(self, statement: Statement, response: StatementResult) -> Any:
         if not self.builder.fields_for("output", "value", "rows"):
-            raise HistoryError("cannot find the field with read results: specify it with --fields output=FIELD")
+            option = spelled("fields", "output=FIELD")
+            raise HistoryError(f"cannot find the field with read results: specify it with {option}")
         result = None if self._cell(statement, "found") is False else value_of(response.result)
         if response.count and result is None:
-            raise HistoryError("this read found rows, but no field has them: name it with --fields output=FIELD")
+            option = spelled("fields", "output=FIELD")
+            raise HistoryError(f"this read found rows, but no field has them: name it with {option}")
         has_range = any(self._cell(statement, meaning) is not None for meaning in ("low", "high", "where"))
         if statement.kind == SCAN or (has_range and self._cell(statement, "key") is None):
             return SCAN, self._bounds(statement), result or ()
@@ -132,7 +137,8 @@ class _Reader:
         kind = statement.kind
         key = self._key(statement)
         if kind != DELETE and not self.builder.fields_for("input", "value"):
-            raise HistoryError("cannot find the field with written values: specify it with --fields input=FIELD")
+            option = spelled("fields", "input=FIELD")
+            raise HistoryError(f"cannot find the field with written values: specify it with {option}")
         value = None if kind == DELETE else self._key_and_value(statement)[1]
         if kind == DELETE and response.result:
             raise HistoryError("this delete has a result: record the value that it returned as a read before it")

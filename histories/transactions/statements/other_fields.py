@@ -15,6 +15,7 @@ from itertools import groupby
 from typing import Any, Final
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.advice import advice_with, spelled
 
 from ...field_mapping import UnsupportedChoice, field_option, option_token
 from ...formats.field_names import CONTEXT_FIELDS, IGNORABLE_FIELDS, MACHINES, QUALIFIERS, candidate_meanings, stem
@@ -30,10 +31,10 @@ _REMARKS: Final = _TIMES | {"f", "client", "node", "id", "index", "remark"}
 
 _MEANS_MORE: Final = UnsupportedChoice(
     "a part of the statement or of its response",
-    "name it in --fields as outcome, error, rows, output, table, low, high or where",
+    advice_with("name it in {} as outcome, error, rows, output, table, low, high or where", "fields"),
 )
 _MEANS_TIMES: Final = UnsupportedChoice(
-    "when statements ran", "name the fields in --fields as call, return or duration", only_adds=True
+    "when statements ran", advice_with("name the fields in {} as call, return or duration", "fields"), only_adds=True
 )
 
 
@@ -45,7 +46,8 @@ def account_for_others(log: Log, builder: MappingBuilder, statements: Sequence[S
     """
     unmapped = builder.free(log.names)
     if unmapped and not builder.fields_for("client", "txn"):
-        advice = f"pass --fields client=FIELD or txn=FIELD, or none={'+'.join(unmapped)} if there is one session"
+        option = spelled("fields", "client=FIELD")
+        advice = f"pass {option} or txn=FIELD, or none={'+'.join(unmapped)} if there is one session"
         raise HistoryError(f"no field identifies the session of a statement: {advice}", log.path)
     if statements[0].call is None:  # No time fields were recognized.
         _ask_about_times(log, builder, unmapped)
@@ -55,7 +57,8 @@ def account_for_others(log: Log, builder: MappingBuilder, statements: Sequence[S
         values = log.values(field)
         # A field such as `limit`, `condition` or `expected`.
         if (stem(field) in QUALIFIERS or "expected" in candidate_meanings(field)) and values:
-            advice = f"if it changes no result, pass --fields none={field}"
+            option = spelled("fields", f"none={field}")
+            advice = f"if it changes no result, pass {option}"
             raise HistoryError(f"statements with the field {field} cannot be checked: {advice}", log.path)
         are_texts = str in map(type, values) and not is_time(values[0])
         is_understood = _is_ignorable(field) or (are_texts and all(map(reports_failure, values)))

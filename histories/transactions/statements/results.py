@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.advice import spelled
 
 from ...field_mapping import UnsupportedChoice
 from ...formats.inference.builder import MappingBuilder
@@ -46,7 +47,8 @@ def read_result(execution: Execution, builder: MappingBuilder) -> None:
     if execution.statement.outcome != "ok":
         return
     if query.verb == SELECT and not builder.fields_for("output", "value", "rows"):
-        raise HistoryError("cannot find the field with read results: specify it with --fields output=FIELD")
+        option = spelled("fields", "output=FIELD")
+        raise HistoryError(f"cannot find the field with read results: specify it with {option}")
     if query.is_count:
         response.count = count_in(response.result)
         if response.count is None:
@@ -59,7 +61,8 @@ def read_result(execution: Execution, builder: MappingBuilder) -> None:
     else:
         execution.rows = rows = _rows(execution)
         if response.count and not rows:
-            raise HistoryError("this read found rows, but no field has them: name it with --fields output=FIELD")
+            option = spelled("fields", "output=FIELD")
+            raise HistoryError(f"this read found rows, but no field has them: name it with {option}")
         if query.limit is not None or query.offset is not None:
             _require_all_rows(execution, len(rows))
 
@@ -216,7 +219,7 @@ def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
         is_value = len(cells) == 1 and execution.query.where.key_indices(execution.table.key) is not None
         names = columns[1:] if is_value else columns  # the recorder has left out the key, or has added it
     if not isinstance(cells, list | tuple) or len(cells) != len(names):
-        advice = "if a word means an empty result, pass --answers WORD=null"
+        advice = f"if a word means an empty result, pass {spelled('answers', 'WORD=null')}"
         raise HistoryError(f"the result must be a list of rows, each with {len(names)} of the columns; {advice}")
 
     row = dict(zip(names, cells, strict=True))

@@ -23,6 +23,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.advice import spelled
 
 from ...formats.inference.builder import MappingBuilder
 from ...formats.vocabulary import rollback_scope
@@ -119,7 +120,8 @@ class _Sessions:
         if statement.kind == BEGIN:
             # A `begin` first closes whatever its session has left open.
             if owner == (None, None) and owner in self.running:
-                advice = "name the field of the session or transaction with --fields client=FIELD or txn=FIELD"
+                option = spelled("fields", "client=FIELD")
+                advice = f"name the field of the session or transaction with {option} or txn=FIELD"
                 raise HistoryError(f"a transaction begins inside another one: {advice}", self.path, statement.line)
             if owner in self.running and not _is_open(self.running[owner]):
                 yield from self._split(self.running.pop(owner))
@@ -231,7 +233,7 @@ class _Sessions:
         commits_unsure_write = unsure_writes and last.kind == COMMIT
         # A transaction has one outcome, which cannot express that only some of its writes are certain.
         if commits_unsure_write and sum(statement.outcome != "fail" and _writes(statement) for statement in group) > 1:
-            advice = "roll back after such an error, or specify its meaning with --answers"
+            advice = f"roll back after such an error, or specify its meaning with {spelled('answers')}"
             why = f"cannot determine whether this write is part of the commit that follows: {advice}"
             raise HistoryError(why, self.path, unsure_writes[0].line)
 

@@ -14,6 +14,7 @@ from itertools import count
 from typing import Any, Final
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.advice import spelled
 
 from ...operation import Value
 from ..predicates import NULL, constant_of
@@ -117,6 +118,7 @@ def _parameter(parameters: Any, token: str, name: str) -> Value:
         listed = parameters if isinstance(parameters, list | tuple) else [parameters]
         value = listed[int(name) - 1] if name.isdecimal() and 0 < int(name) <= len(listed) else ()
     if not isinstance(value, int | float | str | None):
-        advice = "record a number, a string or null for it, and specify the parameter field with --fields input=FIELD"
+        option = spelled("fields", "input=FIELD")
+        advice = f"record a number, a string or null for it, and specify the parameter field with {option}"
         raise HistoryError(f"the parameter {token} has no value: {advice}")
     return NULL if value is None else value

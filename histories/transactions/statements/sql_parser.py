@@ -22,6 +22,7 @@ from sqlglot import exp
 from sqlglot.errors import SqlglotError
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.advice import spelled
 
 from ...operation import Value
 from ..columns import DELETE
@@ -82,7 +83,7 @@ def query_of(shape: str) -> Query | None:
         raise _unsupported("it is not a single select, insert, update or delete")
     for call in tree.find_all(exp.Anonymous):  # The functions that sqlglot does not know.
         if not re.fullmatch(_HARMLESS, call.name.lower()) and not call.find_ancestor(exp.Where, exp.Values, exp.Update):
-            advice = "if it does not, leave the statement out with --f STATEMENT=none"
+            advice = f"if it does not, leave the statement out with {spelled('f', 'STATEMENT=none')}"
             raise HistoryError(f"the function {call.name} may read or change rows: {advice}")
     if isinstance(tree, exp.Select) and all(re.fullmatch(_CATALOG, _name(t)) for t in tree.find_all(exp.Table)):
         return None

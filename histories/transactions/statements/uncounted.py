@@ -11,6 +11,7 @@ from math import inf
 from typing import Any
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.advice import spelled
 
 from ...formats.inference.builder import MappingBuilder
 from ...operation import Value
@@ -35,7 +36,8 @@ def resolve_changes(transactions: Sequence[Transaction], builder: MappingBuilder
     for transaction, statement in uncounted:
         found = rows.was_found(statement, transaction)
         if found is None and transaction.outcome != "fail":
-            advice = f"record the number of rows, or pass --answers {ROWS_FOUND.name}=true if each change found its row"
+            option = spelled("answers", f"{ROWS_FOUND.name}=true")
+            advice = f"record the number of rows, or pass {option} if each change found its row"
             raise HistoryError(
                 f"this change has no row count, and its row may have been missing: {advice}", path, statement.line
             )
