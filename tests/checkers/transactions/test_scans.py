@@ -212,7 +212,7 @@ def test_a_row_that_exists_was_written_and_meets_its_predicate() -> None:
     assert check(serial(*writes, [("exists", 1, "value < 6")])).validity == "invalid"
     assert "found a row of key 1 that no write explains" in check(serial(*writes, [("exists", 1, "v > 6")])).explain()
     assert check(serial(*writes, [("delete", 1, None)], [("exists", 1, None)])).validity == "invalid"
-    assert "--initial" in check(serial([("exists", 1, None), ("w", 1, 5)])).reason
+    assert "initial=" in check(serial([("exists", 1, None), ("w", 1, 5)])).reason
 
 
 @pytest.mark.parametrize(("seen", "validity"), [(((1, 1),), "valid"), (((1, 1), (2, 1)), "invalid")])
