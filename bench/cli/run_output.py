@@ -59,6 +59,7 @@ def run_and_show(
     shrink_seconds: float = 0.0,
     latest_in: Path | None = None,
     announces_failure: bool = True,
+    shows_result: bool = True,
 ) -> RunResult:
     """Run a test, save it in `directory`, and print the result.
 
@@ -125,11 +126,18 @@ def run_and_show(
     if write_errors:
         raise write_errors[0]
 
-    # 3. Print the result.
+    if shows_result:
+        show_result(result, shrunk, remarks)
+    return result
+
+
+def show_result(result: RunResult, shrunk: CheckedRun | None = None, notes: Sequence[Line] = ()) -> None:
+    """Print a run's result. With `-v`, its verdict has already been printed."""
     with suppress(KeyboardInterrupt):
         results = results_of(result.record, result.history, result.verdicts)
-        remarks += (*_missing_file_notes(result), *stale_read_hint(test, results.violation, results.record.effects))
-        if verbose:
+        hint = stale_read_hint(result.test, results.violation, results.record.effects)
+        remarks = (*notes, *_missing_file_notes(result), *hint)
+        if verbosity() == "verbose":
             whole_run = details(result.record, result.history, result.verdicts, shrunk, table_width())
             show((*whole_run, *remarks, Line(""), *report_lines(result.record, result.directory), *_next_steps(result)))
         else:
@@ -140,7 +148,6 @@ def run_and_show(
                     *_next_steps(result),
                 ]
             )
-    return result
 
 
 def brief(

@@ -115,10 +115,17 @@ def differences(recorded: Provenance, current: Provenance) -> tuple[str, ...]:
     for name, version in current.dependencies.items():
         if recorded.dependencies.get(name) != version:
             changes.append(f"{name} {recorded.dependencies.get(name)}, now {version}")
-    for name, version in recorded.programs.items():
-        if current.programs.get(name) != version:
-            changes.append(f"{name} is {version}, now {current.programs.get(name)}")
-    return (*changed_files(recorded.files, current.files), *changed_inputs(recorded), *changes)
+    return (*system_changes(recorded, current), *changes)
+
+
+def system_changes(recorded: Provenance, current: Provenance) -> list[str]:
+    """List the differences in the files and programs under test."""
+    programs = (
+        f"{name} is {version}, now {current.programs.get(name)}"
+        for name, version in recorded.programs.items()
+        if current.programs.get(name) != version
+    )
+    return [*changed_files(recorded.files, current.files), *changed_inputs(recorded), *programs]
 
 
 def host_changes(recorded: Provenance, current: Provenance) -> list[str]:

@@ -14,8 +14,6 @@ from pathlib import Path
 from textwrap import wrap
 from typing import Any, Final, TypeAlias
 
-from msgspec.structs import replace
-
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.nemesis.fault import TIME_FIELDS, Fault, Trigger
 from splitbrain.nemesis.plan import Aim, Outline, Plan, Stalls
@@ -33,7 +31,7 @@ from ..definition.keywords import as_keyword
 from ..definition.test import Test, nondefault_fields
 from ..definition.user_files import named_paths
 from ..run import RunResult
-from ..runner.replay_command import command
+from ..runner.search_command import search_command
 from ..runtimes.arch.host import host_architecture_name
 from ..runtimes.registry import runtime_kind_for
 from .code_format import Bracketed, Code, folded, joined
@@ -78,9 +76,8 @@ def regression_test_source(result: RunResult, folder: Path = Path(), original: T
     functions = [_function(name, "TEST", test, failure.key, folder)]
     if original is not None and not original.requests and original != test and runtime_kind_for(test).is_expensive:
         tests["ORIGINAL"] = original
-        search = command(replace(original, plan=None, heal_on_violation=False))
         # The indentation and the comment sign take 6 columns.
-        comment = (*wrap(WHY_ORIGINAL, MAX_LINE_LENGTH - 6), f"  {search} --until-failure")
+        comment = (*wrap(WHY_ORIGINAL, MAX_LINE_LENGTH - 6), f"  {search_command(original)}")
         functions.append(_function(f"{name}_in_the_original_run", "ORIGINAL", original, failure.key, folder, comment))
     # The tests are defined outside the functions, because pytest prints the source of a failing function.
     needs_chdir = _has_paths(test)

@@ -6,16 +6,13 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from dataclasses import replace
-from itertools import chain
 from pathlib import Path
 from typing import Final, Unpack
 
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.reports.formatting.text import pluralize, printable
-from splitbrain.reports.model.failure import anomaly_of, failure_of
-from splitbrain.reports.model.pass_rule import as_unconfirmed, blocks_pass
+from splitbrain.reports.model.failure import anomaly_of
 from splitbrain.reports.model.record import short_command_label
-from splitbrain.reports.model.setup_codes import PARTIAL_WORKLOAD
 from splitbrain.reports.model.violation import violation_of
 from splitbrain.reports.terminal.brief import counterexample, failure_facts
 from splitbrain.reports.terminal.event_table import WIDTH
@@ -31,20 +28,19 @@ from ..investigation import Investigation, NotSaved
 from ..run import Recording, RunResult, run, store
 from ..run_settings import Annotations
 from ..runner.main_loop import INTERRUPTED_BY_USER
-from ..runner.plan_kind import strategy_name
 from ..runner.replay_command import replay_command
 from ..runtimes.arch.host import ARCHITECTURES, architecture_mismatch, find_architecture
 from ..runtimes.provenance import LEGACY_ARCHITECTURE
 from ..runtimes.registry import runtime_kind_for
-from ..search.strategies import STRATEGIES
-from ..secondary_failures import may_lack_requests, secondary_failure_lines
+from ..secondary_failures import secondary_failure_lines
+from ..shrinking.checkpoint import save_original
 from ..shrinking.regression_test import failure_identifier
 from ..shrinking.shrinker import shrink
 from ..storage.run_directory import REPORT, link_latest, run_path
 from ..time_budget import TimeBudget
 from ..verdict_guard import VerdictGuard
-from .seeds import CAVEAT, NOTE, UNTESTED_GRADES, InterruptedFailureError, inconclusive
-from .variants import lost_sites, retargeted_runs, variants
+from .assessment import SEARCH_AGAIN, Assessment, assess, run_with_controls
+from .seeds import CAVEAT, NOTE, InterruptedFailureError, inconclusive
 
 __unittest = True  # leaves this module out of the tracebacks of unittest
 
@@ -87,30 +83,27 @@ def verify(
         test = _test_of(system, options)
         # A regression test stores its date, on which a renewed certificate is not valid yet. It then runs on today's.
         result = with_date_fallback(lambda each: _run(each, runs), test, _note) if kept_for else _run(test, runs)
-        # A pass may only mean that the bug has moved. `lost_sites` are targeted crash or suspension points that the run
-        # did not hit.
-        if not blocks_pass(result.record) and result.record.is_complete and (kept_for or lost_sites(result)):
-            result = _with_variants(result, kept_for, recorded_on)
+        assessment = assess(result, (lambda failure: failure.has_key(kept_for)) if kept_for else None)
     except SplitbrainError as error:
         raise type(error)(*error.args) from None  # Drops Splitbrain's frames from the traceback.
 
+    for variant in assessment.variants:
+        _note_ignored(variant)
+    result = assessment.result
     record = result.record
     if record.grade == "interrupted":
         if result.interrupted or record.sentence in (INTERRUPTED_BY_USER, CHECK_INTERRUPTED):
             raise KeyboardInterrupt(record.sentence)
         # A limit of the simulator fails this test, but must not end the session.
         raise AssertionError(for_stdout("\n".join((printable(record.sentence), "", *_reproduce_lines(result)))))
-    if _passes(result):
-        _note_ignored(result)
-        for caveat in record.caveats:
-            sys.stdout.write(f"{CAVEAT}{caveat.code}: {printable(caveat.text)}\n")
-        if record.grade == "unknown":
-            _note(f"the explicit requests were inconclusive: {record.sentence}")
-        return _discarded(result)
-    is_unlucky = record.grade in UNTESTED_GRADES and not blocks_pass(record)
-    if is_unlucky and record.tested and record.tested.succeeded:
-        _discarded(result)
-        raise inconclusive("; ".join((record.sentence, *record.ignored)))
+    if assessment.status != "failed":
+        result = _discarded(result)
+        if kept_for:
+            _skip_on_other_architecture(result.test, recorded_on)
+        if assessment.status == "inconclusive":
+            raise inconclusive(assessment.reason)
+        _report_pass(assessment)
+        return result
 
     lines: list[str] = []
     with VerdictGuard("its explanation") as guard:  # After an error or Ctrl-C, `lines` stays empty.
@@ -122,39 +115,6 @@ def verify(
     raise error_type(for_stdout(message))
 
 
-def _passes(result: RunResult) -> bool:
-    """Return whether the run counts as a pass. Explicit requests may be too few to be conclusive, which is accepted."""
-    if blocks_pass(result.record):
-        return False
-    if result.grade == "inert" and result.plan.stalls and lost_sites(result):
-        return True  # Its variants decide.
-    return result.grade == "valid" or (bool(result.test.requests) and result.grade in (*UNTESTED_GRADES, "unknown"))
-
-
-def _with_variants(passed: RunResult, kept_for: str, recorded_on: str) -> RunResult:
-    """Return the first failing variant of a regression test, or else `passed`. May raise SkipTest."""
-    lost = lost_sites(passed)
-    results = [passed]
-    moved = retargeted_runs(passed, _run_with_controls) if lost else ()
-    varied = map(_run_with_controls, variants(passed.test)) if kept_for else ()
-    for result in chain(moved, varied):
-        failure = failure_of(result)
-        if failure is not None and not failure.has_key(kept_for) and may_lack_requests(result):
-            sentence = (
-                f"a variant of this test failed: {result.record.sentence}; if the requests that shrinking removed "
-                "explain this, remove `kept_for` to run no variants"
-            )
-            return replace(result, record=as_unconfirmed(result.record, PARTIAL_WORKLOAD, sentence, failure.name))
-        if blocks_pass(result.record) or result.grade == "interrupted":
-            return result
-        _note_ignored(result)
-        results.append(result)
-    if kept_for and _passes(passed):
-        _skip_on_other_architecture(passed.test, recorded_on)
-    _report_passed_variants(results, lost)
-    return passed
-
-
 def _skip_on_other_architecture(test: Test, recorded_on: str) -> None:
     """Raise SkipTest if a regression test may have passed only because its servers run other machine code here."""
     mismatch = architecture_mismatch(recorded_on)
@@ -163,34 +123,22 @@ def _skip_on_other_architecture(test: Test, recorded_on: str) -> None:
         raise inconclusive(f"this test may miss its bug, because {mismatch}: {advice}")
 
 
-def _report_passed_variants(results: list[RunResult], lost: list[str]) -> None:
-    """Print a note about a test and its variants, or raise SkipTest if none of them tested anything."""
-    advice = "search again with --until-failure"
-    gone = f"no server reaches {lost[0]!r} anymore" if lost else ""
-    if lost and not any(effect.place for each in results for effect in each.record.effects):
-        raise inconclusive(f"this test no longer tests anything, because {gone}: {advice}")
-    has_success = any(each.record.tested and each.record.tested.succeeded for each in results)
-    if not has_success and runtime_kind_for(results[0].test).is_expensive:
-        raise inconclusive(f"this test no longer tests anything, because no request succeeds: {advice}")
-    tried = pluralize(len(results) - 1, "variant")
-    if lost:
+def _report_pass(assessment: Assessment) -> None:
+    """Print the notes and caveats of a test that passed."""
+    tried = pluralize(len(assessment.variants), "variant")
+    if assessment.lost_trigger:
         _note(
-            f"the original trigger is no longer tested, because {gone}; {tried} passed; unless your fix removed that "
-            f"code, {advice}"
+            f"the original trigger is no longer tested, because {assessment.lost_trigger}; {tried} passed; "
+            f"unless your fix removed that code, {SEARCH_AGAIN}"
         )
-    elif results[1:]:
-        _note(f"the test passed, and so did {tried} of its scenario; to confirm the fix, {advice}")
-
-
-def _run_with_controls(test: Test) -> RunResult:
-    """Run a test. If its search strategy makes risky moves, let the strategy assess the result."""
-    strategy = STRATEGIES[strategy_name(test.plan)]
-    if not strategy.has_risky_moves:
-        return run(test)
-    results: list[RunResult] = []
-    with VerdictGuard("its rerun", lambda: results and results[-1].found_by) as guard:
-        strategy.search_run(run, Investigation(), results.append).execute(test)
-    return replace(results[-1], interrupted=results[-1].interrupted or guard.interrupted)
+    elif assessment.variants:
+        _note(f"the test passed, and so did {tried} of its scenario; to confirm the fix, {SEARCH_AGAIN}")
+    _note_ignored(assessment.result)
+    record = assessment.result.record
+    for caveat in record.caveats:
+        sys.stdout.write(f"{CAVEAT}{caveat.code}: {printable(caveat.text)}\n")
+    if record.grade == "unknown":
+        _note(f"the explicit requests were inconclusive: {record.sentence}")
 
 
 def _note_ignored(result: RunResult) -> None:
@@ -213,7 +161,7 @@ def _test_of(system: str | System | Test, options: Arguments) -> Test:
 def _run(test: Test, runs: Path) -> RunResult:
     """Run the test. A nondeterministic run cannot be rerun, so it is recorded as it happens if `runs` is writable."""
     if runtime_kind_for(test).is_deterministic:
-        return _run_with_controls(test)
+        return run_with_controls(test)
     where = run_path(runs, CAMPAIGN, test)
     try:
         tempfile.TemporaryFile(dir=next(folder for folder in where.absolute().parents if folder.exists())).close()
@@ -259,6 +207,7 @@ def _message(result: RunResult, runs: Path, *, is_regression_test: bool) -> Iter
         shrinking = replay_command(saved.directory, "shrink")
         yield from ("Save as a regression test:", f"  {shrinking} --emit-test test_{failure_identifier(saved)}.py")
     if saved.test != result.test:
+        save_original(result.test, saved.directory)
         shrunk = f"Shrunk from {len(result.history)} to {pluralize(len(saved.history), 'operation')}."
         if result.test.plan is None:
             yield from (f"{shrunk} The original run:", f"  {result.record.command}")

@@ -8,7 +8,7 @@ import pytest
 
 import splitbrain
 from splitbrain.bench.cli import main
-from splitbrain.bench.cli.replay import first_difference
+from splitbrain.bench.cli.replay_outcome import first_difference
 
 
 def test_the_first_event_that_differs_is_named(tmp_path: Path) -> None:
@@ -56,6 +56,6 @@ def test_a_run_of_another_release_that_does_not_reproduce_gets_a_note(
     (stored / "results.json").write_text(json.dumps(results))
 
     assert main.run(["replay", str(stored), "--quiet"]) == 0
-    notes = capsys.readouterr().err
+    output, notes = capsys.readouterr()
     assert (f"Splitbrain {version} recorded this run as {grade.upper()}" in notes) == has_note
-    assert ("does not show that the bug is fixed" in notes) == (has_note and grade == "invalid")
+    assert ("does not show that it is fixed" in output) == (grade == "invalid")

@@ -1,0 +1,214 @@
+"""Compares a replay with its recorded run, and prints the outcome: for example, that a fix has removed the failure.
+
+A record's `event_log` is a hash of all events, or "" if the run was not simulated. A `Provenance` identifies the code
+of a run by versions and file hashes.
+"""
+
+import zlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import zip_longest
+from pathlib import Path
+from typing import Final, Literal, TypeAlias
+
+from msgspec.structs import replace
+
+from splitbrain.reports.events.files import open_text
+from splitbrain.reports.formatting.text import pluralize, printable
+from splitbrain.reports.model.failure import Failure, failures_of
+from splitbrain.reports.terminal.brief import command_line
+from splitbrain.reports.terminal.line import Line
+
+from ..definition import catalogue
+from ..definition.test import Test
+from ..diagnosis.divergence import RunObservation, divergence
+from ..exit_codes import INVALID, NOT_A_PASS, VALID, exit_code_for
+from ..run import RunResult
+from ..runner.search_command import search_command
+from ..runtimes.provenance import Provenance, host_changes, recorded_version, system_changes
+from ..shrinking.checkpoint import read_checkpoint
+from ..storage.file_names import CALLS, EVENTS, SHRUNK_DIR, TEST
+from ..storage.run_directory import Results, read_recorded
+from ..testing.assessment import Assessment
+
+Outcome: TypeAlias = Literal["same-failure", "other-failure", "failure-gone", "diverged", "inconclusive"]
+
+SYSTEM_FACTS: Final = ("bug", "options")
+"""The parameters of a test that choose the code under test."""
+CODE_FIELDS: Final = ("system", "workload", "bug", "binaries", "upgrade", "include", "date")
+"""The fields of a stored test that a replay may change, for example to paths from another working directory."""
+
+
+@dataclass(frozen=True)
+class Replay:
+    """A replay of the run at `path`.
+
+    Attributes:
+        changes: All differences between the provenances `before` and `now`.
+        assessment: The result of a regression test with this run, if a simulated failure did not occur again.
+    """
+
+    path: Path
+    recorded: Results
+    result: RunResult
+    before: Provenance
+    now: Provenance
+    changes: Sequence[str]
+    assessment: Assessment | None = None
+
+    @property
+    def had_failure(self) -> bool:
+        return exit_code_for(self.recorded.record.grade) == INVALID
+
+    @property
+    def has_same_events(self) -> bool | None:
+        """None if the runs cannot be compared."""
+        recorded, replayed = self.recorded.record, self.result.record
+        is_comparable = recorded.event_log and recorded.is_complete and replayed.is_complete
+        return recorded.event_log == replayed.event_log if is_comparable else None
+
+    @property
+    def is_edited(self) -> bool:
+        """Whether the system under test has changed, as opposed to Python or the machine."""
+        old, new = dict(self.recorded.record.facts), dict(self.result.record.facts)
+        if system_changes(self.before, self.now) or any(old.get(name) != new.get(name) for name in SYSTEM_FACTS):
+            return True
+        # Bundled systems have no file hashes. Their code changes with a clone of Splitbrain.
+        is_in_clone = catalogue.bundled(self.result.test.system) and self.before.splitbrain == self.now.splitbrain
+        return bool(is_in_clone) and self.before.commits != self.now.commits
+
+    @property
+    def deciding_run(self) -> RunResult:
+        """The replay, or a variant of it that failed."""
+        return self.result if self.assessment is None else self.assessment.result
+
+    @property
+    def exit_code(self) -> int:
+        if self.assessment is None or self.assessment.status == "failed":
+            return self.deciding_run.exit_code
+        return VALID if self.assessment.status == "passed" else NOT_A_PASS
+
+    @property
+    def outcome(self) -> Outcome | None:
+        """The fate of the recorded failure, or None if there was none."""
+        if not self.had_failure:
+            return None
+        if failures := list(failures_of(self.deciding_run)):
+            return "same-failure" if any(map(self.is_recorded, failures)) else "other-failure"
+        if self.assessment is None or self.assessment.status != "passed":
+            return "inconclusive"
+        return "failure-gone" if self.is_edited else "diverged"
+
+    def is_recorded(self, failure: Failure) -> bool:
+        """Whether the recorded run had this failure. Old releases stored only its `cause`."""
+        recorded = self.recorded
+        if failure.origin == recorded.origin or failure.cause == recorded.cause:
+            return True
+        violation = recorded.violation
+        return violation is not None and failure.has_key(f"{violation.found_by}: {violation.kind}")
+
+    @property
+    def confirmation(self) -> str | None:
+        """The search that can confirm a fix, unless the replay has failed."""
+        if not self.had_failure or self.deciding_run.found_by:
+            return None
+        test = self.result.test
+        current = {name: getattr(test, name) for name in CODE_FIELDS}
+        return search_command(replace(_unshrunk_test(self.path) or test, **current))
+
+
+def outcome_lines(replay: Replay) -> Iterator[Line]:
+    """Yield the lines that follow the replay's verdict."""
+    is_expected = replay.had_failure and replay.is_edited and replay.has_same_events is not None
+    if not is_expected or (replay.has_same_events and replay.result.found_by):
+        yield from map(Line, _comparison(replay).splitlines())
+    yield from _failure_lines(replay)
+    if replay.confirmation:
+        yield command_line("Confirm" if replay.outcome == "failure-gone" else "Search", replay.confirmation)
+
+
+def first_difference(recorded: Path, replayed: Path) -> str:
+    """Describe the first difference between two event logs. Return "" if they are equal or unreadable."""
+    try:
+        with open_text(recorded) as before, open_text(replayed) as now:
+            for number, (old, new) in enumerate(zip_longest(before, now, fillvalue="nothing"), 1):
+                if old != new:
+                    excerpts = [f"{printable(line.strip()):.300}" for line in (old, new)]
+                    return (
+                        f" First difference, at event {number}:\n  recorded  {excerpts[0]}\n  replayed  {excerpts[1]}"
+                    )
+    except (OSError, EOFError, zlib.error):
+        return ""
+    return ""
+
+
+def _failure_lines(replay: Replay) -> Iterator[Line]:
+    violation = replay.recorded.violation
+    name = f" ({violation.name})" if violation and violation.name else ""
+    with_code = " with the changed code" if replay.is_edited else ""
+    assessment = replay.assessment
+    where = ", in a variant with other timing" if assessment else ""
+    match replay.outcome:
+        case "same-failure" if with_code or not replay.has_same_events:
+            yield Line(f"The same failure still occurs{with_code}{where}.", "strong")
+        case "other-failure" if violation:
+            yield Line(f"Instead of the recorded failure{name}, a different one occurs{where}.", "strong")
+        case "failure-gone" if assessment:
+            yield Line(f"The recorded failure is gone with the changed code{name}.", "good", verdict=True)
+            yield from (Line(f"  {text}") for text in _pass_details(assessment))
+        case "diverged" | "inconclusive":
+            text = f"The recorded failure{name} did not occur, but this does not show that it is fixed."
+            yield Line(text, "unsure", verdict=True)
+
+
+def _pass_details(assessment: Assessment) -> Iterator[str]:
+    runs = [assessment.result, *assessment.variants]
+    operations = sum(len(run.history) for run in runs)
+    succeeded = sum(run.record.tested.succeeded for run in runs if run.record.tested)
+    variants = f" and {pluralize(len(assessment.variants), 'variant')}" if assessment.variants else ""
+    yield f"The replay{variants} passed; {succeeded:,} of {pluralize(operations, 'operation')} succeeded."
+    if assessment.lost_trigger:
+        yield f"The original trigger was not tested, because {assessment.lost_trigger}."
+    yield "A change of timing can hide a bug, so confirm the fix with a search."
+
+
+def _comparison(replay: Replay) -> str:
+    """State whether the two runs have the same events."""
+    if not replay.result.record.event_log:
+        return "The same test was run again. Only simulated runs are deterministic."
+    if replay.recorded.record.event_log == replay.result.record.event_log:
+        return "Same as recorded: the event logs are equal."
+    if replay.has_same_events is None:
+        return "Nothing to compare with: one of the two runs was interrupted."
+    return _divergence(replay)
+
+
+def _divergence(replay: Replay) -> str:
+    text = "NOT the same as recorded: the run diverged"
+    if replay.is_edited:
+        text += " with the changed code."
+    elif replay.changes:
+        text += f". To reproduce it, check out {recorded_version(replay.before)}."
+    else:
+        text += " without any known change to the code, so the system may not be deterministic."
+    if replay.before.kernel < replay.now.kernel:  # the version of the simulated kernel
+        text += " The simulation was corrected after this run was recorded, so differences are expected."
+
+    directory = replay.result.directory
+    if directory is None:
+        return text
+    if not replay.is_edited:
+        text += first_difference(replay.path / EVENTS, directory / EVENTS)
+    if not (directory / CALLS).exists():  # Only simulated external programs have a system call log.
+        return text
+    changes = [*replay.changes, *host_changes(replay.before, replay.now)]
+    return "\n".join((text, *divergence(RunObservation.stored(replay.path), RunObservation.stored(directory), changes)))
+
+
+def _unshrunk_test(path: Path) -> Test | None:
+    """Return the test from which the run was shrunk, if it is stored."""
+    path = path.resolve()
+    with catalogue.without_loading():
+        if path.name == SHRUNK_DIR and (path.parent / TEST).is_file():
+            return read_recorded(path.parent).test
+        return read_checkpoint(path).original
