@@ -36,8 +36,8 @@ from ..secondary_failures import secondary_failure_lines
 from ..shrinking.checkpoint import save_original
 from ..shrinking.history import smallest
 from ..shrinking.regression_test import regression_test_source
-from ..shrinking.shrinker import renumbered
-from ..shrinking.stored_run import StoredRunShrinker, size_of
+from ..shrinking.shrinker import renumbered, size_of
+from ..shrinking.stored_run import StoredRunShrinker
 from ..storage.run_directory import HISTORY, link_latest, run_path
 from .commands import preserve_failure_exit
 from .common_options import budget, runs_dir
@@ -220,7 +220,7 @@ def _size_summary(before: RunResult, after: RunResult, runs: int) -> str:
     """Summarize the size reduction and the number of shrink attempts."""
     small = size_of(after)
     recorded = size_of(before)
-    return f"{'Not shrunk' if small == recorded else shrinkage(small, recorded)}, after {pluralize(runs, 'run')}"
+    return f"{'Not shrunk' if small >= recorded else shrinkage(small, recorded)}, after {pluralize(runs, 'run')}"
 
 
 def _write(file: Path, text: str) -> None:

@@ -12,6 +12,7 @@ from copy import copy
 from dataclasses import replace as replace_data
 from functools import partial
 from itertools import chain, tee
+from math import inf
 from typing import Final
 
 from msgspec.structs import replace
@@ -25,7 +26,7 @@ from ..investigation import Investigation, expected_cost
 from ..run import RunResult
 from ..time_budget import OutOfTime
 from .checkpoint import Checkpoint
-from .failure_hints import with_later_value
+from .deciding_requests import with_deciding_requests
 from .passes import Candidates
 from .workers import Workers
 
@@ -105,12 +106,8 @@ class ShrinkAttempts:
         for test in remaining:
             if self.events_left <= 0:
                 break
-            for fails in self._with_each_seed(test, seeds, partial(copy, remaining)):
-                if fails:
-                    return True
-                # If shrinking made a stale read look like a lost write, retry with one more write and read.
-                if any(self._fails(extended, ()) for extended in with_later_value(self.original, self._latest)):
-                    return True
+            if any(self._with_each_seed(test, seeds, partial(copy, remaining))):
+                return True
         return False
 
     def has_related_failure(self, test: Test) -> bool:
@@ -156,6 +153,21 @@ class ShrinkAttempts:
         return (candidate for candidate in seeded if run_id(candidate) not in self.checkpoint.tried)
 
     def _fails(self, test: Test, later: Iterable[Test]) -> bool:
+        """Try the test. If only the name of its missed write differs, also try the requests that decide that name."""
+        if self._attempt(test, later):
+            return True
+        attempt = self._latest
+        if attempt is None:
+            return False
+        max_requests = len(self.smallest.test.requests) or inf
+        for decided in with_deciding_requests(self.original, attempt):
+            is_new = run_id(decided) not in self.checkpoint.tried
+            if is_new and len(decided.requests) <= max_requests and self._attempt(decided, ()):
+                return True
+        self._latest = attempt
+        return False
+
+    def _attempt(self, test: Test, later: Iterable[Test]) -> bool:
         """Run one attempt and charge it to the budget. If it fails, adopt it as the smallest run and return True."""
         cost = expected_cost(test, self.smallest)
         # Saving the smallest run takes one more rerun.

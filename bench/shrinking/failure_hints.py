@@ -13,9 +13,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice
 
-from msgspec.structs import replace
-
-from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE
+from splitbrain.checkers.models.stale_or_lost import LOST
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import REQUESTS
@@ -24,10 +22,8 @@ from splitbrain.reports.model.failure import Failure, FailureKind, failure_of
 from splitbrain.reports.model.record import Finding
 from splitbrain.systems.database import READS
 
-from ..definition.generators import Request
 from ..definition.test import Test
 from ..run import RunResult
-from .pinned_test import pinned_tests
 
 
 @dataclass(frozen=True)
@@ -121,36 +117,6 @@ def is_classified_immediately(hints: FailureHints) -> bool:
     if proof is None or proof.anomaly == LOST:
         return False
     return hints.end == _end_of(proof.operations)
-
-
-def with_later_value(failed: RunResult, attempt: RunResult | None) -> Iterator[Test]:
-    """Yield the attempt's test with one more write and read, if shrinking made a stale read look like a lost write.
-
-    In the original run, clients overwrote the key before the final reads (bench/checking/lost_writes.py).
-    """
-    if attempt is None or not (attempt.test.requests or attempt.plan.walk):
-        return
-    original = _counterexample(failure_of(failed))
-    proof = _counterexample(failure_of(attempt))
-    if original is None or proof is None or original.anomaly not in MAYBE_STALE or proof.anomaly != LOST:
-        return
-    test = attempt.test
-    if attempt.plan.walk:  # Churn generates requests, so they must be pinned before any can be added.
-        hints = hints_of(attempt)
-        test = replace(
-            max(pinned_tests(attempt), key=lambda pinned: has_evidence(hints, pinned)), stop_on_violation=False
-        )
-    requests = test.requests
-    used = {request.input for request in requests}
-    of_key = [op for op in failed.history.operations if op.key == proof.key]
-    write = next((op for op in of_key if op.f in ("write", "put") and op.input not in used), None)
-    read = next((op for op in of_key if op.f in READS), None)
-    if write is not None and read is not None:
-        last_reader = next(
-            (request.thread for request in requests if request.at is None and request.key == proof.key), 0
-        )
-        later = (Request(op.f, op.key, op.input, last_reader) for op in (write, read))
-        yield replace(test, requests=(*requests, *later))
 
 
 def operations_of_requests(result: RunResult, test: Test) -> dict[int, Operation]:

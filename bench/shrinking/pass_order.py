@@ -48,6 +48,7 @@ from .pinned_test import pinned_tests
 from .rejections import without_rejections
 from .resets import with_frequent_resets
 from .walk_passes import shrink_dense_walk
+from .weakened_faults import faults_as_injected
 
 Pass: TypeAlias = Callable[[ShrinkAttempts], object]
 Cut: TypeAlias = Callable[[FailureHints], Candidates]
@@ -66,6 +67,9 @@ RESTART_BUDGET: Final = 15
 RARE_RACE_BUDGET: Final = 150
 HALVING_BUDGET: Final = 15
 MANY_FAULTS_BUDGET: Final = 150
+LAST_ROUND_BUDGET: Final = 65
+TINY_REQUESTS, TINY_FAULTS = 4, 2
+"""A test of this size is not worth the last round, unless it has more clients than requests."""
 FEW_FAULTS: Final = 4
 FEW_REQUESTS: Final = 8
 """A test of this size is not worth further passes."""
@@ -116,6 +120,7 @@ def ordered_passes(seeds: int) -> list[Pass]:
 def run_final_passes(attempts: ShrinkAttempts) -> None:
     """Let the smallest run come to its end, and try it with the default knobs and without each of its faults."""
     attempts.set_budget(POLISH_BUDGET)
+    _cuts(faults_as_injected)(attempts)
     if not attempts.original.test.stop_on_violation:
         _cuts(guided_passes.run_to_its_end)(attempts)
     # Knobs are reset this late because a low threshold lets a much shorter run fail.
@@ -231,7 +236,12 @@ def _rare_race(attempts: ShrinkAttempts) -> None:
 
 def _last_round(attempts: ShrinkAttempts, seeds: int) -> None:
     """Reduce with all seeds. For a few requests without faults, only removals are worth that many attempts."""
-    is_simple = not attempts.smallest.test.schedule and not _is_large(attempts)
+    test = attempts.smallest.test
+    if test.clients <= len(test.requests) <= TINY_REQUESTS and len(test.schedule) <= TINY_FAULTS:
+        return
+    if _is_large(attempts):  # The earlier rounds may have used up the budget.
+        attempts.ensure_budget(LAST_ROUND_BUDGET)
+    is_simple = not test.schedule and not _is_large(attempts)
     _round(REMOVALS if is_simple else (*SIZE_REDUCTIONS, *READABILITY_REDUCTIONS), seeds)(attempts)
 
 

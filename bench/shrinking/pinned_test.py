@@ -20,7 +20,7 @@ from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import REQUESTS
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
-from splitbrain.support.units import MILLISECOND
+from splitbrain.support.units import MILLISECOND, MIN_DURATION_NS
 from splitbrain.systems.random_streams import stream
 
 from ..definition.catalogue import STALE_READS
@@ -104,6 +104,14 @@ def pinned_tests(result: RunResult) -> Iterator[Test]:
         yield from _pinned(result, requests, all_faults, last.invoked)
 
 
+def as_schedule(recorded: Sequence[Fault]) -> tuple[Fault, ...]:
+    """Extend faults that end in the first microseconds. In a schedule, they would be rejected as lacking a unit."""
+    return tuple(
+        replace(fault, lasts=max(fault.lasts, MIN_DURATION_NS - fault.at)) if isinstance(fault.at, int) else fault
+        for fault in recorded
+    )
+
+
 def _pinned(result: RunResult, requests: Sequence[Request], schedule: tuple[Fault, ...], end: int) -> Iterator[Test]:
     """Yield the test with these requests and faults, unless there are no requests. Its fault phase lasts to `end`."""
     if requests:
@@ -111,7 +119,7 @@ def _pinned(result: RunResult, requests: Sequence[Request], schedule: tuple[Faul
         yield replace(
             result.test,
             requests=tuple(requests),
-            schedule=schedule,
+            schedule=as_schedule(schedule),
             time=time,
             faults="none",
             open_ended=False,

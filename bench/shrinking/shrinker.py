@@ -3,7 +3,10 @@
 from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Final
+
+from splitbrain.reports.model.record import Size
 
 from ..definition.catalogue import caching_compose_files
 from ..investigation import Investigation
@@ -15,8 +18,10 @@ from ..runtimes.simulated.programs import Programs
 from ..time_budget import OutOfTime
 from .attempts import ShrinkAttempts
 from .checkpoint import Checkpoint
+from .failure_hints import hints_of
 from .pass_order import POLISH_BUDGET, ordered_passes, run_final_passes
 from .passes import numbered_faults
+from .weakened_faults import faults_as_injected
 from .workers import Workers
 
 INITIAL_BUDGET: Final = 65
@@ -32,7 +37,7 @@ class ShrinkResult:
     """The outcome of shrinking.
 
     Attributes:
-        result: The smallest failing run, or None if no attempt reproduced the failure.
+        result: The smallest failing run, or None if no attempt reproduced the failure without being larger.
         runs: The number of attempts.
         interrupted: Whether the user pressed Ctrl-C.
         minimal: Whether removing any one fault was shown to lose the failure.
@@ -73,7 +78,7 @@ def shrink(
         return ShrinkResult(None, 0, finished=True)  # The session is wrong, and its traceback says where.
 
     def show(attempt: RunResult) -> None:
-        if attempt is attempts.result:
+        if attempt is _result_of(attempts):
             on_result(attempt)
         after_attempt()
 
@@ -86,10 +91,13 @@ def shrink(
             is_complete = _run_passes(attempts, 0 if is_costly else extra_seeds)
             run_final_passes(attempts)
         except (KeyboardInterrupt, OutOfTime) as ending:
-            return ShrinkResult(attempts.result, len(attempts.checkpoint.tried), isinstance(ending, KeyboardInterrupt))
+            return ShrinkResult(
+                _result_of(attempts), len(attempts.checkpoint.tried), isinstance(ending, KeyboardInterrupt)
+            )
+    smallest = _result_of(attempts)
     # The final passes try the test without each fault, but only if it has explicit requests and the budget lasts.
-    is_minimal = attempts.result is not None and bool(attempts.result.test.requests) and attempts.events_left > 0
-    return ShrinkResult(attempts.result, len(attempts.checkpoint.tried), minimal=is_minimal, finished=is_complete)
+    is_minimal = smallest is not None and bool(smallest.test.requests) and attempts.events_left > 0
+    return ShrinkResult(smallest, len(attempts.checkpoint.tried), minimal=is_minimal, finished=is_complete)
 
 
 def renumbered(result: RunResult, investigation: Investigation) -> RunResult:
@@ -104,9 +112,19 @@ def renumbered(result: RunResult, investigation: Investigation) -> RunResult:
         attempts.try_in_order(
             numbered_faults(result.test), 0 if runtime_kind_for(result.test).is_expensive else SEEDS_OF_NODES
         )
+        attempts.run_reduction(partial(faults_as_injected, hints_of(attempts.smallest)))
     except KeyboardInterrupt:  # Ctrl-C must not lose the run.
         return replace(result, interrupted=True)
     return attempts.smallest
+
+
+def size_of(result: RunResult) -> Size:
+    return result.record.size(len(result.history))
+
+
+def _result_of(attempts: ShrinkAttempts) -> RunResult | None:
+    """A run that is larger than the original may lead to smaller ones, but is not a result."""
+    return None if size_of(attempts.smallest) > size_of(attempts.original) else attempts.result
 
 
 def _run_passes(attempts: ShrinkAttempts, seeds: int) -> bool:

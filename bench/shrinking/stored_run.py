@@ -12,7 +12,6 @@ import msgspec
 from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.failure import anomaly_of, failure_of
-from splitbrain.reports.model.record import Size
 from splitbrain.reports.trace.from_history import summary_of_history
 from splitbrain.reports.trace.storage import TRACE, read_trace, trace_bytes
 from splitbrain.reports.trace.summarize import summarize_trace
@@ -36,7 +35,7 @@ from ..time_budget import OutOfTime
 from .checkpoint import Checkpoint, checkpoint_of
 from .client_impact import find_client_impact
 from .pass_order import FEW_FAULTS, FEW_REQUESTS
-from .shrinker import MAIN_PASSES_TIME_SHARE, ShrinkResult, shrink
+from .shrinker import MAIN_PASSES_TIME_SHARE, ShrinkResult, shrink, size_of
 
 EVENTS_PER_SECOND: Final = 10_000
 """A run with more events per second of the time limit is not shrunk, because even tracing it would take too long."""
@@ -117,14 +116,18 @@ class StoredRunShrinker:
 
         first = shrink_run(self.smallest, checkpoint=self.checkpoint, after_attempt=give_up_if_large)
         extended = self.smallest
-        if first.interrupted or not _is_large(extended):
+        has_grown = size_of(extended) > size_of(self._recorded)
+        if first.interrupted and has_grown:
+            self.smallest = self._recorded
+            return replace(first, result=None)
+        if first.interrupted or not (has_grown or _is_large(extended)):
             return first
 
         # The stored checkpoint stays with the extended run, so that a command with more time continues there.
         checkpoint = Checkpoint(provenance=self.checkpoint.provenance, original=self.checkpoint.original)
         self.smallest = self._recorded
         second = shrink_run(self._recorded, checkpoint=checkpoint, after_attempt=self._after_attempt)
-        is_smaller = second.result is not None and _size_order(self.smallest) < _size_order(extended)
+        is_smaller = has_grown or (second.result is not None and _size_order(self.smallest) < _size_order(extended))
         if is_smaller:
             self._checkpoint_of_smallest = checkpoint
             self._client_impact = self._save_extended(extended)
@@ -189,10 +192,6 @@ def shrink_and_save(
     checkpoint.finished = shrunk.finished and not is_interrupted
     checkpoint.save(directory)
     return small, shrunk.finished
-
-
-def size_of(result: RunResult) -> Size:
-    return result.record.size(len(result.history))
 
 
 def _is_too_long(result: RunResult, seconds: float) -> bool:

@@ -18,9 +18,10 @@ from splitbrain.systems.random_streams import stream
 from ..definition.recorded_walk import repeats_walk
 from ..definition.test import Test
 from ..dense.planning import supports_walks, walks_of
-from ..dense.simulation import WalkResult, simulate, simulate_until_failure
+from ..dense.simulation import simulate, simulate_until_failure
 from ..dense.steps import Step, Walk
 from .attempts import ShrinkAttempts
+from .pinned_test import as_schedule
 
 TAIL_BUDGET, VARIATION_BUDGET = 1_500, 3_500
 STEPS_OF_START: Final = 5
@@ -41,6 +42,8 @@ def shrink_dense_walk(attempts: ShrinkAttempts) -> None:
     with attempts.separate_budget():
         shrinker.cut_start()
         shrinker.vary()
+    if attempts.result is None:  # Unlike a test pinned from the history, this one has exactly the walk's timing.
+        attempts.try_in_order([_pinned(test)])
 
 
 class _WalkShrinker:
@@ -86,7 +89,7 @@ class _WalkShrinker:
         if not result.symptom or not is_smaller:
             return
         self._cost += COST_OF_ATTEMPT * (STEPS_OF_START + len(walk.steps))
-        if not self._attempts.has_related_failure(_pinned(result)):
+        if not self._attempts.has_related_failure(_pinned(result.as_test())):
             return
         if self._attempts.smallest is not smallest:
             self._same = walk
@@ -102,10 +105,9 @@ def _walk_behind(test: Test) -> Walk | None:
     return next((result.walk for result in results if result.as_test().plan == test.plan), None)
 
 
-def _pinned(result: WalkResult) -> Test:
-    test = result.as_test()
+def _pinned(test: Test) -> Test:
     assert test.plan is not None
-    return replace(test, schedule=test.plan.faults, faults="none", plan=None)
+    return replace(test, schedule=as_schedule(test.plan.faults), faults="none", plan=None)
 
 
 def _variation(walk: Walk, random: Random) -> Walk:

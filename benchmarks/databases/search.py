@@ -38,6 +38,7 @@ from splitbrain.reports.model.pass_rule import blocks_pass
 
 SEEDS_PER_SEARCH = 100_000
 SHRINK_SECONDS = 10
+FEW_OPERATIONS = 8
 
 
 class Run(NamedTuple):
@@ -72,22 +73,40 @@ def timed(job: Job) -> tuple[ResultRow, RunResult, float]:
     return row, results[0], failed_at[0] if row.found_by and failed_at else cpu_seconds()
 
 
-def find(test: Test, limit: float, wanted: Collection[str], *, shrinks: bool) -> bool:
-    """Print the outcome of one search, and return whether it found a failure of a wanted kind."""
+class Shrunk(NamedTuple):
+    operations: int
+    seconds: float
+
+
+def find(test: Test, limit: float, wanted: Collection[str], shrunk: list[Shrunk] | None) -> bool:
+    """Print the outcome of one search, and return whether it found a failure of a wanted kind.
+
+    Unless `shrunk` is None, shrink the failure and append the result to it.
+    """
     label, others = f"{Path(test.system).name} {test.bug or ''} from seed {test.seed}", Counter[str]()
     for result, strategy, seconds, _ in search(test, limit):
         if failure := next((each for each in failures_of(result) if each.kind in wanted), None):
-            shrunk = f", shrunk to {shrunk_size(result)} operations" if shrinks else ""
-            click.echo(f"{label}: {seconds:.1f} s, {failure.key} ({strategy}, seed {result.test.seed}){shrunk}")
+            line = f"{label}: {seconds:.1f} s, {failure.key} ({strategy}, seed {result.test.seed})"
+            if shrunk is not None:
+                shrunk.append(timed_shrink(result))
+                line += f", shrunk to {shrunk[-1].operations} operations"
+            click.echo(line)
             return True
         others.update(result.found_by)
     click.echo(f"{label}: MISSED; other failures: {dict(others)}")
     return False
 
 
-def shrunk_size(result: RunResult) -> int:
-    smallest = shrink(result, Investigation(TimeBudget(SHRINK_SECONDS))).result
-    return len((result if smallest is None else smallest).history)
+def timed_shrink(result: RunResult) -> Shrunk:
+    budget = TimeBudget(SHRINK_SECONDS)
+    smallest = shrink(result, Investigation(budget)).result
+    return Shrunk(len((result if smallest is None else smallest).history), budget.spent)
+
+
+def shrink_summary(shrunk: Collection[Shrunk]) -> str:
+    small = sum(each.operations <= FEW_OPERATIONS for each in shrunk)
+    seconds = sum(each.seconds for each in shrunk) / len(shrunk)
+    return f"{small} of {len(shrunk)} shrank to at most {FEW_OPERATIONS} operations; mean: {seconds:.1f} CPU seconds"
 
 
 @click.group(help=__doc__)
@@ -127,8 +146,11 @@ def bugs(
         for bug in names or catalogue.system(system).bugs or [None]
     ]
     seeds = range(seed, seed + searches * SEEDS_PER_SEARCH, SEEDS_PER_SEARCH)
-    found = [find(replace(test, seed=first), limit, wanted, shrinks=shrinks) for test in tests for first in seeds]
+    shrunk = list[Shrunk]() if shrinks else None
+    found = [find(replace(test, seed=first), limit, wanted, shrunk) for test in tests for first in seeds]
     click.echo(f"{sum(found)} of {len(found)} searches found their bug within {limit:g} CPU seconds")
+    if shrunk:
+        click.echo(shrink_summary(shrunk))
 
 
 @main.command()

@@ -36,7 +36,7 @@ COMMAND_LABELS = {EXACT_REPLAY: "Reproduce", SAME_SEED: "Run again", NO_PROMISE:
 
 
 class Size(NamedTuple):
-    """A run's counts of operations, started faults and servers."""
+    """A run's counts of operations, started faults and servers. Sizes compare in this order."""
 
     operations: int
     faults: int

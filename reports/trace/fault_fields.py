@@ -1,5 +1,6 @@
 """The labelled field that lists the faults on which a failure depends."""
 
+from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
@@ -16,6 +17,8 @@ def faults_field(effects: Iterable[Effect], origin: int, label: str = "Required 
     """Return a field such as `Required faults: partition at 72.0 ms, kill at 130.5 ms`, listing the last faults."""
     in_order = sorted(effects, key=lambda effect: effect.started or 0)
     names = [f"{fault_label(effect)} at {milliseconds((effect.started or 0) - origin)} ms" for effect in in_order]
+    # Simultaneous faults of one type, such as the two directions of a partition, would look like a repetition.
+    names = [name if count == 1 else f"{count} × {name}" for name, count in Counter(names).items()]
     if len(names) > MAX_LISTED:
-        return Field(label, f"{len(names)} in total, ending with {', '.join(names[-MAX_LISTED // 2 :])}")
+        return Field(label, f"{len(in_order)} in total, ending with {', '.join(names[-MAX_LISTED // 2 :])}")
     return Field(label, ", ".join(names) or "none")
