@@ -144,10 +144,9 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
         prune_bundles(runs_dir)
 
         # Report to the terminal and as HTML.
+        session.show_table()
         console.show_summary(triage)
-        time_summary = terminal.time_spent(
-            session.seconds, session.saving_seconds, shrinks=bool(settings.shrink_seconds)
-        )
+        time_summary = terminal.time_spent(session.seconds, session.saving_seconds)
         page_content = partial(
             overview, directory, plan, triage, time_summary, _describe_versions(metadata), session.shrink_note
         )

@@ -2,8 +2,8 @@
 
 1. Rerun the failures of earlier campaign runs, to see whether they are fixed.
 2. Run the planned tests. The tally puts equal failures in one *bucket*, and keeps the simplest runs as its *examples*.
-   Then save one passing run of each system that did not fail.
-3. Rerun the examples' faults with other seeds, to measure how often they fail.
+   Then save one passing run of each system that did not fail, and print the table.
+3. Rerun the examples' faults with other seeds, to measure how often they fail, unless the tests fail often enough.
 4. Save and shrink the examples.
 
 Planned jobs are numbered from 0, and the reruns of steps 1 and 3 have negative numbers. A job sends an *early* row as
@@ -13,7 +13,7 @@ soon as it fails, and a final row after analyzing the failure. If that analysis 
 
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from math import inf
 from pathlib import Path
 from shutil import rmtree
@@ -43,6 +43,7 @@ from .execution.search_jobs import SearchJobs
 from .execution.store import RowWriter, holding_path, read_rows
 from .grouping.examples import ExampleSaver, move_example, remove_replaced_examples
 from .grouping.signature import FailureSignature
+from .grouping.tally import Tally
 from .output import terminal
 from .tracking.campaign_run import CampaignRun
 from .tracking.reruns import RerunJobs
@@ -63,6 +64,7 @@ class Screen(Protocol):
     def set_progress(self, text: str) -> None: ...
     def clear(self) -> None: ...
     def show(self, lines: Sequence[Line]) -> None: ...
+    def show_table(self, tally: Tally) -> None: ...
     def announce(self, text: str) -> None: ...
     def warn(self, text: str) -> None: ...
 
@@ -104,6 +106,7 @@ class CampaignSession:
         self._saver = saver
         self._search = search
         self._tests_ended: float | None = None
+        self._has_shown_table = False
         self.problem = ""
         self._earlier_seconds = tally.elapsed_seconds
         self._earlier_runs = tally.count
@@ -134,16 +137,22 @@ class CampaignSession:
         try:
             # Defer Ctrl-C to the polling callbacks, so that every stored row is also counted.
             with INTERRUPTS.deferred():
-                self._run_reruns(executor, self._reruns.examples, None)
-                self._run_reruns(executor, self._reruns.other_seeds, self._seconds_left())
+                self._run_reruns("rerunning earlier failures", executor, self._reruns.examples, None)
+                self._run_reruns(
+                    "trying earlier failures with other seeds", executor, self._reruns.other_seeds, self._seconds_left()
+                )
                 jobs = map(self._with_storage, self._plan.remaining_jobs(self._done))
                 search = self._search
                 run_jobs(jobs, executor, self._on_result, self._may_start_test, self._planned, search.is_ready)
                 search.save()
                 self._save_passing_examples(executor)
                 self._tests_ended = self.seconds
+                with suppress(OSError):  # A closed pipe must not keep the failures from being saved.
+                    self.show_table()
                 if self._saver.examples:
-                    self._run_reruns(executor, self._reruns.measurements, self._seconds_left())
+                    self._run_reruns(
+                        "measuring failure rates", executor, self._reruns.measurements, self._seconds_left()
+                    )
                     self._save_examples(executor)
                 rmtree(self._campaign_run.directory / HELD, ignore_errors=True)
         except KeyboardInterrupt:
@@ -156,6 +165,12 @@ class CampaignSession:
         except RunDirectoryError as error:
             self.problem = str(error)
         return False
+
+    def show_table(self) -> None:
+        """Print the counts of the planned runs, unless they have been printed."""
+        if not self._has_shown_table:
+            self._screen.show_table(self._tally)
+            self._has_shown_table = True
 
     def shrink_note(self, example: ResultRow) -> str:
         """Return the reason why an example was not fully shrunk, or ""."""
@@ -187,15 +202,17 @@ class CampaignSession:
         self._jobs[job.number] = self._search.planned(job)
         return self._jobs[job.number]
 
-    def _run_reruns(self, executor: Executor, next_round: Callable[[], list[Job]], seconds_left: float | None) -> None:
+    def _run_reruns(
+        self, step: str, executor: Executor, next_round: Callable[[], list[Job]], seconds_left: float | None
+    ) -> None:
         """Run rounds of reruns until one is empty, or `RERUN_TIME_FRACTION` of `seconds_left` is used."""
         deadline = inf if seconds_left is None else self.seconds + RERUN_TIME_FRACTION * seconds_left
         earlier_reruns = len(self._campaign_run.reruns)
         planned = 0
 
         def progress() -> str:
-            return terminal.rerun_progress(
-                len(self._campaign_run.reruns) - earlier_reruns, planned, self.seconds, self._seconds_left()
+            return terminal.step_progress(
+                step, len(self._campaign_run.reruns) - earlier_reruns, planned, self.seconds, self._seconds_left()
             )
 
         def has_time() -> bool:
@@ -346,9 +363,8 @@ class CampaignSession:
                 )
 
         def progress() -> str:
-            return terminal.saving_progress(
-                len(durations), len(directories), self.seconds, self._seconds_left(), shrinks=bool(to_shrink)
-            )
+            step = "shrinking and saving examples" if to_shrink else "tracing and saving examples"
+            return terminal.step_progress(step, len(durations), len(directories), self.seconds, self._seconds_left())
 
         def poll() -> bool:
             INTERRUPTS.raise_if_pending()
@@ -360,7 +376,7 @@ class CampaignSession:
             left = self._seconds_left()
             return poll() and (left is None or left > min(durations, default=0))
 
-        if any(job.shrink_seconds for job in (*required, *optional)):
+        if to_shrink or (directories and self._tally.failures):
             self._screen.set_progress(progress())
         run_jobs(required, executor, on_result, poll, lambda job: saver.with_share(job, required, self._seconds_left()))
         run_jobs(

@@ -4,7 +4,6 @@ A `Tally` holds the totals of the finished runs. A `Triage` adds their failure g
 of the same name. `known` lists the failure groups that the campaign file accepts.
 """
 
-import sys
 from collections.abc import Callable, Iterator
 from difflib import get_close_matches
 from functools import partial
@@ -17,7 +16,6 @@ from splitbrain.errors import UsageError
 from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.terminal.brief import command_line
 from splitbrain.reports.terminal.line import Line
-from splitbrain.support import shell
 from splitbrain.support.units import SECOND
 from splitbrain.systems.running.names import public
 
@@ -47,6 +45,7 @@ from .project_defaults import isolation
 from .result_files import OUTPUT_FILE, require_folder, try_write
 from .run_options import RunOptions, run_options
 from .terminal import Status, display_path, show
+from .typed_command import typed_command
 from .verbosity import verbosity, verbosity_options
 
 DEFAULT_SEED_COUNT: Final = 100
@@ -173,8 +172,11 @@ class _Console(Status):
     def note(self, text: str) -> None:
         _note(text)
 
+    def show_table(self, tally: Tally) -> None:
+        self.show([*(terminal.verbose_table if verbosity() == "verbose" else terminal.brief_table)(tally)])
+
     def show_summary(self, triage: Triage) -> None:
-        show([Line(""), *terminal.summary(triage)] if verbosity() == "verbose" else [*terminal.digest(triage)])
+        show([*terminal.summary(triage)] if verbosity() == "verbose" else [*terminal.digest(triage)])
 
     def track_failures(self, tally: Tally) -> None:
         # After a failure, exit with 1 even if the command is interrupted.
@@ -198,16 +200,26 @@ def _print_result(settings: CampaignSettings, result: CampaignResult) -> None:
     if result.error:
         click.echo(printable(f"splitbrain: {result.error}"), err=True)
     if result.interrupted:
-        resume_command = shell.join(["splitbrain", *sys.argv[1:], *(() if settings.resume else ("--resume",))])
+        resume_command = typed_command(without=("--resume",), extra=("--resume",))
         heading = Line("Interrupted. Finished runs are saved. To continue:", "strong")
         show([Line(""), heading, Line(f"  {resume_command}", "command")])
     verdict = terminal.verdict_line(result.triage, result.time_summary)
+    resolve = _resolve_lines(result)
     if not result.has_report:
-        show([Line(f"Results: {display_path(result.directory / ROWS)}", "dim"), verdict])
+        show([Line(f"Results: {display_path(result.directory / ROWS)}", "dim"), *resolve, verdict])
     elif verbosity() == "verbose":
-        show([Line(f"Report: {display_path(result.directory / PAGE)}", "dim"), verdict])
+        show([*resolve, Line(f"Report: {display_path(result.directory / PAGE)}", "dim"), verdict])
     else:
-        show([verdict, command_line("Inspect", replay_command(result.directory, "show"))])
+        show([verdict, command_line("Inspect", replay_command(result.directory, "show")), *resolve])
+
+
+def _resolve_lines(result: CampaignResult) -> list[Line]:
+    """If no run failed, return the command that runs enough new seeds to resolve the open failure groups."""
+    seeds = result.triage.resolving_seeds
+    if not seeds or result.triage.tally.failures or result.interrupted or result.error:
+        return []
+    options = ("--seed", str(seeds.start), "--seeds", str(len(seeds)))
+    return [command_line("Resolve", typed_command(without=("--seed", "--seeds", "--for", "--resume"), extra=options))]
 
 
 def _exit_code(result: CampaignResult, is_exported: bool) -> int:

@@ -27,6 +27,9 @@ COMMON_TEST_OPTIONS: Final = (
 )
 """The flags that `--help` shows for a command that runs tests."""
 
+ARGUMENTS: Final = "splitbrain.arguments"
+"""The key in `Context.meta` of the words after the command's name."""
+
 _WANTS_ALL: Final = "splitbrain.help-all"
 # Click appends ranges such as `[x>=1]` to an option's help. They are removed.
 _RANGE: Final = re.compile(r"\s*\[x>=\d+\]|; x>=\d+")
@@ -45,6 +48,10 @@ class Command(click.Command):
         self.examples = examples
         self.groups = groups or {}
         self.common = frozenset(common.split())
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        ctx.meta[ARGUMENTS] = tuple(args)
+        return super().parse_args(ctx, args)
 
     def get_params(self, ctx: click.Context) -> list[click.Parameter]:
         return [*super().get_params(ctx), *([_HELP_ALL] if self.common else [])]

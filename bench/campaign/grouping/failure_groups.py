@@ -13,9 +13,10 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
+from typing import Final, TypeVar
 
-from splitbrain.checkers.models.stale_or_lost import LOST, STALE
+from splitbrain.checkers.models.model import UNNAMED
+from splitbrain.checkers.models.stale_or_lost import LOST, STALE, UNDECIDED
 from splitbrain.nemesis.family import Family, type_of
 from splitbrain.reports.formatting.labels import group_name
 from splitbrain.reports.model.origin import CRASH, LIVENESS, Origin
@@ -29,6 +30,8 @@ from .tally import ConfigurationKey, SignatureBucket, Tally
 T = TypeVar("T")
 RunLocator = Callable[[ResultRow], Path | None]
 """Returns the directory of a saved run."""
+VAGUENESS: Final = {UNDECIDED: 1, UNNAMED: 2}
+"""A group has one of these names only if none of its parts has a more specific one."""
 
 
 @dataclass(frozen=True)
@@ -140,7 +143,7 @@ def failure_groups_of(tally: Tally, locate_run: RunLocator) -> list[FailureGroup
         Part(bucket, explanation_of(bucket.examples[0], locate_run(bucket.examples[0]))) for bucket in tally.sorted()
     ]
     groups: list[list[Part]] = []
-    # The first part represents its group, so prefer one whose required faults are known, and then a frequent one.
+    # Parts are compared with a group's first one, so start with known required faults, and then with frequent parts.
     parts.sort(key=lambda part: (part.explanation.required_fault_types is None, -part.bucket.count))
     for part in parts:
         matching = next((others for others in groups if belongs_to(part, others)), None)
@@ -148,6 +151,8 @@ def failure_groups_of(tally: Tally, locate_run: RunLocator) -> list[FailureGroup
             groups.append([part])
         else:
             matching.append(part)
+    for group in groups:
+        group.sort(key=lambda part: VAGUENESS.get(part.bucket.name, 0))
     return sorted((FailureGroup(tuple(each)) for each in groups), key=_rank)
 
 

@@ -65,22 +65,15 @@ def progress(tally: Tally, done: int, size: int | None, seconds: float, left: fl
     return f"{tally.count:,}{total} runs, {speed}{remaining}; {format_verdict_counts(tally)}"
 
 
-def rerun_progress(done: int, size: int, seconds: float, left: float | None) -> str:
-    """Format the progress line for reruns."""
-    return f"rerunning earlier failures, {done:,} of {size:,} runs done{_clock(seconds, left)}"
+def step_progress(step: str, done: int, size: int, seconds: float, left: float | None) -> str:
+    """Format the progress line of a step before or after the tests, such as "rerunning earlier failures"."""
+    return f"{step}, {done:,} of {size:,} done{_clock(seconds, left)}"
 
 
-def saving_progress(done: int, size: int, seconds: float, left: float | None, *, shrinks: bool) -> str:
-    """Format the progress line for saving and shrinking examples."""
-    work = "shrinking and saving" if shrinks else "saving"
-    return f"all runs finished; {work} examples, {done} of {size} done{_clock(seconds, left)}"
-
-
-def time_spent(seconds: float, saving_seconds: float, *, shrinks: bool = True) -> str:
-    """The length of a campaign, such as `2 min, including 40 s of shrinking`."""
+def time_spent(seconds: float, saving_seconds: float) -> str:
+    """The length of a campaign, such as `2 min, including 40 s of analysis`."""
     whole = f"{seconds:.1f} s" if seconds < 10 else rounded_duration(seconds)
-    work = "shrinking" if shrinks else "saving runs"
-    return f"{whole}, including {saving_seconds:.0f} s of {work}" if saving_seconds >= 1 else whole
+    return f"{whole}, including {saving_seconds:.0f} s of analysis" if saving_seconds >= 1 else whole
 
 
 def rounded_duration(seconds: float) -> str:
@@ -117,9 +110,9 @@ def table(tally: Tally) -> list[tuple[str, ...]]:
     return rows
 
 
-def summary(triage: Triage) -> Iterator[Line]:
-    """Yield the verbose summary: the table, the totals, and each failure group with its reproduction command."""
-    tally = triage.tally
+def verbose_table(tally: Tally) -> Iterator[Line]:
+    """Yield the verdict counts of each configuration."""
+    yield Line("")
     rows = table(tally)
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for index, row in enumerate(rows):
@@ -129,13 +122,10 @@ def summary(triage: Triage) -> Iterator[Line]:
         )
         yield Line("  ".join(cells).rstrip(), "dim" if index == 0 else "plain")
     yield Line("")
-    yield from totals(tally, verbose=True)
-    yield from _group_sections(triage, _verbose_group_lines)
 
 
-def digest(triage: Triage) -> Iterator[Line]:
-    """Yield the default summary: totals, warnings, and each failure group with the command that opens it."""
-    tally = triage.tally
+def brief_table(tally: Tally) -> Iterator[Line]:
+    """Yield the totals of each system, and the verdict counts of its variants."""
     yield from totals_table(tally)
     for system in sorted({kind.system for kind in tally.configurations}):
         if len(variants := tally.variants(system)) > 1:
@@ -144,8 +134,27 @@ def digest(triage: Triage) -> Iterator[Line]:
                     f"{sanitize_text(tally.name_of(system))} with {sanitize_text(options) or 'no options'}: "
                     f"{_format_counts(grades)}"
                 )
-    yield from totals(tally)
+
+
+def summary(triage: Triage) -> Iterator[Line]:
+    """Yield the verbose summary below the table: the totals, and each failure group with its reproduction command."""
+    yield from totals(triage.tally, verbose=True)
+    yield from _group_sections(triage, _verbose_group_lines)
+    for unseen in triage.absent[:MAX_GROUPS]:
+        yield Line("")
+        yield Line(f"{status_name(unseen.status)}: {sanitize_text(unseen.tracked.full_name)}", tone_of(unseen.status))
+        if unseen.tracked.options:
+            yield Line(f"  with {sanitize_text(unseen.tracked.options)}", "dim")
+        yield from (Line(f"  {sanitize_text(sentence, 1_000)}") for sentence in absence_sentences(unseen))
+
+
+def digest(triage: Triage) -> Iterator[Line]:
+    """Yield the default summary below the table: warnings, and each failure group with the command that opens it."""
+    yield from totals(triage.tally)
     yield from _group_sections(triage, _brief_group_lines)
+    if triage.absent:
+        yield Line("")
+        yield from map(_absence_line, triage.absent)
     yield Line("")
 
 
@@ -182,12 +191,19 @@ def _group_sections(triage: Triage, lines_of: Callable[[FailureGroup, str], Iter
     if len(failure_groups) > MAX_GROUPS:
         yield Line("")
         yield Line(f"… and {len(failure_groups) - MAX_GROUPS:,} more failure groups in the report", "dim")
-    for unseen in triage.absent[:MAX_GROUPS]:
-        yield Line("")
-        yield Line(f"{status_name(unseen.status)}: {sanitize_text(unseen.tracked.full_name)}", tone_of(unseen.status))
-        if unseen.tracked.options:
-            yield Line(f"  with {sanitize_text(unseen.tracked.options)}", "dim")
-        yield from (Line(f"  {sanitize_text(sentence, 1_000)}") for sentence in absence_sentences(unseen))
+
+
+def _absence_line(absent: UnseenFailure) -> Line:
+    """Such as `not seen: raft: stale read; failed 1 of 10 runs, then 42 passed`."""
+    group = absent.tracked
+    failures, runs = group.frequency
+    name = f"{group.full_name} ({group.options})" if group.options else group.full_name
+    text = f"{status_name(absent.status)}: {sanitize_text(name, 400)}; failed {failures:,} of {number_of(runs, 'run')}"
+    if absent.status != "not tested":
+        text += f", then {group.passes_since_seen:,} passed"
+    if absent.status == "not seen" and absent.missing_seeds is None:
+        text += "; too few runs of this campaign test for it (see the report)"
+    return Line(text, tone_of(absent.status))
 
 
 def tested_sentence(tested: RunCounts) -> str:
@@ -313,7 +329,7 @@ def absence_sentences(absent: UnseenFailure) -> Iterator[str]:
     else:
         yield f"{passed}; up to {missing_passes(group):,} more must pass before it counts as resolved."
     if absent.status == "not seen":
-        yield f'To let the campaign pass until then, add "{group.full_name}" to `known` in the campaign file.'
+        yield f'To let the campaign pass until then, add "{group.full_name}" to `known` in a campaign file.'
 
 
 def _example_rerun_sentences(rows: Sequence[RerunRow]) -> Iterator[str]:

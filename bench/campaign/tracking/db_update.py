@@ -19,7 +19,7 @@ from ..grouping.failure_groups import FailureGroup
 from ..grouping.statuses import Status
 from .campaign_run import CampaignRun
 from .failure_db import RETAINED_CAMPAIGNS, Example, RerunCounts, Sample, StatusEntry, TrackedFailure
-from .reruns import measured_counts, with_plan
+from .reruns import FIRST_ROUND_SEEDS, measured_counts, skips_measurement, with_plan
 from .resolution import Outcome, is_resolved, with_failures, with_passes
 from .tracker import FailureTracker, as_rarest, equivalence_key, stored_test
 
@@ -55,6 +55,7 @@ class DatabaseUpdate:
             options=group.options,
             failed=group.failed,
             examples=examples,
+            reported_name=group.name,
             samples=tuple(self._samples(group, trackers, test_index)),
             rerun_counts=reruns,
             last_seen=self._name,
@@ -84,21 +85,18 @@ class DatabaseUpdate:
                 yield tracker, tracked
 
     @cached_property
-    def _outcomes(self) -> Mapping[int, Sequence[Outcome]]:
+    def outcomes(self) -> Mapping[int, Sequence[Outcome]]:
         return self._campaign_run.outcomes()
 
     def _runs(self, test_indices: Sequence[int]) -> list[Outcome]:
-        return [outcome for index in test_indices for outcome in self._outcomes[index]]
+        return [outcome for index in test_indices for outcome in self.outcomes[index]]
 
     def _with_passes(self, tracker: FailureTracker) -> TrackedFailure:
-        """Add the passing runs to the group's samples. Each test contributes to at most one sample."""
+        """Add the passing runs to the group's samples."""
         tracked = tracker.with_reruns()
         samples = []
-        used: set[int] = set()
         total_passes = tracked.passes_since_seen
-        for sample in tracked.samples:
-            indices = [index for index in tracker.equivalent_tests(sample) if index not in used]
-            used.update(indices)
+        for sample, indices in tracker.tests_by_sample():
             updated, passes = with_passes(sample, self._runs(indices))
             samples.append(updated)
             total_passes += passes
@@ -129,9 +127,10 @@ class DatabaseUpdate:
                 examples += [old for old in unseen if not tracker.has_reproduced(old)]
 
         failures, runs = counts[best]
+        is_skipped = not runs and any(skips_measurement(self._campaign_run, part.bucket) for part in group.parts)
         return (
             tuple(examples),
-            RerunCounts(failures=failures, runs=runs),
+            RerunCounts(failures=failures, runs=runs, skipped=FIRST_ROUND_SEEDS if is_skipped else 0),
             rows[0].number % len(self._campaign_run.plan.tests),
         )
 

@@ -75,6 +75,7 @@ class RerunCounts(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         failures: How often its fault schedule failed, out of `runs`, when the failure was last seen.
+        skipped: The number of such runs that were omitted, because the tests alone can resolve the group.
         tried: The number of seeds tried since then.
         passes: The passes among them that used the example's fault schedule.
         test_passes: The passes among them that used a current test instead.
@@ -82,6 +83,7 @@ class RerunCounts(msgspec.Struct, frozen=True, kw_only=True):
 
     failures: int = 0
     runs: int = 0
+    skipped: int = 0
     tried: int = 0
     passes: int = 0
     test_passes: int = 0
@@ -118,6 +120,7 @@ class TrackedFailure(msgspec.Struct, frozen=True, kw_only=True):
     options: str = ""
     failed: bool = True
     examples: tuple[Example, ...]
+    reported_name: str = ""  # the name in the last campaign run that saw it; not stored by releases up to 0.10
     samples: tuple[Sample, ...] = ()
     rerun_counts: RerunCounts = msgspec.field(default=RerunCounts(), name="repeats")
     passes_since_seen: int = msgspec.field(default=0, name="looked")
@@ -126,7 +129,8 @@ class TrackedFailure(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def name(self) -> str:
-        return self.examples[0].name
+        names = [example.name for example in self.examples]  # A `known` pattern may have split some off.
+        return self.reported_name if self.reported_name in names else names[0]
 
     @property
     def full_name(self) -> str:

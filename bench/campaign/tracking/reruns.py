@@ -7,7 +7,7 @@ these purposes:
     "plan"     So if it passes, run its fault schedule with other seeds.
     "test"     If the example no longer gives a verdict, run the most similar current test instead.
     "measure"  After today's tests, run each failure's fault schedule with other seeds. The more often it fails, the
-               fewer passes will be needed to confirm a fix.
+               fewer passes will be needed to confirm a fix. This cannot wait, because the fix removes the bug.
 
 Reruns come in rounds. Each round depends only on earlier rows, so a resumed campaign continues where it stopped. A
 *tracker* follows one stored group, which is *open* until it is resolved.
@@ -32,8 +32,9 @@ from ...search.strategies import STRATEGIES
 from ..execution.job import Job
 from ..execution.row import RerunPurpose, RerunRow, ResultRow
 from ..grouping.failure_groups import FailureGroup, failure_groups_of
+from ..grouping.tally import SignatureBucket
 from .campaign_run import CampaignRun
-from .resolution import is_resolved
+from .resolution import chance_of_none, is_resolved, is_significant
 from .tracker import FailureTracker
 
 FIRST_SEED: Final = 1_000_000
@@ -125,6 +126,32 @@ def measured_counts(campaign_run: CampaignRun, example: ResultRow, group: Failur
     return sum(row.name in names for row in rows if row.found_by), len(rows)
 
 
+def skips_measurement(campaign: CampaignRun, bucket: SignatureBucket) -> bool:
+    """Return whether a simulated failure is so frequent that one passing repeat of a small campaign resolves it.
+
+    A large campaign always measures: that is cheap by comparison, and lets a short one confirm the fix. Known failures
+    are measured too, because their reruns can reveal other bugs.
+    """
+    if bucket.known or _measurement_limit(campaign) > FIRST_ROUND_SEEDS:
+        return False
+    runs = campaign.tally.runs_of(bucket.tests)
+    is_frequent = is_significant(chance_of_none(bucket.count, runs, runs))
+    return is_frequent and not campaign.plan.job_of(bucket.examples[0]).is_real_time
+
+
+def rerun_limit(tracker: FailureTracker, planned_runs: float) -> float:
+    """Return how many other seeds a campaign run of this size may try for an open group."""
+    tracked = tracker.tracked
+    example_test = tracker.adapted_test(tracked.examples[0].test)
+    is_still_planned = bool(tracker.equivalent_tests(tracked.samples[0]))
+    if example_test is not None and not tracker.is_stuck:
+        if Job(test=example_test).is_real_time:  # These are slow, so they only stand in for a test that was removed.
+            return 0 if is_still_planned else FIRST_ROUND_SEEDS
+        if tracked.rerun_counts.skipped and is_still_planned:  # A pass of the test itself counts for much more.
+            return FIRST_ROUND_SEEDS
+    return max(MAX_SEEDS, planned_runs)
+
+
 def with_plan(test: Test) -> Test:
     """Pin the fault schedule that the test's seed generates. If generation fails, return the test unchanged."""
     with suppress(SplitbrainError):
@@ -154,7 +181,7 @@ def _other_seeds(tracker: FailureTracker) -> Iterator[_Rerun]:
     group = tracker.with_reruns()
     example = tracker.tracked.examples[0]
     seeds_done = group.rerun_counts.tried - tracker.tracked.rerun_counts.tried  # in this campaign run
-    limit = max(MAX_SEEDS, tracker.metadata.plan.size or inf)  # A plan without a size has a time limit instead.
+    limit = rerun_limit(tracker, tracker.metadata.plan.size or inf)  # A plan without a size has a time limit instead.
     if seeds_done >= limit or (seeds_done >= FIRST_ROUND_SEEDS and is_resolved(group)):
         return
 
@@ -164,15 +191,13 @@ def _other_seeds(tracker: FailureTracker) -> Iterator[_Rerun]:
     first_seed = FIRST_SEED + group.rerun_counts.tried
     seed_count = int(min(_round_size(seeds_done), limit - seeds_done))
     seeds = range(first_seed, first_seed + seed_count)
-    is_first_round = seeds_done < FIRST_ROUND_SEEDS
     if example_test is None or tracker.is_stuck:  # The example cannot run, or gives no verdict.
         if not nearest_job.is_real_time:
             current = tracker.with_knobs_of(example, nearest_job.test)
             is_dense = example_test is not None and repeats_walk(example_test) and STRATEGIES["dense"].applies(current)
             for seed in seeds:
                 yield _Rerun(example.key, "test", test_index, _substitute_test(current, seed, example.test), is_dense)
-    elif not Job(test=example_test).is_real_time or (is_first_round and not tracker.equivalent_tests(group.samples[0])):
-        # Real-time reruns are slow: they get one round, and only if the campaign no longer has the test that failed.
+    else:
         pinned = with_plan(tracker.with_knobs_of(example, example_test))
         yield from (_with_seed(_Rerun(example.key, "plan", test_index, pinned), seed) for seed in seeds)
 
@@ -189,15 +214,19 @@ def _measurement(campaign: CampaignRun, group: FailureGroup) -> Iterator[_Rerun]
     example = group.examples[0]
     job = campaign.plan.job_of(example)
     failures, runs = measured_counts(campaign, example, group)
-    # A schedule that rarely fails is given up once it has cost a tenth as many runs as the campaign itself.
-    is_complete = runs >= FIRST_ROUND_SEEDS and (failures >= ENOUGH_FAILURES or runs >= campaign.tally.count // 10)
-    if job.is_real_time or is_complete:
+    is_complete = runs >= FIRST_ROUND_SEEDS and (failures >= ENOUGH_FAILURES or runs >= _measurement_limit(campaign))
+    if job.is_real_time or is_complete or skips_measurement(campaign, group.parts[0].bucket):
         return
 
     test = with_plan(job.test)
     index = example.number % len(campaign.plan.tests)
     for offset in range(_round_size(runs)):
         yield _with_seed(_Rerun(str(example.number), "measure", index, test), FIRST_SEED + runs + offset)
+
+
+def _measurement_limit(campaign: CampaignRun) -> int:
+    """A schedule that rarely fails is given up once it has cost a tenth as many runs as the campaign itself."""
+    return campaign.tally.count // 10
 
 
 def _with_seed(rerun: _Rerun, seed: int) -> _Rerun:

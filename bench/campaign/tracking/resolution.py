@@ -33,7 +33,11 @@ class Outcome(NamedTuple):
 
 def is_resolved(tracked: TrackedFailure) -> bool:
     """Return whether the passes since the last failure would be unlikely if the bug were still present."""
-    return round(_p_value(tracked), 9) <= SIGNIFICANCE_LEVEL  # Rounding keeps an exact 1/20 from exceeding it.
+    return is_significant(_p_value(tracked))
+
+
+def is_significant(p_value: float) -> bool:
+    return round(p_value, 9) <= SIGNIFICANCE_LEVEL  # Rounding keeps an exact 1/20 from exceeding it.
 
 
 def missing_passes(tracked: TrackedFailure) -> int:
@@ -92,6 +96,11 @@ def _p_value(tracked: TrackedFailure) -> float:
     It has one factor per test, and one for the reruns of the first example's fault schedule with other seeds.
     """
     reruns = tracked.rerun_counts
+    if reruns.skipped:
+        # Assume the result that demands the most passes. More than one failure would only demand fewer.
+        results = (replace(reruns, failures=failures, runs=reruns.skipped, skipped=0) for failures in (0, 1))
+        return max(_p_value(replace(tracked, rerun_counts=result)) for result in results)
+
     first, *others = tracked.samples  # The first sample is that of the example's test.
 
     # If those reruns never failed, their own factor is 1, so their passes count for the example's test instead. The

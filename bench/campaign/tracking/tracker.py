@@ -169,6 +169,14 @@ class FailureTracker:
                 return indices
         return [self.nearest(sample.test)] if self.is_stuck else []
 
+    def tests_by_sample(self) -> Iterator[tuple[Sample, list[int]]]:
+        """Yield each sample with the indices of the tests whose passes count for it. A test counts only once."""
+        used: set[int] = set()
+        for sample in self.tracked.samples:
+            indices = [index for index in self.equivalent_tests(sample) if index not in used]
+            used.update(indices)
+            yield sample, indices
+
     def _knob_values(self, index: int, stored: Mapping[str, Any]) -> dict[str, int]:
         """Return a stored test's values for the knobs that the current test at `index` leaves to the search."""
         options = stored.get("options")

@@ -16,6 +16,7 @@ from ..grouping.signature import FailureSignature
 from ..grouping.statuses import STATUSES, Status
 from ..grouping.tally import Tally
 from .campaign_run import CampaignRun
+from .confirmation import seeds_to_resolve
 from .db_update import DatabaseUpdate
 from .failure_db import RETAINED_CAMPAIGNS, FailureDatabase, Summary, TrackedFailure, headline, in_order
 
@@ -26,6 +27,8 @@ class UnseenFailure:
 
     tracked: TrackedFailure
     reruns: Sequence[RerunRow] = ()
+    missing_seeds: int | None = None
+    """For a group that is "not seen", the seed count with which another campaign run can resolve it, if any."""
 
     @property
     def status(self) -> Status:
@@ -84,6 +87,13 @@ class Triage:
     def headline(self) -> str:
         return headline(self.counts)
 
+    @property
+    def resolving_seeds(self) -> range:
+        """The seeds with which another campaign run can resolve the unseen groups. None of them has been counted."""
+        samples = (sample for each in self.absent for sample in each.tracked.samples)
+        first = max([self.failure_db.next_seed, *(stop for sample in samples for _, stop in sample.passed_seeds)])
+        return range(first, first + max((each.missing_seeds or 0 for each in self.absent), default=0))
+
     def status(self, group: FailureGroup) -> Status:
         # A "new" group matches no open entry, so its stored entry is a resolved one.
         return "back" if group.status == "new" and group.signature in self.earlier else group.status
@@ -112,7 +122,11 @@ def triage_of(campaign_run: CampaignRun, *, interrupted: bool = False) -> Triage
         failure_groups=tuple(in_order((*map(update.entry_for, failure_groups), *(group for _, group in unseen)))),
     )
     # Groups that were resolved earlier get no status in this campaign run, and are not reported again.
-    absent = [UnseenFailure(group, tracker.reruns) for tracker, group in unseen if name in group.status_history]
+    absent = []
+    for tracker, tracked in unseen:
+        if name in tracked.status_history:
+            seeds = seeds_to_resolve(tracker, tracked, update.outcomes) if tracked.status == "not seen" else None
+            absent.append(UnseenFailure(tracked, tracker.reruns, seeds))
     earlier = {
         group.signature: trackers[0].tracked
         for group in failure_groups
