@@ -80,6 +80,8 @@ class _Project:
             return self.contains(lab_folder) and self.contains(solution_folder)
         if is_cluster(name):
             return not is_url(name) and self.contains(name.partition("#")[0])
+        if catalogue.is_system_package(name):
+            return self.has_code_at(name)
         module = name if name.endswith(".py") else name.rpartition(":")[0]
         if module.endswith(".py"):
             return self.has_code_at(module)

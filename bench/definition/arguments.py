@@ -25,12 +25,13 @@ from splitbrain.systems.mode_names import to_stored_mode
 from splitbrain.systems.running.names import public
 from splitbrain.systems.system import Bug, System
 
-from .catalogue import BUNDLED, WORKLOADS
+from .catalogue import BUNDLED, WORKLOADS, canonical, is_system_package, may_load
 from .explicit_requests import to_request
 from .generators import Request
 from .hosts import Remote
 from .moves import parse
 from .probe import Probe
+from .python_files import with_package_file
 from .workload import Workload
 
 
@@ -61,7 +62,9 @@ def mode(_: str, argument: Any) -> str:
 
 def system_name(_: str, argument: object) -> str:
     if isinstance(argument, str):
-        return public(argument)
+        # Everything that looks for a test's files expects a package to be named by its module or file.
+        is_folder = may_load() and is_system_package(argument)
+        return canonical(argument) if is_folder else with_package_file(public(argument))
     if isinstance(argument, System):
         return _reference_to(argument, "system")
     raise argument_error("system must be a name such as 'raft', 'module:attribute' or a splitbrain.System", argument)
@@ -69,7 +72,7 @@ def system_name(_: str, argument: object) -> str:
 
 def workload_name(_: str, argument: object) -> str | None:
     if argument is None or isinstance(argument, str):
-        return argument
+        return argument and with_package_file(argument)
     if isinstance(argument, Workload):
         return _reference_to(argument, "workload")
     raise argument_error("workload must be a name such as 'kv', 'module:attribute' or a splitbrain.Workload", argument)

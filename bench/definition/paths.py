@@ -1,6 +1,8 @@
 """Makes paths relative to the working directory, for output and for options defined in another folder."""
 
 import os
+import sys
+from importlib.util import find_spec
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -58,6 +60,17 @@ def rebase_command(folder: str, command: str) -> str:
 def rebase_name(folder: str, name: str) -> str:
     """Rebase a system or workload name: from `..`, `store:system` and `store.py:system` give `../store.py:system`."""
     module, colon, attribute = name.rpartition(":") if ":" in name else (name, "", "")
-    file = module if not colon or module.endswith(".py") else f"{module}.py"
-    moved = rebase_path(folder, file)
-    return name if moved == file else moved + colon + attribute
+    files = [module] if not colon or module.endswith(".py") else [f"{module}.py", *_files_in_package(module)]
+    for file in files:
+        if (moved := rebase_path(folder, file)) != file:
+            return moved + colon + attribute
+    return name
+
+
+def _files_in_package(module: str) -> list[str]:
+    """The possible files of `kv.load` or `src/kv`. An installed package needs no path, and has none."""
+    package = module.partition(".")[0]
+    if package.isidentifier() and (package in sys.modules or find_spec(package)):
+        return []
+    stem = module if "/" in module else module.replace(".", "/")
+    return [f"{stem}.py", f"{stem}/__init__.py"]

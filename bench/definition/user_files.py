@@ -23,6 +23,7 @@ from splitbrain.systems.running.names import is_cluster, is_url
 
 from .catalogue import SOLUTION, is_simulated_compose_file
 from .included_paths import included_paths
+from .python_files import locate
 from .secret_files import is_likely_secret
 from .source_references import Mentions, mentions_in
 from .test import Test
@@ -91,6 +92,9 @@ def comparable_hashes(test: Test, recorded: Mapping[str, str]) -> dict[str, str]
     current = hashes(test)
     if recorded.items() <= current.items():
         return current
+    for file in _modules(test):  # Releases up to 0.10 recorded `kv/system.py:system` without its package.
+        if file.path.name in recorded and file.name in current:
+            current.setdefault(file.path.name, current[file.name])
     candidates = {*included_paths(test.include, skips_secrets=False), *unbundled_data(test)}
     skipped = candidates - {file.path for file in project_files_of(test)}
     for path in skipped:
@@ -130,7 +134,7 @@ def module_file(name: str) -> UserFile | None:
     """The file of a system or workload such as `store:system` or `tests/store.py:system`; None for any other name."""
     module = name.rpartition(":")[0]
     if name.endswith(".py") or module.endswith(".py"):
-        return file_at(name if name.endswith(".py") else module)
+        return _python_file(name if name.endswith(".py") else module)
     if is_url(name) or SOLUTION.fullmatch(name) or not all(map(str.isidentifier, module.split("."))):
         return None
     return _module(module, [Path(each) for each in ("", *sys.path)])
@@ -152,6 +156,15 @@ def is_in_project(path: Path) -> bool:
     # A project may itself be in a system folder such as /opt.
     system_folders = (folder for folder in SYSTEM_FOLDERS if not Path.cwd().is_relative_to(folder))
     return str(path.parent) not in os.get_exec_path() and not any(map(path.is_relative_to, system_folders))
+
+
+def _python_file(path: str) -> UserFile | None:
+    """Name a file from its import root, so that its relative imports can be followed."""
+    file = file_at(path)
+    if file is None:
+        return None
+    root = locate(path).root
+    return UserFile(root, file.path.relative_to(root).as_posix())
 
 
 def _modules(test: Test) -> Iterator[UserFile]:

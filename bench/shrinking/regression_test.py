@@ -137,7 +137,7 @@ def _function(name: str, constant: str, test: Test, key: str, folder: Path, comm
 
 
 def _has_paths(test: Test) -> bool:
-    names_files = test.binaries or is_compose_file(test.system) or ".py:" in test.system + test.workload
+    names_files = test.binaries or is_compose_file(test.system) or ".py:" in canonical(test.system) + test.workload
     return bool(names_files and named_paths(test))
 
 

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from splitbrain.systems.system import System
 
+from ...definition.python_files import locate
 from ...definition.test import Test
 from ...definition.user_files import UserFile, is_in_project
 from ..bundle import Bundle, bundle_of
@@ -53,7 +54,9 @@ def _user_packages(test: Test, system: System) -> list[str]:
     modules = [system.deploy.__module__]
     if system.database is not None:
         # "adapters/mydb.py:system" is declared in the module "mydb".
-        declaring_module = os.path.basename(test.system.rpartition(":")[0]).removesuffix(".py")
+        declaring_module = test.system.rpartition(":")[0]
+        if declaring_module.endswith(".py"):
+            declaring_module = locate(declaring_module).name
         modules += [declaring_module, type(system.database).__module__]
     return sorted({name.partition(".")[0] for name in modules} - {PACKAGE, ""})
 

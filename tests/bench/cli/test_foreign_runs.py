@@ -68,6 +68,8 @@ def test_only_replay_imports_another_projects_code(tmp_path, absolute):
         ({"system": "../outside.py:system"}, {}, True),
         ({"system": "outside:system"}, {"paths": ["../outside.py"]}, True),
         ({"system": "outside:system"}, {"python_path": ".."}, True),
+        ({"system": "../package"}, {}, True),
+        ({"system": "../package:system"}, {}, True),
         ({"system": "raft@.."}, {}, True),
         ({"system": "../compose.yaml"}, {}, True),
         ({"workload": "../outside.py:workload"}, {}, True),
@@ -79,6 +81,8 @@ def test_only_replay_imports_another_projects_code(tmp_path, absolute):
 )
 @pytest.mark.parametrize("part", [".", "smallest"])
 def test_a_run_is_foreign_if_it_names_outside_code(tmp_path, monkeypatch, part, test, provenance, foreign):
+    (tmp_path / "package").mkdir()
+    (tmp_path / "package" / "__init__.py").touch()
     project = tmp_path / "project"
     run = project / "download" / "run"
     (run / part).mkdir(parents=True)
