@@ -106,7 +106,7 @@ def _no_failover(run: RunMetrics) -> str:
 
     # A failover is missed if faults hit a leader and none took over. `fault_model.failover` is the time that one takes:
     # 0 if the system has no failover, and None if the time is unknown.
-    if not counts.failover_missed or fault_model.failover == 0:
+    if not counts.failover_missed:
         return ""
     if test.schedule:
         advice = "lengthen the faults in the schedule"

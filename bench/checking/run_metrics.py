@@ -116,6 +116,7 @@ class RunMetrics:
             writes_after_crashes=self.active.count_completed(writes or ()) - writes_during,
             failovers=self.leaders.failovers,
             leader_faults=len(self.leader_faults),
+            expects_failover=self.system.fault_model.failover != 0,
             restarts=sum(
                 effect.count
                 for effect in self.effective_faults

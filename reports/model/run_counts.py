@@ -32,6 +32,8 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     """The number of leader changes. None if no replaceable leader was observed."""
     leader_faults: int = 0
     """Faults that stopped a leader, or cut it off from most of its group."""
+    expects_failover: bool = True
+    """False if the system declares that it has none."""
     restarts: int = 0
     episodes: dict[str, int] = {}
     """The number of faults that had an effect, by fault type."""
@@ -46,14 +48,15 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
             writes_after_crashes=self.writes_after_crashes + other.writes_after_crashes,
             failovers=_sum(self.failovers, other.failovers),
             leader_faults=self.leader_faults + other.leader_faults,
+            expects_failover=self.expects_failover and other.expects_failover,
             restarts=self.restarts + other.restarts,
             episodes=dict(sorted((Counter(self.episodes) + Counter(other.episodes)).items())),
         )
 
     @property
     def failover_missed(self) -> bool:
-        """Whether faults stopped or isolated a leader, but no other server took over."""
-        return self.failovers == 0 and self.leader_faults > 0
+        """Whether faults stopped or isolated a leader, but the expected failover did not happen."""
+        return self.expects_failover and self.failovers == 0 and self.leader_faults > 0
 
     @property
     def phrase(self) -> str:

@@ -139,7 +139,8 @@ never_fails_over = replace(raft, fault_model=replace(raft.fault_model, failover=
 def test_no_failover_is_expected_of_a_system_that_promises_none() -> None:
     pause = Fault(unit=0, family="pause", on="leader", at=SECOND, lasts=60 * MILLISECOND)
     record = run(Test(system=f"{__name__}:never_fails_over", seed=1, schedule=[pause])).record
-    assert record.tested.failover_missed
+    assert (record.tested.leader_faults, record.tested.failovers) == (1, 0)
+    assert not (record.tested + RunCounts()).failover_missed, "a campaign adds up the counts"
     assert (record.grade, record.tested.episodes) == ("valid", {"pause": 1})
     assert "no failover" not in record.sentence
 
