@@ -6,12 +6,12 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from splitbrain import Test
 from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
-from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.execution.row import RerunRow, ResultRow
 from splitbrain.bench.campaign.execution.store import CampaignMetadata
 from splitbrain.bench.campaign.grouping.examples import ExampleSaver
 from splitbrain.bench.campaign.grouping.explanation import Explanation
@@ -103,6 +103,26 @@ def test_similar_failures_share_a_group(one: Part, other: Part) -> None:
 def test_different_failures_have_separate_groups(one: Part, other: Part) -> None:
     assert not belongs_to(one, [other])
     assert not belongs_to(other, [one])
+
+
+@pytest.mark.parametrize("vague", ["not linearizable", "stale read or lost write"])
+def test_a_group_keeps_its_most_specific_name(vague: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(
+        "splitbrain.bench.campaign.grouping.failure_groups.explanation_of",
+        lambda row, _: group_part(row.cause, "partition").explanation,
+    )
+    plan = CampaignPlan(tests=(Job(test=Test("raft", seed=0)),), seeds=3)
+    campaign = CampaignRun(tmp_path, CampaignMetadata(name="n", plan=plan, provenance={}), FailureDatabase())
+    for number, name in enumerate((vague, vague, "duplicate append")):
+        campaign.add(failed_row(f"linearizable: {name}, of get", plan.job(number)))
+    # The measured example is stored first, but does not name the group.
+    measured = failed_row(f"linearizable: {vague}, of get", number=-1)
+    campaign.add(RerunRow(**asdict(measured), of="0", purpose="measure", test=plan.job(0).test))
+
+    triage = triage_of(campaign)
+    (group,), (stored,) = triage.failure_groups, triage.failure_db.failure_groups
+    assert group.name == stored.name == "duplicate append"
+    assert group.other_names == [stored.examples[0].name] == [vague]
 
 
 def test_no_chain_of_symptoms_merges_two_groups() -> None:

@@ -1,11 +1,12 @@
 """A cause stays open until enough runs have looked for it. Most runs here are scripted, so no system runs."""
 
 import json
+import re
 import shlex
 import shutil
 import socket
 from collections.abc import Callable
-from itertools import combinations
+from itertools import combinations, product
 from math import comb
 from pathlib import Path
 from random import Random
@@ -337,6 +338,66 @@ def test_junit_has_one_failed_case_per_failure_group(run_nightly: NightlyCampaig
         ("paxos", "one-vote", "skipped"),
         *(("raft", name, "failure") for name in ("lost write", "one-vote", "stale read")),
     ]
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("fixed", "options"),
+    [
+        (".", "--seed=0 --seeds 2 -- raft paxos"),
+        (".", "raft paxos --seeds 2 --clients 7 -v"),
+        (".", "raft paxos --seeds 2 --operations 20"),
+        (lambda test: "?" if test.seed % 7 == 6 else ".", "raft paxos --seeds 2"),
+    ],
+    ids=["same seeds", "other test", "short runs", "inconclusive runs"],
+)
+def test_one_command_resolves_all_groups(run_nightly: NightlyCampaigns, cli, fixed: Script | str, options: str) -> None:
+    failures = {("raft", 0): "x", ("paxos", 1): "y", ("paxos", 2): "v"}
+    run_nightly(lambda test: failures.get((test.system, test.seed), "."), 8, "raft paxos")
+    assert run_nightly(fixed, 1, "raft paxos") == (1, {"not seen": 3})
+    output = cli(f"campaign --name n {options}", expect=1).stdout
+    assert len(re.findall(r"^not seen: ", output, re.MULTILINE)) == 3
+    (command,) = re.findall(r"Resolve: +splitbrain (.*)", output)
+    assert command.count("--seed") == 2
+    output = cli(command, expect=0).stdout
+    assert "3 failure groups resolved" in output
+    assert "Resolve:" not in output
+
+
+@pytest.mark.slow
+def test_no_command_is_printed_if_no_run_counts(run_nightly: NightlyCampaigns, cli) -> None:
+    run_nightly(failing_on_seed(0), 5)
+    run_nightly("?", 1)
+    output = cli("campaign raft --name n --seeds 2", expect=1).stdout
+    assert "too few runs of this campaign test for it" in output
+    assert "Resolve:" not in output
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("seeds", "reruns"), [(2, 8), (3, 0), (89, 0), (90, 8)])
+def test_a_small_campaign_does_not_measure_a_frequent_failure(
+    run_nightly: NightlyCampaigns, seeds: int, reruns: int
+) -> None:
+    assert run_nightly("x", seeds) == NEW
+    assert sum(job.number < 0 for job in run_nightly.begun) == reruns
+    assert run_nightly(".", seeds) == GONE
+
+
+@pytest.mark.slow
+def test_a_skipped_measurement_resolves_a_group_only_if_every_result_would() -> None:
+    for (failures, runs), passes, reruns in product([(3, 3), (4, 6), (5, 80)], range(0, 80, 2), (0, 8, 60, 152)):
+        results = (RerunCounts(failures=failed, runs=8, passes=reruns) for failed in range(9))
+        expected = all(is_resolved(tracked_failure(failures, runs, passes, result)) for result in results)
+        assert is_resolved(tracked_failure(failures, runs, passes, RerunCounts(skipped=8, passes=reruns))) == expected
+
+
+@pytest.mark.slow
+def test_the_table_is_printed_once_before_failures_are_analyzed(run_nightly: NightlyCampaigns, cli) -> None:
+    run_nightly(lambda test: "x" if test.seed == 0 else "y", 1)
+    output = cli("campaign raft --no-shrink --seeds 1", expect=1).stdout
+    assert output.count("failovers") == 1
+    assert output.index("failovers") < output.index("a rerun of raft also found") < output.index("1 × raft")
 
 
 def tracked_failure(failures: int, runs: int, passes: int, repeats: RerunCounts) -> TrackedFailure:

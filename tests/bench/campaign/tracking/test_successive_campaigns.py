@@ -1,6 +1,7 @@
 """Six nights of a user's store, with a rare bug, a fix and a second bug. All outputs give the same counts."""
 
 import re
+import shutil
 import sys
 from pathlib import Path
 from xml.etree import ElementTree
@@ -86,3 +87,27 @@ def _passes(draws: int, seed: int) -> bool:
     Path(f"changed_{draws}.py").write_text(STORE.format(bug=RARE, draws=draws))
     options = f"--seed {seed} --faults none --keys 1 --operations 40 --no-shrink -q --runs-dir tried"
     return main.run(["run", f"changed_{draws}.py", *options.split()]) == 0
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.usefixtures("in_tmp_path")
+def test_the_printed_command_resolves_a_group_only_with_the_fix(cli, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    store = Path("to_resolve.py")
+    buggy, fixed = (STORE.format(bug=bug, draws=1) for bug in ('"forgets" if luck < 0.03 else None', "None"))
+    campaign = "campaign to_resolve.py --faults none --keys 1 --operations 40 --keep 1 -j 1 --no-shrink"
+    store.write_text(buggy)
+    cli(f"{campaign} --seeds 1000 --max-failures 1", expect=1)
+
+    store.write_text(fixed)
+    output = cli(f"{campaign} --seeds 2", expect=1).stdout
+    (command,) = re.findall(r"Resolve: +splitbrain (.*)", output)
+    shutil.copytree("runs", "unfixed", symlinks=True)
+    assert "1 failure group resolved" in cli(command, expect=0).stdout
+
+    store.write_text(buggy)
+    output = cli(f"{command} --runs-dir unfixed", expect=1).stdout
+    assert "still there" in output
+    assert "resolve:" not in output.lower()
