@@ -60,7 +60,7 @@ MAX_NAME_LENGTH: Final = 40
         "splitbrain campaign nightly.toml --resume",
     ),
     groups=TEST_OPTION_GROUPS,
-    common=f"{COMMON_TEST_OPTIONS} --junit",
+    common=f"{COMMON_TEST_OPTIONS} --jobs --json --junit",
 )
 @click.argument("what", nargs=-1, required=True, metavar="FILE.toml | SYSTEM...", shell_complete=completion.systems)
 @duration_option(

@@ -48,6 +48,7 @@ EXAMPLES: Final = (
     "splitbrain demo",
     "splitbrain run my_server.py --until-failure",
     "splitbrain run compose.yaml --mode simulated --until-failure",
+    "splitbrain campaign primary_backup paxos sharded --for 1m",
     "splitbrain check history.edn",
 )
 

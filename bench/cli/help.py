@@ -22,8 +22,8 @@ TEST_OPTION_GROUPS: Final[Groups] = {
 }
 
 COMMON_TEST_OPTIONS: Final = (
-    "--seed --seeds --until-failure --for --name --jobs --bug --servers --option --binary --mode --workload "
-    "--faults --time --verbose --json"
+    "--seed --seeds --until-failure --for --name --bug --servers --option --binary --mode --workload "
+    "--faults --time --verbose"
 )
 """The flags that `--help` shows for a command that runs tests."""
 

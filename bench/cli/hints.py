@@ -1,7 +1,8 @@
 """Suggests the right command or option for a typo, or for a name from Jepsen, Maelstrom, pytest or Hypothesis."""
 
 import os
-from collections.abc import Callable, Collection, Iterable, Mapping
+import re
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from difflib import get_close_matches
 from typing import Final
 
@@ -9,6 +10,7 @@ import click
 
 from splitbrain.compat.option_names import RENAMED
 from splitbrain.support import shell
+from splitbrain.systems.running.names import public
 
 COMMANDS: Final = {
     "run": "test tests start exec execute simulate sim fuzz stress",
@@ -122,9 +124,7 @@ _OWNERS: Final = ("run", "campaign", "check", "shrink", "explain", "replay")
 
 def command_hint(name: str, commands: Collection[str]) -> str:
     """A sentence about an unknown command."""
-    from ..definition.catalogue import bundled  # It is slow to load.
-
-    if bundled(name) or name.endswith((".py", ".yaml", ".yml")):
+    if _names_system(name):
         suggestion = f"run {shell.quote(name)}"
     elif name.endswith(".toml"):
         suggestion = f"campaign {shell.quote(name)}"
@@ -133,6 +133,14 @@ def command_hint(name: str, commands: Collection[str]) -> str:
     else:
         suggestion = closest(name, commands, COMMANDS)
     return f"Did you mean `splitbrain {suggestion}`?" if suggestion else f"Commands: {', '.join(commands)}."
+
+
+def extra_arguments_message(system: str, extra: Sequence[str]) -> str:
+    """The error for the arguments of `run` after its system."""
+    message = f"Got unexpected extra argument{'s' if extra[1:] else ''} ({' '.join(map(public, extra))})."
+    if not all(_names_system(word) or os.path.isdir(word) for word in extra):
+        return message
+    return f"{message} To test several systems, use `splitbrain campaign {shell.join([public(system), *extra])}`."
 
 
 def option_hint(flag: str, command: click.Command, load: Callable[[str], click.Command]) -> str:
@@ -164,10 +172,20 @@ def closest(name: str, known: Iterable[str], other_names: Mapping[str, str]) -> 
     return meanings.get(name) or meanings.get(_similar(name, meanings), "")
 
 
+def _names_system(word: str) -> bool:
+    from ..definition.catalogue import bundled  # It is slow to load.
+
+    is_reference = re.fullmatch(r"[\w./-]+:[^\W\d]\w*", word) is not None  # module:attribute
+    return bundled(word) or is_reference or word.endswith((".py", ".yaml", ".yml"))
+
+
 def _similar(name: str, known: Collection[str]) -> str:
     """The name that was misspelled or abbreviated. The cutoff is strict, because a wrong hint is worse than none."""
     completions = [each for each in known if len(name) > 2 and each.startswith(name)]
-    return next(iter(completions or get_close_matches(name, known, 1, 0.8)), "")
+    # In a short name such as `rnu`, two swapped letters already fall below the cutoff.
+    swaps = (name[:index] + name[index + 1] + name[index] + name[index + 2 :] for index in range(len(name) - 1))
+    unswapped = [each for each in swaps if each in known]
+    return next(iter(completions or unswapped or get_close_matches(name, known, 1, 0.8)), "")
 
 
 def _by_name(table: Mapping[str, str]) -> dict[str, str]:

@@ -16,7 +16,7 @@ from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.selection import KINDS as KINDS_OF_FAULTS
 from splitbrain.nemesis.selection import PATTERNS
 from splitbrain.reports.formatting.labels import verdict_name
-from splitbrain.reports.formatting.text import printable
+from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.terminal.line import Line
 from splitbrain.systems.external.catalogue import DATABASES, missing_driver
 from splitbrain.systems.system import System
@@ -99,7 +99,9 @@ def command(kind: str | None, system: str | None, runs_dir: Path) -> Output:
         items = options(str(system))
     elif kind == "bugs":
         items = bugs(
-            loadable_systems() if system is None else [(catalogue.canonical(system), catalogue.system(system))]
+            loadable_systems(catalogue.system_names())
+            if system is None
+            else [(catalogue.canonical(system), catalogue.system(system))]
         )
     elif kind == "systems":
         items = systems()
@@ -146,11 +148,15 @@ def print_summaries(rows: Iterable[Sequence[str]]) -> list[Document]:
 
 def systems() -> list[Document]:
     """Show the systems by their origin, and return them as items."""
+    summaries = {}
+    for name in catalogue.system_names():
+        if name in DATABASES:  # Loading them would import all their drivers.
+            summaries[name] = missing_driver(name) or DATABASES[name].summary
+        else:
+            summaries |= {name: system.summary for name, system in loadable_systems([name])}
     items: list[Document] = [
-        {"name": name, "summary": system.summary, "origin": _origin(name)} for name, system in loadable_systems()
+        {"name": name, "summary": text, "origin": _origin(name)} for name, text in summaries.items()
     ]
-    lacking = {name: missing for name in DATABASES if (missing := missing_driver(name))}
-    items += [{"name": name, "summary": missing, "origin": "database"} for name, missing in lacking.items()]
     gap: list[Line] = []
     for origin, heading in ORIGINS.items():
         if rows := [(f"  {each['name']}", str(each["summary"])) for each in items if each["origin"] == origin]:
@@ -287,7 +293,10 @@ def runs(directory: Path) -> list[Document]:
 
 def _row(run: SavedRun) -> Sequence[str]:
     when = datetime.fromtimestamp(run.ended).strftime("%Y-%m-%d %H:%M")
-    return display_path(run.directory), when, verdict_name(run.grade), f"{run.name}, seed {run.seed}: {run.sentence}"
+    reason = run.sentence
+    if run.grade == "valid" and run.summary:
+        reason = f"{run.summary}; {pluralize(run.caveat_count, 'caveat')}" if run.caveat_count else run.summary
+    return display_path(run.directory), when, verdict_name(run.grade), f"{run.name}, seed {run.seed}: {reason}"
 
 
 def bugs(chosen: Iterable[tuple[str, System]]) -> list[Document]:
@@ -304,9 +313,9 @@ def bugs(chosen: Iterable[tuple[str, System]]) -> list[Document]:
     return items
 
 
-def loadable_systems() -> Iterator[tuple[str, System]]:
+def loadable_systems(names: Iterable[str]) -> Iterator[tuple[str, System]]:
     """Yield (name, system) pairs. Skip systems without a driver, and warn about those that fail to load."""
-    for name in filterfalse(missing_driver, catalogue.system_names()):
+    for name in filterfalse(missing_driver, names):
         try:
             yield name, catalogue.system(name)
         except UsageError as error:

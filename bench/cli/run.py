@@ -36,6 +36,7 @@ from .commands import preserve_failure_exit
 from .common_options import random_seed, runs_dir, shrinking
 from .explain import explain_run
 from .help import COMMON_TEST_OPTIONS, TEST_OPTION_GROUPS, Command
+from .hints import extra_arguments_message
 from .jobs import jobs, jobs_option
 from .json_output import Document, Output, json_option, result_document, tally_document
 from .option_types import duration_option, integer_option
@@ -53,8 +54,20 @@ UNTIL_FAILURE_SEEDS: Final = 1000
 """Number of seeds that --until-failure tries by default."""
 
 
+class _RunCommand(Command):
+    """Suggests a campaign if it is given several systems."""
+
+    allow_extra_args = True
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        extra = super().parse_args(ctx, args)
+        if extra and not ctx.resilient_parsing:
+            ctx.fail(extra_arguments_message(ctx.params["system"], extra))
+        return extra
+
+
 @click.command(
-    cls=Command,
+    cls=_RunCommand,
     examples=(
         "splitbrain run registers.py --until-failure",
         "splitbrain run registers.py --for 5m --junit results.xml",
@@ -62,7 +75,7 @@ UNTIL_FAILURE_SEEDS: Final = 1000
         "splitbrain run etcd --faults kill,partition --time 30s",
     ),
     groups=TEST_OPTION_GROUPS,
-    common=f"{COMMON_TEST_OPTIONS} --operations",
+    common=f"{COMMON_TEST_OPTIONS} --operations --fail-on --shrink",
 )
 @click.argument("system", shell_complete=completion.systems)
 @integer_option(
@@ -98,9 +111,9 @@ def command(
 ) -> Output:
     """Run a workload against SYSTEM while injecting faults, and check the history.
 
-    SYSTEM is a name (see `splitbrain list systems`), a Python file, or module:attribute. To test a running cluster,
-    pass a compose file or a cluster file (.toml). With --mode simulated, the services of a compose file are started in
-    the simulator.
+    SYSTEM is a name (see `splitbrain list systems`), a Python file or package, or module:attribute. To test a running
+    cluster, pass a compose file or a cluster file (.toml). With --mode simulated, the services of a compose file are
+    started in the simulator.
     """
     # `for` is a Python keyword, so it cannot be a parameter. The value is in nanoseconds.
     time_limit = reserved_words["for"]

@@ -158,6 +158,8 @@ def brief(
     # Failures that were observed but ignored. `verdict=True` prints a line even with -q.
     ignored = [Line(text, "unsure", verdict=True) for text in record.ignored]
     if verbosity() == "quiet":
+        if record.grade == "valid":
+            verdict = digest.quiet_pass_line(record)
         name = digest.failure_name(violation) if violation else ""
         text = f"{verdict.text} [{name}]" if name else verdict.text
         return [*ignored, Line(f"{text} ({digest.subject(record)})", verdict.tone, verdict=True)]

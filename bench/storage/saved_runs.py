@@ -39,6 +39,8 @@ class SavedRun:
     failure: str = ""
     """The name of the failure; "" if the run has not failed."""
     origin: Origin | None = None
+    summary: str = ""  # for a pass, the `sentence` without its counts and caveats
+    caveat_count: int = 0
 
     @property
     def exit_code(self) -> int:
@@ -78,6 +80,8 @@ def load_saved_run(directory: Path) -> SavedRun | None:
         name=dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})"),
         failure=(violation.name or stored_text.name_of_run(results.cause)) if violation else "",
         origin=results.origin,
+        summary=record.summary,
+        caveat_count=len(record.caveats),
     )
 
 
@@ -102,6 +106,8 @@ class _Record(msgspec.Struct):
     grade: str
     sentence: str
     facts: tuple[tuple[str, str], ...] = ()
+    summary: str = ""
+    caveats: tuple[object, ...] = ()
 
 
 class _Violation(msgspec.Struct):

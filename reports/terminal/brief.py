@@ -50,6 +50,14 @@ def pass_lines(record: RunRecord, operations: int) -> list[Line]:
     ]
 
 
+def quiet_pass_line(record: RunRecord) -> Line:
+    """Return the verdict of a valid run in one line: without its counts, but with everything that limits it."""
+    if not record.summary:  # Releases up to 0.8 stored only one long sentence.
+        return headline(record)
+    text = "; ".join((record.summary, *record.notes, *(caveat.text for caveat in record.caveats)))
+    return Line(f"{verdict_label(record.grade)}  {text}", "good", verdict=True)
+
+
 def failure_facts(record: RunRecord, violation: Violation) -> list[Line]:
     """Return the indented lines below the verdict of a failure, such as its required faults."""
     lines = [Line(sanitize_text(note, 1_000)) for note in record.liveness.notes] if violation.kind == "liveness" else []

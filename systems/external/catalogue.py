@@ -14,9 +14,10 @@ if TYPE_CHECKING:
 
 
 class Entry(NamedTuple):
-    """The location of a database's code, as `module:attribute` references."""
+    """A database's description, and the location of its code, as `module:attribute` references."""
 
     system: str
+    summary: str
     client: str = ""
     """The `ClusterClient` for an existing cluster, if there is one."""
     schemes: tuple[str, ...] = ()
@@ -27,53 +28,70 @@ class Entry(NamedTuple):
 
 DATABASES: Final[Mapping[str, Entry]] = {
     "etcd": Entry(
-        "splitbrain.systems.external.etcd:system", "splitbrain.systems.external.etcd.attached:CLIENT", ("etcd",)
+        "splitbrain.systems.external.etcd:system",
+        "Raft-based key-value store (etcd 3.4, 3.5)",
+        "splitbrain.systems.external.etcd.attached:CLIENT",
+        ("etcd",),
     ),
-    "ovsdb": Entry("splitbrain.systems.external.ovsdb:system"),
-    "pysyncobj": Entry("splitbrain.systems.external.pysyncobj:system"),
+    "ovsdb": Entry("splitbrain.systems.external.ovsdb:system", "Raft-based database of Open vSwitch"),
+    "pysyncobj": Entry("splitbrain.systems.external.pysyncobj:system", "Raft as a Python library (PySyncObj)"),
     "nats": Entry(
-        "splitbrain.systems.external.nats:system", "splitbrain.systems.external.nats.attached:CLIENT", ("nats",)
+        "splitbrain.systems.external.nats:system",
+        "NATS JetStream: a Raft-based key-value bucket",
+        "splitbrain.systems.external.nats.attached:CLIENT",
+        ("nats",),
     ),
     "redis": Entry(
         "splitbrain.systems.external.redis:system",
+        "Redis with Sentinel (6.2, 7.0), which replicates asynchronously",
         "splitbrain.systems.external.redis.attached:CLIENT",
         ("redis", "valkey"),
     ),
     "zookeeper": Entry(
         "splitbrain.systems.external.zookeeper:system",
+        "coordination service based on atomic broadcast (ZooKeeper 3.8)",
         "splitbrain.systems.external.zookeeper.attached:CLIENT",
         ("zookeeper", "zk"),
     ),
     "postgres": Entry(
         "splitbrain.systems.external.postgres:system",
+        "relational database, a single server (PostgreSQL 13 to 18)",
         "splitbrain.systems.external.postgres.attached:CLIENT",
         ("postgres", "postgresql", "patroni"),
     ),
-    "patroni": Entry("splitbrain.systems.external.patroni:system"),
+    "patroni": Entry(
+        "splitbrain.systems.external.patroni:system",
+        "PostgreSQL with streaming replication and failover by Patroni and etcd",
+    ),
     "rabbitmq": Entry(
         "splitbrain.systems.external.rabbitmq:system",
+        "message broker with a Raft-based quorum queue (RabbitMQ 3.8 to 4)",
         "splitbrain.systems.external.rabbitmq.attached:CLIENT",
         ("rabbitmq", "amqp"),
     ),
     "galera": Entry(
         "splitbrain.systems.external.galera:system",
+        "multi-primary relational database (MariaDB Galera Cluster)",
         "splitbrain.systems.external.galera.attached:CLIENT",
         ("mariadb", "galera", "mysql"),
     ),
     "mongodb": Entry(
         "splitbrain.systems.external.mongodb:system",
+        "document database, a replica set (MongoDB 8)",
         "splitbrain.systems.external.mongodb.attached:CLIENT",
         ("mongodb",),
         driver="pymongo",
     ),
     "s3": Entry(
         "splitbrain.systems.external.s3:system",
+        "object store with conditional writes (SeaweedFS 4; any running S3 endpoint)",
         "splitbrain.systems.external.s3.attached:CLIENT",
         ("s3",),
         driver="botocore",
     ),
     "redis_cluster": Entry(
         "splitbrain.systems.external.redis_cluster:system",
+        "Redis Cluster (7), three shards that replicate asynchronously",
         "splitbrain.systems.external.redis_cluster.attached:CLIENT",
         ("redis_cluster",),
     ),

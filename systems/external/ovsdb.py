@@ -17,6 +17,7 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
 from ..database import Adapter, Connection, Program, Refused, Site, Unknown
+from .catalogue import DATABASES
 from .declare import MINORITY_WITHOUT_EXPIRY, describe_divergence, external
 
 CLIENT_PORT = 6640
@@ -252,7 +253,7 @@ def _run(*command: str) -> None:
 
 system = external(
     "ovsdb",
-    "Raft-based database of Open vSwitch",
+    DATABASES["ovsdb"].summary,
     Ovsdb(),
     note="a majority of servers must be up and connected; read-only transactions are served by a single server",
     tolerance=MINORITY_WITHOUT_EXPIRY,

@@ -9,6 +9,7 @@ from typing import Any
 from splitbrain.support.units import SECOND
 
 from ..database import SERVER, Adapter, Connection, Group, Program, Site
+from .catalogue import DATABASES
 from .commands import unprivileged_prefix
 from .declare import MINORITY, external
 from .drivers import DRIVER_OPTION
@@ -107,7 +108,7 @@ def _settings(site: Site) -> dict[str, Any]:
 
 system = external(
     "patroni",
-    "PostgreSQL with streaming replication and failover by Patroni and etcd",
+    DATABASES["patroni"].summary,
     Patroni(),
     note=(
         "a majority of servers must be up and connected; with asynchronous replication a failover may lose the last "

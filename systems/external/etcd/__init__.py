@@ -1,5 +1,6 @@
 """etcd: a Raft-based key-value store, accessed through the JSON gateway of its v3 API."""
 
+from ..catalogue import DATABASES
 from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..watches.watcher import with_watches
 from .server import SNAPSHOT_COUNT, Etcd
@@ -7,7 +8,7 @@ from .watch import WatchedEtcd
 
 unwatched = external(
     "etcd",
-    "Raft-based key-value store (etcd 3.4, 3.5)",
+    DATABASES["etcd"].summary,
     Etcd(),
     note="a majority of members must be up and connected; serializable reads may be stale, as etcd documents",
     tolerance=MINORITY_WITHOUT_EXPIRY,

@@ -3,6 +3,7 @@
 from splitbrain.support.units import SECOND
 
 from ...system import TRANSACTIONAL, Tolerance, one_or_minority
+from ..catalogue import DATABASES
 from ..declare import external
 from ..drivers import DRIVER_OPTION
 from .server import FLUSH_OPTION, Galera
@@ -15,7 +16,7 @@ snapshot, unless `innodb_snapshot_isolation` is on."""
 
 system = external(
     "galera",
-    "multi-primary relational database (MariaDB Galera Cluster)",
+    DATABASES["galera"].summary,
     Galera(),
     note=(
         "a majority of the last primary component must stay up and connected: after kills during partitions, nodes "

@@ -1,5 +1,6 @@
 """MongoDB: a replica set, accessed through pymongo, which discovers the primary."""
 
+from ..catalogue import DATABASES
 from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..drivers import DRIVER_OPTION
 from ..watches.watcher import with_watches
@@ -8,7 +9,7 @@ from .watch import WatchedMongoDB
 
 unwatched = external(
     "mongodb",
-    "document database, a replica set (MongoDB 8)",
+    DATABASES["mongodb"].summary,
     MongoDB(),
     note="a majority of members must be up and connected; a failover may roll back writes with w=1, and only "
     "linearizable reads are never stale, as MongoDB documents",

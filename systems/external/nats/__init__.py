@@ -2,6 +2,7 @@
 
 from splitbrain.support.units import SECOND
 
+from ..catalogue import DATABASES
 from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..drivers import DRIVER_OPTION
 from ..watches.watcher import with_watches
@@ -10,7 +11,7 @@ from .watch import WatchedNats
 
 unwatched = external(
     "nats",
-    "NATS JetStream: a Raft-based key-value bucket",
+    DATABASES["nats"].summary,
     Nats(),
     note=(
         "a majority of servers must be up and connected; direct reads are served by any replica and may be stale; "

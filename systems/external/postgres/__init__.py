@@ -1,6 +1,7 @@
 """PostgreSQL: a single server, which is killed and restarted."""
 
 from ...system import TRANSACTIONAL
+from ..catalogue import DATABASES
 from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..drivers import DRIVER_OPTION
 from ..watches.watcher import with_watches
@@ -14,7 +15,7 @@ LEVELS = {"serializable": "serializable", "repeatable_read": "snapshot-isolation
 
 unwatched = external(
     "postgres",
-    "relational database, a single server (PostgreSQL 13 to 18)",
+    DATABASES["postgres"].summary,
     Postgres(),
     note="one server, down while it restarts; without synchronous commit the last transactions may be lost, and weaker "
     "isolation than serializable allows anomalies, as PostgreSQL documents",

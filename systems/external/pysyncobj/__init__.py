@@ -1,12 +1,13 @@
 """PySyncObj: a Raft library for Python, tested through the small server in program.py."""
 
 from ...system import Tolerance, everyone, one_or_minority
+from ..catalogue import DATABASES
 from ..declare import external
 from .server import PySyncObj
 
 system = external(
     "pysyncobj",
-    "Raft as a Python library (PySyncObj)",
+    DATABASES["pysyncobj"].summary,
     PySyncObj(),
     note="with a journal all servers may be killed; without one a killed server loses its Raft state",
     workloads=("register", "set"),

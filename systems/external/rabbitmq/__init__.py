@@ -2,13 +2,14 @@
 
 from splitbrain.support.units import SECOND
 
+from ..catalogue import DATABASES
 from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..drivers import DRIVER_OPTION
 from .server import RabbitMQ
 
 system = external(
     "rabbitmq",
-    "message broker with a Raft-based quorum queue (RabbitMQ 3.8 to 4)",
+    DATABASES["rabbitmq"].summary,
     RabbitMQ(),
     note=(
         "a majority of nodes must be up and connected; without publisher confirms messages may be lost; a message "

@@ -5,6 +5,7 @@ Each server runs a redis-server and a sentinel. A client finds the primary throu
 
 from dataclasses import replace
 
+from ..catalogue import DATABASES
 from ..declare import MINORITY, external
 from ..drivers import DRIVER_OPTION
 from ..watches.watcher import with_watches
@@ -13,7 +14,7 @@ from .watch import WatchedRedis
 
 unwatched = external(
     "redis",
-    "Redis with Sentinel (6.2, 7.0), which replicates asynchronously",
+    DATABASES["redis"].summary,
     Redis(),
     note="a failover loses unreplicated writes; neither WAIT nor min-replicas makes Redis linearizable",
     # With zeros in its log, Redis exits and asks for `redis-check-aof --fix`.

@@ -1,13 +1,14 @@
 """Redis Cluster: keys are spread over primaries, each with replicas that take over by a vote of the primaries."""
 
 from ...system import Tolerance
+from ..catalogue import DATABASES
 from ..declare import external
 from ..drivers import DRIVER_OPTION
 from .server import RedisCluster
 
 system = external(
     "redis_cluster",
-    "Redis Cluster (7), three shards that replicate asynchronously",
+    DATABASES["redis_cluster"].summary,
     RedisCluster(),
     note="a failover loses unreplicated writes, as Redis documents",
     workloads=("register", "set"),

@@ -5,13 +5,14 @@ from dataclasses import replace
 from splitbrain.support.units import SECOND
 
 from ...system import Tolerance
+from ..catalogue import DATABASES
 from ..declare import external
 from ..drivers import DRIVER_OPTION
 from .server import SeaweedFS
 
 _declared = external(
     "s3",
-    "object store with conditional writes (SeaweedFS 4; any running S3 endpoint)",
+    DATABASES["s3"].summary,
     SeaweedFS(),
     note=(
         "writes need the master, both volume servers and the filer; gateways with their own filers are only "

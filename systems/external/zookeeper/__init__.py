@@ -1,12 +1,13 @@
 """ZooKeeper: a tree of znodes, replicated by atomic broadcast. Each server serves reads from its local state."""
 
+from ..catalogue import DATABASES
 from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..drivers import DRIVER_OPTION
 from .server import ZooKeeper
 
 system = external(
     "zookeeper",
-    "coordination service based on atomic broadcast (ZooKeeper 3.8)",
+    DATABASES["zookeeper"].summary,
     ZooKeeper(),
     note="a majority of servers must be up and connected; plain reads may be stale, as ZooKeeper documents",
     tolerance=MINORITY_WITHOUT_EXPIRY,

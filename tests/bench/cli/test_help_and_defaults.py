@@ -5,6 +5,7 @@ import os
 import re
 import runpy
 import shlex
+import subprocess
 import sys
 from importlib.machinery import PathFinder
 from pathlib import Path
@@ -223,3 +224,36 @@ def test_other_processes_import_the_given_file_and_not_one_of_its_name_in_the_wo
 def test_a_file_without_one_system_is_refused(cli, file, text, given, problem):
     Path(file).write_text(text)
     assert problem in cli(f"run {given}", expect=BAD_INPUT).output
+
+
+def test_the_short_help_has_the_options_of_the_tutorial(cli):
+    assert {"--fail-on", "--no-shrink"} <= set(cli("run --help", expect=0).output.split())
+
+
+@pytest.mark.parametrize(
+    ("line", "suggestion"),
+    [("rnu", "run"), ("nwe", "new"), ("lsit", "list"), ("run paxos sharded kv:a", "campaign paxos sharded kv:a")],
+)
+def test_a_mistaken_command_gets_a_suggestion(cli, line, suggestion):
+    assert f"`splitbrain {suggestion}`" in cli(line, expect=BAD_INPUT).error
+
+
+def test_a_stray_argument_is_not_taken_for_a_system(cli):
+    assert cli("run paxos --faults kill pause", expect=BAD_INPUT).error.endswith("extra argument (pause).")
+
+
+@pytest.mark.slow
+def test_quiet_output_and_the_list_of_runs_have_the_short_verdict(cli):
+    normal, quiet = (cli(f"run paxos --seed 1 --operations 30 {flag}", expect=0).stdout for flag in ("", "-q"))
+    verdict = normal.splitlines()[0]
+    assert quiet.startswith(verdict)
+    assert "during faults" in normal
+    assert "during faults" not in quiet + " ".join(cli("list runs").stdout.split())
+
+
+@pytest.mark.slow
+def test_listing_the_systems_imports_no_database_driver():
+    command = [sys.executable, "-X", "importtime", "-m", "splitbrain", "list", "systems"]
+    listed = subprocess.run(command, capture_output=True, text=True, check=True)
+    assert "PostgreSQL" in listed.stdout
+    assert {"psycopg", "redis", "nats"}.isdisjoint(listed.stderr.split())
