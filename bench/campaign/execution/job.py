@@ -226,7 +226,6 @@ class _JobRunner:
             keep_valid=job.keep_valid,
             keep_data=job.keep_data,
             recording=recording,
-            trials=not job.shrink_seconds,  # Shrinking finds the required faults, with much shorter reruns.
             short_trace=job.short_trace is True,
         )
 

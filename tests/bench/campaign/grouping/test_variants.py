@@ -8,7 +8,7 @@ from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.store import CampaignMetadata
 from splitbrain.bench.campaign.output.junit import junit
 from splitbrain.bench.campaign.output.page import overview
-from splitbrain.bench.campaign.output.terminal import digest, table
+from splitbrain.bench.campaign.output.terminal import brief_table, table
 from splitbrain.bench.campaign.tracking.campaign_run import CampaignRun
 from splitbrain.bench.campaign.tracking.failure_db import FailureDatabase
 from splitbrain.bench.campaign.tracking.triage import triage_of
@@ -34,6 +34,6 @@ def test_a_campaign_shows_the_options_of_its_tests(tmp_path: Path) -> None:
     head, *rows = table(tally)
     assert head[3:5] == ("options", "valid")
     assert {row[3]: row[4] for row in rows} == dict.fromkeys([*named, "-"], "2") | {"bug reads-locally": "-"}
-    assert "mvcc with isolation=snapshot: 2 valid" in [line.text for line in digest(triage)]
+    assert "mvcc with isolation=snapshot: 2 valid" in [line.text for line in brief_table(triage.tally)]
     assert all(name in junit("night", triage) for name in named)
     assert overview(tmp_path, plan, triage, "", "", lambda _: "").title == "1 new failure group"
