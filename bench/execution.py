@@ -134,10 +134,11 @@ def execute_test(
             runner.summary, findings=(*runner.summary.findings, *recorded.findings, *ending.findings)
         )
         reported_faults, chosen_faults = _faults_of(prepared, summary, bool(ending.interrupted))
-        if recorded.servers is not None and recorded.trace.transfers:  # Infer each operation's server from the traffic.
-            recorded = msgspec.structs.replace(
-                recorded, servers=with_contacts(recorded.servers, history, recorded.trace.transfers)
-            )
+        if recorded.servers is not None:
+            servers = msgspec.structs.replace(recorded.servers, groups=dict(prepared.deployment.groups))
+            if recorded.trace.transfers:  # Infer each operation's server from the traffic.
+                servers = with_contacts(servers, history, recorded.trace.transfers)
+            recorded = msgspec.structs.replace(recorded, servers=servers)
         finished = FinishedRun(history, summary, reported_faults, recorded, ending.interrupted, ending.is_overloaded)
         finished = with_definite_crashes(finished, ExpiryDeclarations(test, system, prepared.deployment.groups))
         if test.workload == TESTS:  # The operations are an application's own test programs.

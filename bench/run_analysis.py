@@ -114,7 +114,7 @@ class RunAnalysis:
             if prepared.kind.inspect is not None:  # The nodes are Python objects in the simulator.
                 key_events, steps = self._trace_python() if self.result.found_by else (None, ())
                 events = () if log.compressed else log.events()
-                servers = servers_of(tuple(prepared.deployment.servers), events, steps, finished.runtime.roles)
+                servers = servers_of(prepared.deployment, events, steps, finished.runtime.roles)
             elif self.result.found_by:
                 key_events, servers = self._trace_programs()
                 with_source, is_verified = self._with_source_lines(cpu_seconds)
@@ -177,7 +177,8 @@ class RunAnalysis:
         """Rerun a failure of simulated Python code. Return its key events and the observed steps."""
         from .diagnosis.trace_rerun import TraceRerun  # Only failures need it.
 
-        failed = CheckedRun(self.result.record, self._finished.history, self._checked.verdicts)
+        servers = servers_of(self._prepared.deployment)
+        failed = CheckedRun(self.result.record, self._finished.history, self._checked.verdicts, servers)
         rerun = TraceRerun(self._prepared, failed, self._remaining_seconds, self.result.events)
         # Campaign runs have no `keep_valid` by default, and so skip the reruns that test each fault.
         with_counterfactuals = self._settings.keep_valid and self._settings.find_required_faults
@@ -197,7 +198,6 @@ class RunAnalysis:
 
         return FailedRun(
             finished=self._finished,
-            groups=self._prepared.deployment.groups,
             record=self.result.record,
             verdicts=self._checked.verdicts,
             is_application=self._prepared.system.fault_model.application,

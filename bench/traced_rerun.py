@@ -42,7 +42,7 @@ def traced_run(prepared: PreparedRun, recorded: StoredTest, record: RunRecord, s
         checkers = [GuardedChecker(checker) for checker in prepared.workload.checkers]
         # The last stage has the complete verdicts. `FailedRun` builds traces, and also accepts a run that passed.
         *_, checked = check_in_stages(finished.history, checkers, Budget(), requested=True)
-        run = FailedRun(finished=finished, record=record, verdicts=checked.verdicts, groups=prepared.deployment.groups)
+        run = FailedRun(finished=finished, record=record, verdicts=checked.verdicts)
         if prepared.kind.inspect is None:  # The nodes are external programs, whose state is not visible.
             return replace(run.checked, trace=_trace_of_programs(run))
         return _with_state(prepared, finished, run.checked, record.started_at + since if since else 0)
@@ -58,10 +58,9 @@ def _with_state(prepared: PreparedRun, finished: FinishedRun, run: CheckedRun, s
     live_checker = live_checker_for(prepared, has_monitors=bool(prepared.system.monitors))
     runtime, _ = replay_with_steps(prepared, live_checker, lambda: None, [(start, end)])
     _require_same_events(runtime.record().trace.hash, run.record)
-    deployment = prepared.deployment
-    groups = {name: deployment.groups.get(name, "") for name in deployment.servers}
-    run = replace(run, servers=servers_of(tuple(groups), (), runtime.observed.steps, finished.runtime.roles))
-    return replace(run, trace=trace_of_steps(runtime.observed, run, groups))
+    servers = servers_of(prepared.deployment, (), runtime.observed.steps, finished.runtime.roles)
+    run = replace(run, servers=servers)
+    return replace(run, trace=trace_of_steps(runtime.observed, run, servers))
 
 
 def _trace_of_programs(run: FailedRun) -> Trace:

@@ -4,8 +4,8 @@ Unlike Python nodes, external programs expose no state. Their trace is built fro
 recorded network traffic and file calls.
 """
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass
 from functools import cached_property
 
 from msgspec.structs import replace
@@ -37,8 +37,6 @@ class FailedRun:
     finished: FinishedRun
     record: RunRecord
     verdicts: Sequence[Verdict]
-    # The group of each server.
-    groups: Mapping[str, str] = field(default_factory=dict)
     # Whether the system is a compose file that runs in the simulator.
     is_application: bool = False
     minimal: bool = False
@@ -66,7 +64,6 @@ class FailedRun:
             self.checked,
             faults,
             self._traffic,
-            self.groups,
             self.minimal,
             # Only a quorum churn run has `changes`.
             is_scripted=bool(run.summary.changes),

@@ -10,30 +10,32 @@ from splitbrain.reports.model.server_record import RoleSpan, ServerRecord, role_
 from splitbrain.reports.trace.steps import HANDLED, Step
 from splitbrain.reports.traffic.contacts import Contacts
 from splitbrain.reports.traffic.transfer import Transfer
+from splitbrain.systems.system import Deployment
 
 
 def servers_of(
-    names: Sequence[str], events: Iterable[Mapping[str, Any]], steps: Sequence[Step], noticed: Sequence[RoleSpan]
+    deployment: Deployment,
+    events: Iterable[Mapping[str, Any]] = (),
+    steps: Sequence[Step] = (),
+    noticed: Sequence[RoleSpan] = (),
 ) -> ServerRecord:
     """Build the server record from `events`, the lines of `messages.jsonl`.
 
     Roles are exact if the run has recorded `steps`. Otherwise they come from the spans that the mode `noticed`.
     """
+    names = tuple(deployment.servers)
     # The source of the last event that each node handled. When a client completes an operation, that is its server.
     senders: dict[str, str] = {}
     server_by_operation: dict[int, str] = {}
-    kills: list[tuple[str, int]] = []
     for event in events:
         if event["kind"] in HANDLED:
             senders[event["dst"]] = event["src"]
-        elif event["kind"] == "kill":
-            kills.append((event["dst"], event["time"]))
         # The first field is the operation's index. It is negative for the fault injector's own operations.
         elif event["kind"] == "complete" and event["fields"][0] >= 0 and senders.get(event["dst"]) in names:
             server_by_operation[event["fields"][0]] = senders[event["dst"]]
     reported = ((step.time, step.node, step.role) for step in steps if step.kind in (*HANDLED, "kill"))
-    roles = role_spans(reported, steps[-1].time) if steps else tuple(_until_killed(span, kills) for span in noticed)
-    return ServerRecord(names=tuple(names), asked=server_by_operation, roles=roles, logs=())
+    roles = role_spans(reported, steps[-1].time) if steps else tuple(noticed)
+    return ServerRecord(names=names, groups=dict(deployment.groups), asked=server_by_operation, roles=roles, logs=())
 
 
 def with_contacts(servers: ServerRecord, history: History, transfers: Iterable[Transfer]) -> ServerRecord:
@@ -45,9 +47,3 @@ def with_contacts(servers: ServerRecord, history: History, transfers: Iterable[T
     contacts = Contacts(servers.names, transfers)
     inferred = {op.index: server for op in unknown if (server := contacts.server_of(op))}
     return replace(servers, asked=dict(sorted((servers.asked | inferred).items())))
-
-
-def _until_killed(span: RoleSpan, kills: Iterable[tuple[str, int]]) -> RoleSpan:
-    """End the span at the server's first kill within it, because the mode may notice the lost role late."""
-    during = (time for server, time in kills if server == span.server and span.start <= time < span.end)
-    return replace(span, end=min(during, default=span.end))

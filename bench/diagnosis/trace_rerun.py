@@ -46,6 +46,7 @@ from ..runtimes.simulated.programs import Programs
 from .counterfactuals import Counterfactuals
 from .required_faults import OutOfTimeError, suspected_period, with_point_of_no_return, with_tested_faults
 from .rerun import replay_with_steps
+from .servers import servers_of
 
 MAX_CPU_SECONDS: Final = 10.0
 """The CPU time for the reruns. A second try with a smaller window gets half as much."""
@@ -163,8 +164,7 @@ class TraceRerun:
     def _build_trace(self, recording: RecordedSteps) -> Trace:
         """Build the trace with its key events, and with the conclusions that need no further reruns."""
         deployment, focus = self._prepared.deployment, self._focus
-        groups = {name: deployment.groups.get(name, "") for name in deployment.servers}
-        index = Index(trace_of_steps(recording, self._run, groups))
+        index = Index(trace_of_steps(recording, self._run, servers_of(deployment)))
         shard_path = deployment.shard_path  # In a sharded system, locates a key's shard within a node's state.
         shards = {key: ("memory", *map(segment, shard_path(key))) for key in focus.keys} if shard_path else {}
         trace = with_key_events(index, focus, shards.values())

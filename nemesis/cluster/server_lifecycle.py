@@ -4,6 +4,7 @@ from collections.abc import Mapping
 
 from ..fault import Effect, Unit
 from .primitives import FaultPrimitives
+from .role_log import RoleLog
 
 RESTART_DELAY_NS = 1_000_000_000
 """The delay before restarting a server whose exit is explained by a fault."""
@@ -12,7 +13,7 @@ RESTART_DELAY_NS = 1_000_000_000
 class ServerLifecycle:
     """`effects` is the injector's table, in which it records downtime. A *unit* is a fault with resolved targets."""
 
-    def __init__(self, primitives: FaultPrimitives, effects: Mapping[int, Effect]) -> None:
+    def __init__(self, primitives: FaultPrimitives, effects: Mapping[int, Effect], roles: RoleLog) -> None:
         self._stopped_by: dict[str, int] = {}
         """The last unit to kill or pause each server. Only the end of that unit resumes or restarts the server."""
         self._exited: set[str] = set()
@@ -26,6 +27,7 @@ class ServerLifecycle:
         self._servers = primitives.servers
         self._server_states = primitives.servers.states
         self._effects = effects
+        self._roles = roles
 
     def pause(self, name: str, effect: Effect) -> None:
         self._stopped_by[name] = effect.unit
@@ -34,6 +36,8 @@ class ServerLifecycle:
     def kill(self, name: str, effect: Effect) -> None:
         self._stopped_by[name] = effect.unit
         self._servers.kill(name, effect.family)
+        # Polling alone would miss a kill and a restart between two polls.
+        self._roles.record(self._time.now, name, "")
 
     def end_disk_stall(self, unit: Unit) -> list[str]:
         """Return the servers that a power failure has yet to kill. They no longer count as `losing_power`."""

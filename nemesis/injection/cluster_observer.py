@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence, Set
 from splitbrain.systems.system import FaultModel
 
 from ..cluster.primitives import FaultPrimitives, ServerState
+from ..cluster.role_log import RoleLog
 from ..cluster.state import PRIMARY_ROLES, ClusterState
 from ..family import FILE_ERRORS, PERMANENT
 from ..fault import Unit
@@ -31,11 +32,10 @@ class ClusterObserver:
         active: Mapping[int, Unit],
         targets: Mapping[int, tuple[str, ...]],
         losing_power: Set[str],
+        roles: RoleLog,
     ) -> None:
-        self.role_changes: list[tuple[int, str, str]] = []
-        """The time, server and new role of each observed role change."""
         self.servers_with_data_loss: frozenset[str] = frozenset()  # Hit by `disk.loss` or `corruption` in this run.
-        self._logged_roles: dict[str, str] = {}
+        self._roles = roles
         self._leaders: dict[str, bool] = {}
         """Every leader so far, the most recently elected last, and whether it was still leading when last observed."""
         self._primitives = primitives
@@ -99,8 +99,7 @@ class ClusterObserver:
         return {name: server for name, server in self._server_states.items() if server.up}
 
     def record_role(self, name: str, role: str) -> None:
-        if role != self._logged_roles.get(name):
-            self._log_role_change(name, role)
+        self._roles.record(self._time.now, name, role)
         is_leader = role in PRIMARY_ROLES
         if is_leader and not self._leaders.get(name):
             self._leaders.pop(name, None)  # Move a re-elected leader to the end.
@@ -108,12 +107,7 @@ class ClusterObserver:
             self._leaders[name] = is_leader
 
     def log_roles(self) -> None:
-        """Update `role_changes`, but not the order of leaders, on which target selection depends."""
+        """Update the role log, but not the order of leaders, on which target selection depends."""
+        now = self._time.now
         for name, server in self._server_states.items():
-            role = server.believes() if server.up else ""
-            if role != self._logged_roles.get(name):
-                self._log_role_change(name, role)
-
-    def _log_role_change(self, name: str, role: str) -> None:
-        self._logged_roles[name] = role
-        self.role_changes.append((self._time.now, name, role))
+            self._roles.record(now, name, server.believes() if server.up else "")

@@ -25,6 +25,7 @@ from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
 from ..cluster.primitives import FaultPrimitives, Named
+from ..cluster.role_log import RoleLog
 from ..cluster.server_lifecycle import ServerLifecycle
 from ..effects import new_effect
 from ..family import PERMANENT, type_of
@@ -94,7 +95,8 @@ class FaultInjector:
         self._may_exceed_model = beyond_tolerance
         self._units_exceeding_model: set[int] = set()
         self._matcher = TriggerMatcher(primitives, self.effects, self._targets)
-        self._lifecycle = ServerLifecycle(primitives, self.effects)
+        self._role_log = RoleLog()
+        self._lifecycle = ServerLifecycle(primitives, self.effects, self._role_log)
         self._injection = Injection(primitives, self._lifecycle, groups, self._model, seed)
         self._observer = ClusterObserver(
             primitives,
@@ -105,8 +107,9 @@ class FaultInjector:
             active=self._active,
             targets=self._targets,
             losing_power=self._lifecycle.losing_power,
+            roles=self._role_log,
         )
-        self.role_changes = self._observer.role_changes
+        self.role_changes = self._role_log.changes
 
     def inject(
         self, fault: Fault, trigger: str | None = None, writes: str = "", location: FaultLocation | None = None
@@ -193,6 +196,7 @@ class FaultInjector:
         `may_be_watchdog` means that the exit may be deliberate. A hanging sync then explains it, as `DISK_STALL`.
         """
         self._servers.kill(name, "kill")
+        self._role_log.record(self._time.now, name, "")
         if self.is_damaged(name):
             return "corruption"
         if may_be_watchdog and self._lifecycle.has_hanging_sync(name):

@@ -5,6 +5,8 @@ from typing import Final
 
 import msgspec
 
+from ..events.schema import Node
+
 MAX_EXCERPT_ENTRIES: Final = 700
 """The maximum number of entries in a traffic excerpt."""
 
@@ -50,6 +52,7 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The content of `servers.json`. Times are nanoseconds on the history's clock.
 
     Attributes:
+        groups: The replica group of each server. Releases up to 0.10 did not store it.
         asked: The server to which each operation was sent, by operation index. If a client may try several servers,
             this is the one whose message completed the operation.
         roles: The reported roles. A server has no span while it is unresponsive.
@@ -60,6 +63,7 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
 
     format: int = 1
     names: tuple[str, ...]
+    groups: dict[str, str] = {}
     asked: dict[int, str]
     roles: tuple[RoleSpan, ...]
     logs: tuple[LogLine, ...]
@@ -67,6 +71,12 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     excerpt: tuple[Entry, ...] = ()
     """The traffic around the violation, in a run of simulated servers."""
     unconfirmed: tuple[int, ...] = ()
+
+    def nodes(self) -> list[Node]:
+        """Return the servers as the lanes of a trace. They have groups only if there are several."""
+        groups = self.groups if len(set(self.groups.values())) > 1 else {}
+        names = dict.fromkeys((*self.names, *self.asked.values()))
+        return [Node(name, "server", groups.get(name, "")) for name in names]
 
 
 def role_spans(reports: Iterable[tuple[int, str, str]], end: int) -> tuple[RoleSpan, ...]:

@@ -13,7 +13,7 @@ within them. Outside of them it keeps only the steps for operations, faults and 
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from operator import attrgetter
 from typing import Any, Final, Literal
 
@@ -41,6 +41,7 @@ from ..events.schema import (
 from ..events.values import encode, payload_text, segment
 from ..formatting.text import duration, encodable, format_value
 from ..model.checked_run import CheckedRun
+from ..model.server_record import ServerRecord
 from ..traffic.transfer import LATE_NS
 from . import steps
 from .history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
@@ -55,19 +56,19 @@ _FAULT_EFFECTS: Final = ("kill", "pause", "resume", "start", "clock")
 _time: Final = attrgetter("time")
 
 
-def trace_of_steps(observed: RecordedSteps, run: CheckedRun, groups: Mapping[str, str]) -> Trace:
-    """Build the trace, without key events and conclusions. `groups` maps each server to its replica group."""
-    return _Builder(observed, run, groups).trace()
+def trace_of_steps(observed: RecordedSteps, run: CheckedRun, servers: ServerRecord) -> Trace:
+    """Build the trace, without key events and conclusions."""
+    return _Builder(observed, run, servers).trace()
 
 
 class _Builder:
     """Merges the steps with the events that only the history and the record have."""
 
-    def __init__(self, observed: RecordedSteps, run: CheckedRun, groups: Mapping[str, str]) -> None:
+    def __init__(self, observed: RecordedSteps, run: CheckedRun, servers: ServerRecord) -> None:
         self._observed = observed
         self._steps = observed.steps
         self._run = run
-        self._groups = groups
+        self._servers = servers
         self._operations = {operation.index: operation for operation in run.history.operations}
         self._sources = Sources()
         self._messages: dict[int, Message] = {}  # Encoded messages, by the `id()` of the original.
@@ -95,12 +96,10 @@ class _Builder:
         ]
         merged = sorted([*self._step_events(), *inserted], key=attrgetter("id"))
         events = tuple(with_handlers(_with_faults(merged)))
-        is_grouped = len(set(self._groups.values())) > 1
-        servers = (Node(name, "server", group if is_grouped else "") for name, group in self._groups.items())
-        clients = dict.fromkeys(step.node for step in self._steps if step.node not in self._groups)
+        clients = dict.fromkeys(step.node for step in self._steps if step.node not in self._servers.names)
         return Trace(
             format=FORMAT,
-            nodes=(*(Node(name, "client") for name in clients), *servers),
+            nodes=(*(Node(name, "client") for name in clients), *self._servers.nodes()),
             events=events,
             total=len(self._steps) + len(inserted),
             origin=self._run.record.started_at,

@@ -1,7 +1,7 @@
 """The data that a report embeds for each run. `static/viewer/types.d.ts` declares the same types for the front end."""
 
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 import msgspec
@@ -9,22 +9,20 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
-from splitbrain.nemesis.family import STOPS
 
 from ...events.row_context import RowContext
 from ...events.rows import Row, rows_of
 from ...events.schema import Event, Trace
 from ...formatting.clients import client_names
-from ...formatting.fault_spans import spans
-from ...formatting.text import error_of, keyed_request, sanitize_text, truncate_text
+from ...formatting.text import error_of, keyed_request, truncate_text
 from ...formatting.times import format_of
 from ...model.checked_run import CheckedRun
 from ...model.server_record import LogLine
-from ...trace.history_events import fault_text, response_text
+from ...trace.history_events import response_text
 from ...trace.index import Index
 from ...trace.liveness_events import repetitions
 from ...trace.table_rows import main_events
+from .intervals import Interval, fault_intervals, server_statuses
 
 MAX_OPERATIONS: Final = 1_000
 MAX_UNRESOLVED: Final = 200
@@ -42,16 +40,6 @@ class OperationRow(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     error: str
     start: int
     end: int | None
-
-
-class Interval(msgspec.Struct, frozen=True):
-    """A time interval. `name` is a fault type, or a server's status: `leader`, `role` (any other) or `stopped`."""
-
-    name: str
-    text: str
-    nodes: tuple[str, ...]
-    start: int
-    end: int
 
 
 class RunData(msgspec.Struct, frozen=True, kw_only=True):
@@ -116,8 +104,8 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
         counterexample=counterexample_indices,
         culprit=culprit,
         is_stuck=run.violation is not None and run.violation.kind == "liveness",
-        roles=[*_roles(run), *_downtimes(run, trace, end)],
-        faults=list(_faults(run, end)),
+        roles=server_statuses(run, trace, start, end),
+        faults=list(fault_intervals(run, end)),
         logs=[] if is_redacted else _logs(run, trace),
         is_redacted=is_redacted,
     )
@@ -164,32 +152,6 @@ def _operation_rows(run: CheckedRun, operations: Sequence[Operation]) -> list[Op
         )
         for operation in operations
     ]
-
-
-def _faults(run: CheckedRun, end: int) -> Iterator[Interval]:
-    for fault in spans(run.history.nemesis, run.record.effects):
-        text = truncate_text(fault_text(fault.family, fault.detail or ", ".join(fault.targets)), 300)
-        yield Interval(
-            sanitize_text(fault.family), text, fault.targets, fault.start, end if fault.stop is None else fault.stop
-        )
-
-
-def _roles(run: CheckedRun) -> Iterator[Interval]:
-    roles = run.servers.roles if run.servers else ()
-    for span in roles:
-        name = "leader" if span.role in PRIMARY_ROLES else "role"
-        yield Interval(name, sanitize_text(span.role), (span.server,), span.start, span.end)
-
-
-def _downtimes(run: CheckedRun, trace: Trace, end: int) -> Iterator[Interval]:
-    """Yield the kills and pauses. They follow the roles, because the viewer uses the later of overlapping intervals."""
-    # A server runs during the disk stall of a `power` fault, whose second event is the power failure.
-    last_event_times = {event.fault: event.time for event in trace.events if event.kind == "fault"}
-    for fault in spans(run.history.nemesis, run.record.effects):
-        if fault.family in STOPS:
-            start = last_event_times.get(fault.unit, fault.start) if fault.family == "power" else fault.start
-            stop = end if fault.stop is None else fault.stop
-            yield from (Interval("stopped", fault.family, (node,), start, stop) for node in fault.targets)
 
 
 def _logs(run: CheckedRun, trace: Trace) -> list[LogLine]:

@@ -199,15 +199,11 @@ class TraceBuilder:
                 yield self._ids[effect], id
 
     def _nodes(self, events: Iterable[Event]) -> Iterator[Node]:
-        observed = self._observed
         named = {name for event in events for name in (event.node, event.sender, *(send.to for send in event.sends))}
-        servers = dict.fromkeys((*observed.servers.names, *observed.servers.asked.values()))
-        for client in sorted(named - {"", *servers}, key=lambda name: (len(name), name)):
-            yield Node(client, "client")
-        # One group, or one per server, says nothing.
-        has_groups = 1 < len(set(observed.groups.values())) < len(servers)
-        for server in servers:
-            yield Node(server, "server", observed.groups.get(server, "") if has_groups else "")
+        servers = self._observed.servers.nodes()
+        clients = named - {"", *(server.name for server in servers)}
+        yield from (Node(client, "client") for client in sorted(clients, key=lambda name: (len(name), name)))
+        yield from servers
 
 
 def _role_event(span: RoleSpan, previous: str) -> Event:

@@ -34,7 +34,7 @@ _NO_TRAFFIC: Final = Traffic(())
 
 @dataclass(frozen=True)
 class ExternalTimeline:
-    """Only simulated programs have `traffic`. `groups` has the replica group of each server, if that is known.
+    """Only simulated programs have `traffic`.
 
     A run `is_minimal` if shrinking could remove none of its faults. In a run that `is_scripted`, each fault prepared
     the next one. In both, faults matter even if they ended long before the failure.
@@ -45,7 +45,6 @@ class ExternalTimeline:
     run: CheckedRun
     faults: Sequence[InjectedFault]
     traffic: Traffic = _NO_TRAFFIC
-    groups: Mapping[str, str] = field(default_factory=dict)
     is_minimal: bool = False
     is_scripted: bool = False
     messages: Messages | None = None
@@ -54,6 +53,10 @@ class ExternalTimeline:
     @cached_property
     def servers(self) -> ServerRecord:
         return self.run.servers or ServerRecord(names=(), asked={}, roles=(), logs=())
+
+    @property
+    def groups(self) -> Mapping[str, str]:
+        return self.servers.groups
 
     @cached_property
     def operations(self) -> dict[int, Operation]:

@@ -139,7 +139,8 @@ def test_a_lost_append_shows_the_messages_between_serving_groups() -> None:
     run = run_with_append("")
     run.send("n1", "n2", 4000, b"shard {}")
     run.send("n3", "n2", 4100, b"configuration")
-    trace = replace_data(run.failed(), groups={"n1": "a", "n2": "b", "n3": "controller"}).build_trace().trace
+    run.servers = replace(run.servers, groups={"n1": "a", "n2": "b", "n3": "controller"})
+    trace = run.failed().build_trace().trace
     assert [event.message.data for event in trace.key_events if event.message] == ["shard {}"]
 
 

@@ -6,6 +6,7 @@ from seed_search import seeds
 
 from splitbrain import Request, Test, run
 from splitbrain.bench.diagnosis.rerun import replay_with_steps
+from splitbrain.bench.diagnosis.servers import servers_of
 from splitbrain.bench.runner.preparation import prepare
 from splitbrain.reports.events.schema import Change, Event, Message, Node, Send, Trace
 from splitbrain.reports.model.checked_run import CheckedRun
@@ -20,7 +21,9 @@ pytestmark = pytest.mark.slow
 def traced(test):
     prepared, result = prepare(test, None), run(test)
     world, _ = replay_with_steps(prepared, None, lambda: None)
-    trace = trace_of_steps(world.observed, CheckedRun(result.record, result.history, ()), prepared.deployment.groups)
+    trace = trace_of_steps(
+        world.observed, CheckedRun(result.record, result.history, ()), servers_of(prepared.deployment)
+    )
     return trace, result.history.operations
 
 

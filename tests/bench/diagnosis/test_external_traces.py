@@ -231,10 +231,11 @@ def test_leaders_of_other_groups_are_not_selected() -> None:
     terms = {"a1": 0, "b1": 10, "a2": 1500, "b2": 2500}
     run.servers = replace(
         run.servers,
+        groups={name: name[0] for name in terms},
         asked={0: "a1", 1: "a2"},
         roles=tuple(RoleSpan(name, "leader", at * MS, 9000 * MS) for name, at in terms.items()),
     )
-    trace = replace_data(run.failed(), groups={name: name[0] for name in terms}).build_trace().trace
+    trace = run.failed().build_trace().trace
     assert [each.node for each in trace.key_events if each.kind == "role"] == ["a2"]
     assert [node.group for node in trace.nodes if node.kind == "server"] == ["a", "b", "b", "a"]
 

@@ -11,7 +11,6 @@ import pytest
 from samples.handmade import MS, Step, build, invalid_verdict, record
 
 from splitbrain import Test, run
-from splitbrain.bench.diagnosis.servers import servers_of
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Outcome
@@ -157,12 +156,6 @@ def test_a_simulated_run_that_passes_shows_its_leader(tmp_path: Path) -> None:
     run(Test(system="raft", seed=1, faults="none", operations=10), tmp_path / "run")
     page = (tmp_path / "run" / "report.html").read_text("utf-8")
     assert len(re.findall(r"<b>s\d leads</b>", page)) == 1
-
-
-def test_a_leader_ends_with_its_kill_even_if_that_was_noticed_later() -> None:
-    kills = [{"kind": "kill", "dst": server, "time": time} for server, time in (("s1", 5), ("s2", 15), ("s1", 20))]
-    servers = servers_of(("s1", "s2"), kills, (), [RoleSpan("s1", "leader", 10, 90)])
-    assert servers.roles == (RoleSpan("s1", "leader", 10, 20),)
 
 
 def test_a_wrong_response_is_marked() -> None:
