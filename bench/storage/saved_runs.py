@@ -39,6 +39,7 @@ class SavedRun:
     failure: str = ""
     """The name of the failure; "" if the run has not failed."""
     origin: Origin | None = None
+    world: str = "simulated"
 
     @property
     def exit_code(self) -> int:
@@ -78,6 +79,7 @@ def load_saved_run(directory: Path) -> SavedRun | None:
         name=dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})"),
         failure=(violation.name or stored_text.name_of_run(results.cause)) if violation else "",
         origin=results.origin,
+        world=test.world,
     )
 
 
@@ -92,6 +94,7 @@ class _Test(msgspec.Struct):
     seed: int
     bug: str | None = None
     options: tuple[tuple[str, str], ...] = ()
+    world: str = "simulated"
 
 
 class _Recorded(msgspec.Struct):

@@ -29,6 +29,7 @@ from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.formatting.text import variant
 from splitbrain.reports.html.campaign_page import FailureGroupRow
 from splitbrain.reports.model.origin import Origin
+from splitbrain.systems.mode_names import to_public_mode
 
 from ..campaign.execution.row import INCONCLUSIVE, ResultRow
 from ..campaign.grouping.signature import FailureSignature, is_known
@@ -67,9 +68,14 @@ class Entry:
     sentence: str
     operations: int
     ended: float
+    world: str
     command: str = ""
     path: str = ""
     report: str = ""
+
+    @property
+    def mode(self) -> str:
+        return to_public_mode(self.world)
 
     @property
     def when(self) -> str:
@@ -208,13 +214,13 @@ class Campaign:
         if row.drawn_knobs:
             self.variants[row.system, variant(row.bug, row.options)] = row.variant
         self.counts[kind] += 1
-        if row.passed:
-            return
-        if self.counts[kind] == 1 and self._is_known(row):
+        if self.counts[kind] == 1 and not row.passed and self._is_known(row):
             self.known.add(kind)
         if self.counts[kind] <= MAX_LISTED:
             ended = (row.started or self.created) + row.seconds
-            self.entries.append(Entry(kind, row.name, row.seed, row.sentence, row.operations, ended, row.command))
+            self.entries.append(
+                Entry(kind, row.name, row.seed, row.sentence, row.operations, ended, row.world, row.command)
+            )
 
     def _is_known(self, row: ResultRow) -> bool:
         systems = (row.system, self.labels.names.get(row.system, row.system))
@@ -389,7 +395,9 @@ class RunIndex:
                     cause = run.cause or ("" if run.exit_code == VALID else normalize_message(run.sentence))
                     name = run.failure or stored_text.name_of(cause, ())
                     kind = GroupKey(run.system, variant(run.bug, run.options), name, run.grade, run.origin)
-                    entry = Entry(kind, name, run.seed, run.violation or run.sentence, run.operations, run.ended)
+                    entry = Entry(
+                        kind, name, run.seed, run.violation or run.sentence, run.operations, run.ended, run.world
+                    )
                     yield folder, replace(entry, path=self._relative(folder), report=self._relative(folder / REPORT))
 
     def _folders(self, file: str, depths: tuple[str, ...]) -> set[Path]:

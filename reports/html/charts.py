@@ -1,63 +1,39 @@
-"""Lays out the latency and throughput plots of each operation type, below lanes for faults and leaders.
+"""Lays out the latency and throughput plots of all operations, and of each operation type.
 
-`templates/charts.html` draws them. x runs from 0 to `SPAN` along the timeline's axis, and y is in pixels from the top
-of a plot. Overlapping points are merged, which bounds the page size without dropping any.
+`templates/charts.html` draws them, and `static/viewer/metrics.js` zooms them with the overview. x runs from 0 to `SPAN`
+along the time axis, and y is in pixels from the top of a plot. The operations that the overview shows have exact
+positions. The others are rounded and merged, which bounds the page size without dropping any.
 
 The *culprit* is the operation whose response is reported as wrong. `info` is an unknown outcome.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import chain, count
+from itertools import count
 from math import ceil, floor, log10
 from typing import Final, TypeVar
 
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
-from splitbrain.nemesis.display import format_fault_detail
 
-from ..formatting.fault_spans import active, describe_span, spans
-from ..formatting.text import duration, truncate_text
+from ..formatting.fault_spans import active, spans
+from ..formatting.text import duration
 from ..metrics.latency import Intervals, quantiles, rates
 from ..model.checked_run import CheckedRun
-from .timeline import LEFT, RIGHT, WIDTH, Axis
+from .timeline import Axis
 
-SPAN: Final = WIDTH - LEFT - RIGHT
+SPAN: Final = 1000
 LATENCY_HEIGHT, RATE_HEIGHT, EXTRA_ROW = 180, 50, 18
 """Heights in pixels. An extra row holds zero or infinite latencies, which a logarithmic scale cannot show."""
 
 MAX_KINDS: Final = 5
 """The maximum number of operation types. If there are more, the rarest share the last plot."""
-MAX_EXACT_POINTS: Final = 5000
-"""Above this number of operations, points move sideways by up to one pixel, so that more of them merge."""
+ROUNDED_COLUMNS: Final = 500
+"""The number of positions on the time axis for operations that the overview omits."""
 MAX_SPARSE_POINTS: Final = 250
 """Above this number of operations, points are smaller, and the quantile lines are drawn on top of them."""
-MAX_BARS, MAX_ROWS = 100, 4
-"""If a lane needs more bars or rows than this, its bars are merged and lose their labels."""
-MAX_LANES: Final = 16
-"""The maximum number of fault lanes, and of leader lanes. The excess is merged into the last lane."""
 
 T = TypeVar("T")
-
-
-@dataclass(frozen=True)
-class Bar:
-    """A fault or a leader's term. `label` is drawn on the bar, and `title` is its tooltip."""
-
-    start: int
-    stop: int
-    label: str = ""
-    title: str = ""
-
-
-@dataclass(frozen=True)
-class Lane:
-    """The bars of one fault type or one leader. Overlapping bars go in different `rows`."""
-
-    name: str
-    css_class: str
-    rows: Sequence[Sequence[Bar]]
 
 
 @dataclass(frozen=True)
@@ -67,7 +43,7 @@ class Plot:
     height: int
     scale: Mapping[int, str]
     paths: Mapping[str, str]
-    ring: tuple[int, int] | None = None
+    ring: tuple[float, int] | None = None
 
 
 @dataclass(frozen=True)
@@ -85,45 +61,37 @@ class Charts:
     """The plots of a run.
 
     Attributes:
-        ticks: The time label at each x.
-        shades: The merged bars of each fault lane.
-        violation: The violation's x and label.
-        interval: The bucket width for quantiles and rates, in nanoseconds.
+        ticks: The time label at each x, for browsers without JavaScript.
+        shades: The x ranges in which any fault was active.
+        violation: The violation's x.
+        interval: The bucket width for rates, in nanoseconds.
         unit: The nanoseconds per timestamp unit of the file, if that unit may be a guess.
     """
 
-    ticks: Mapping[int, str]
-    lanes: Sequence[Lane]
-    shades: Sequence[Sequence[Bar]]
+    ticks: Mapping[float, str]
+    shades: Sequence[tuple[float, float]]
     kinds: Sequence[OperationPlots]
-    violation: tuple[int, str] | None
+    violation: float | None
     interval: float
     unit: int | None
 
 
-def charts(run: CheckedRun, axis: Axis) -> Charts:
-    """Lay out the plots of a run on its timeline's axis."""
+def charts(run: CheckedRun, axis: Axis, exact: Container[int]) -> Charts:
+    """Lay out the plots of a run. `exact` has the indexes of the operations whose times must not be rounded."""
     operations = run.history.operations
     intervals = Intervals.for_operations(axis.first, axis.last, len(operations))
     scale = LatencyScale.of(operations)
-    by_f: defaultdict[str, list[Operation]] = defaultdict(list)
-    for operation in operations:
-        by_f[operation.f].append(operation)
-    commonest_first = {f: by_f[f] for f in sorted(by_f, key=lambda f: (-len(by_f[f]), f))}
-    kinds = [
-        OperationPlots(
-            name, len(group), _latency_plot(group, axis, intervals, scale, run.culprit), _rate_plot(group, intervals)
-        )
-        for name, group in _at_most(MAX_KINDS, commonest_first).items()
-    ]
-    faults = _lanes("fault", _fault_bars(run, axis))
-    violated_at = run.violated_at
+    kinds = []
+    for name, group in _by_type(operations):
+        latency = _latency_plot(group, intervals, scale, exact)
+        if run.culprit is not None and any(operation is run.culprit for operation in group):
+            latency = replace(latency, ring=(_x(intervals, run.culprit.invoked), scale.y(_latency(run.culprit))))
+        kinds.append(OperationPlots(name, len(group), latency, _rate_plot(group, intervals)))
     return Charts(
-        ticks={_x(axis, time): axis.clock.at(time) for time in axis.ticks()},
-        lanes=[*faults, *_lanes("leads", _leader_bars(run, axis))],
-        shades=[_merged(chain(*lane.rows)) for lane in faults],
+        ticks={_x(intervals, time): axis.clock.at(time) for time in axis.ticks()},
+        shades=_fault_ranges(run, intervals),
         kinds=kinds,
-        violation=None if violated_at is None else (_x(axis, violated_at), f"violation{axis.clock.when(violated_at)}"),
+        violation=None if run.violated_at is None else _x(intervals, run.violated_at),
         interval=intervals.width,
         unit=axis.labels.unit if axis.labels.times == "numbers" else None,
     )
@@ -173,18 +141,25 @@ class LatencyScale:
         return EXTRA_ROW * self.has_endless + round(from_top * LATENCY_HEIGHT)
 
 
+def _by_type(operations: Sequence[Operation]) -> list[tuple[str, Sequence[Operation]]]:
+    """Return the name and operations of each plot: all operations, and then each type, the most common first."""
+    by_f: defaultdict[str, list[Operation]] = defaultdict(list)
+    for operation in operations:
+        by_f[operation.f].append(operation)
+    commonest_first = {f: by_f[f] for f in sorted(by_f, key=lambda f: (-len(by_f[f]), f))}
+    combined = [("All operations", operations)] if len(by_f) > 1 else []
+    return [*combined, *_at_most(MAX_KINDS, commonest_first).items()]
+
+
 def _latency_plot(
-    operations: Sequence[Operation], axis: Axis, intervals: Intervals, scale: LatencyScale, culprit: Operation | None
+    operations: Sequence[Operation], intervals: Intervals, scale: LatencyScale, exact: Container[int]
 ) -> Plot:
-    step = 1 if len(operations) <= MAX_EXACT_POINTS else 2
-    points: defaultdict[str, set[tuple[int, int]]] = defaultdict(set)
-    pixels = replace(intervals, number=SPAN)
-    for x, column in enumerate(pixels.by_invocation(operations)):
-        for outcome, y in {(op.outcome, scale.y(_latency(op))) for op in column}:
-            points[outcome].add((x + x % step, y))
-    ring = None
-    if culprit is not None and any(operation is culprit for operation in operations):
-        ring = _x(axis, culprit.invoked), scale.y(_latency(culprit))
+    points: defaultdict[str, set[tuple[float, int]]] = defaultdict(set)
+    for number, column in enumerate(replace(intervals, number=ROUNDED_COLUMNS).by_invocation(operations)):
+        middle = round((number + 0.5) * SPAN / ROUNDED_COLUMNS)
+        for op in column:
+            x = _x(intervals, op.invoked) if op.index in exact else middle
+            points[op.outcome].add((x, scale.y(_latency(op))))
     # Failures are drawn over successes, and the small squares of `fail` over the large dots of `info`.
     outcomes = [outcome for outcome in ("ok", "info", "fail") if outcome in points]
     is_sparse = len(operations) <= MAX_SPARSE_POINTS
@@ -194,7 +169,7 @@ def _latency_plot(
         f"quantile q{fraction * 100:.0f}": _steps(latencies, scale.y)
         for fraction, latencies in quantiles(operations, intervals).items()
     }
-    return Plot(scale.height, scale.labels, lines | dots if is_sparse else dots | lines, ring)
+    return Plot(scale.height, scale.labels, lines | dots if is_sparse else dots | lines)
 
 
 def _rate_plot(operations: Sequence[Operation], intervals: Intervals) -> Plot:
@@ -214,12 +189,12 @@ def _rate_plot(operations: Sequence[Operation], intervals: Intervals) -> Plot:
     return Plot(RATE_HEIGHT, {0: label, RATE_HEIGHT: "0/s"}, paths)
 
 
-def _dots(points: Iterable[tuple[int, int]]) -> str:
+def _dots(points: Iterable[tuple[float, int]]) -> str:
     """Return an SVG path of strokes whose caps form the dots. Dots that overlap vertically become one stroke.
 
     The points (7, 10), (7, 12) and (7, 40) give `M7 10v2m0 28v0`.
     """
-    strokes: defaultdict[int, list[list[int]]] = defaultdict(list)  # For each x, [top, bottom] pairs.
+    strokes: defaultdict[float, list[list[int]]] = defaultdict(list)  # For each x, [top, bottom] pairs.
     for x, y in sorted(points):
         if not strokes[x] or y > strokes[x][-1][1] + 3:
             strokes[x].append([y, y])
@@ -239,55 +214,22 @@ def _steps(values: Sequence[T | None], y: Callable[[T], int]) -> str:
     path = []
     for number, value in enumerate(values):
         if value is not None:
-            start, stop = (round(SPAN * edge / len(values)) for edge in (number, number + 1))
+            start, stop = (round(SPAN * edge / len(values), 1) for edge in (number, number + 1))
             is_joined = number > 0 and values[number - 1] is not None
-            path.append(f"V{y(value)}H{stop}" if is_joined else f"M{start} {y(value)}H{stop}")
+            path.append(f"V{y(value)}H{stop:g}" if is_joined else f"M{start:g} {y(value)}H{stop:g}")
     return "".join(path)
 
 
-def _fault_bars(run: CheckedRun, axis: Axis) -> Iterator[tuple[str, Bar]]:
-    for fault in active(spans(run.history.nemesis, run.record.effects), axis.first, axis.last):
-        label = truncate_text(format_fault_detail(fault.detail) or " ".join(fault.targets), 80)
-        yield fault.family, Bar(_x(axis, fault.start), _x(axis, fault.stop), label, describe_span(fault, axis.clock))
-
-
-def _leader_bars(run: CheckedRun, axis: Axis) -> Iterator[tuple[str, Bar]]:
-    """Yield each term as `(lane, bar)`. One lane per server makes simultaneous leaders visible."""
-    roles = run.servers.roles if run.servers else ()
-    for term in roles:
-        if term.role in PRIMARY_ROLES:
-            title = f"{term.server} is {term.role} ({axis.clock.between(term.start, term.end)})"
-            yield f"{term.server} leads", Bar(_x(axis, term.start), _x(axis, term.end), title=title)
-
-
-def _lanes(css_class: str, bars: Iterable[tuple[str, Bar]]) -> list[Lane]:
-    by_name: defaultdict[str, list[Bar]] = defaultdict(list)
-    for name, bar in sorted(bars, key=lambda named: named[0]):
-        by_name[name].append(bar)
-    return [Lane(name, css_class, _rows(group)) for name, group in _at_most(MAX_LANES, by_name).items()]
-
-
-def _rows(bars: Sequence[Bar]) -> list[list[Bar]]:
-    """Put each bar into the first row that is free at its start."""
-    if len(bars) > MAX_BARS:
-        return [_merged(bars)]
-    rows: list[list[Bar]] = []
-    for bar in sorted(bars, key=lambda bar: bar.start):
-        if free := next((row for row in rows if row[-1].stop <= bar.start), None):
-            free.append(bar)
-        else:
-            rows.append([bar])
-    return rows if len(rows) <= MAX_ROWS else [_merged(bars)]
-
-
-def _merged(bars: Iterable[Bar]) -> list[Bar]:
-    merged: list[Bar] = []
-    for bar in sorted(bars, key=lambda bar: bar.start):
-        if merged and bar.start <= merged[-1].stop + 1:
-            merged[-1] = Bar(merged[-1].start, max(merged[-1].stop, bar.stop))
-        else:
-            merged.append(Bar(bar.start, bar.stop))
-    return merged
+def _fault_ranges(run: CheckedRun, intervals: Intervals) -> list[tuple[float, float]]:
+    ranges: list[tuple[float, float]] = []
+    for fault in active(spans(run.history.nemesis, run.record.effects), intervals.first, intervals.last):
+        start = _x(intervals, fault.start)
+        stop = SPAN if fault.stop is None else _x(intervals, fault.stop)
+        if ranges and start <= ranges[-1][1]:
+            start, previous_stop = ranges.pop()
+            stop = max(stop, previous_stop)
+        ranges.append((start, stop))
+    return ranges
 
 
 def _at_most(limit: int, groups: Mapping[str, list[T]]) -> Mapping[str, list[T]]:
@@ -306,5 +248,7 @@ def _latency(operation: Operation) -> int | None:
     return operation.completed - operation.invoked if operation.completed > operation.invoked else 0
 
 
-def _x(axis: Axis, time: int | None) -> int:
-    return axis.x(time) - LEFT
+def _x(intervals: Intervals, time: int) -> float:
+    """The decimals keep a position accurate to a pixel when the plot is zoomed in 10,000 times."""
+    share = (time - intervals.first) / (intervals.last - intervals.first)
+    return round(SPAN * min(max(share, 0), 1), 4)

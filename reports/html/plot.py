@@ -72,8 +72,9 @@ def _points(axes: "Axes", history: History, origin: int) -> None:
 
 def _quantiles(axes: "Axes", history: History, origin: int) -> None:
     intervals = Intervals.for_operations(*history.span, len(history))
-    edges = [(intervals.first - origin + number * intervals.width) / SECOND for number in range(intervals.number + 1)]
-    for fraction, series in quantiles(history, intervals).items():
+    for fraction, series in quantiles(history.operations, intervals).items():
         if any(series):
+            width = (intervals.last - intervals.first) / len(series)
+            edges = [(intervals.first - origin + number * width) / SECOND for number in range(len(series) + 1)]
             values = [latency / MILLISECOND if latency else nan for latency in series]
             axes.stairs(values, edges, baseline=None, color="black", ls=LINES[fraction], label=QUANTILES[fraction])

@@ -21,6 +21,7 @@ STYLES: Final = (
     "linearization.css",
     "viewer/layout.css",
     "viewer/overview.css",
+    "viewer/metrics.css",
     "viewer/trace.css",
     "viewer/inspector.css",
 )

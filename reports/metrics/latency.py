@@ -3,7 +3,8 @@
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import cache
 from itertools import pairwise
 from math import ceil
 from operator import attrgetter
@@ -15,11 +16,15 @@ from splitbrain.support.units import SECOND
 OUTCOMES: Final = ("ok", "fail", "info")  # `info` means that the outcome is unknown, as after a timeout.
 QUANTILES: Final = {0.5: "median", 0.95: "95 %", 0.99: "99 %"}
 """The quantiles that plots show, with their names."""
+MIN_SAMPLES: Final = {0.5: 10, 0.95: 100, 0.99: 500}
+"""A quantile needs five values above it. Otherwise, it says little more than the maximum does."""
+MIN_STEPS: Final = 4
+"""With fewer intervals, a quantile's line would suggest that the latency was steady."""
 
 
 @dataclass(frozen=True)
 class LatencyStats:
-    """The statistics of one operation type and outcome. Latencies are nanoseconds, or None without any response."""
+    """The statistics of one operation type and outcome. Latencies are nanoseconds, or None with too few responses."""
 
     f: str  # The operation type, such as `read`.
     outcome: str
@@ -70,20 +75,30 @@ def counts(operations: Iterable[Operation]) -> tuple[LatencyStats, ...]:
 
 
 def quantile(ordered: Sequence[int], fraction: float) -> int | None:
-    """Return the nearest-rank quantile of sorted values, or None if there are no values."""
-    if not ordered:
+    """Return the nearest-rank quantile of sorted values, or None if there are fewer than its `MIN_SAMPLES`."""
+    if len(ordered) < MIN_SAMPLES[fraction]:
         return None
-    rank = ceil(fraction * len(ordered))
-    return ordered[min(max(rank, 1), len(ordered)) - 1]
+    return ordered[ceil(fraction * len(ordered)) - 1]
 
 
-def quantiles(operations: Iterable[Operation], intervals: Intervals) -> dict[float, list[int | None]]:
-    """For each of `QUANTILES`, return the latency of the operations invoked in each interval, or None if it is empty.
+def quantiles(operations: Sequence[Operation], intervals: Intervals) -> dict[float, list[int | None]]:
+    """Return the latency quantiles of the operations invoked in each interval. A short history has none.
 
+    A quantile gets fewer and longer intervals if it needs them, so that an average one has twice its `MIN_SAMPLES`.
     As in Jepsen, all outcomes count: the latency of an operation without a response is the time that its client waited.
     """
-    by_interval = [_sorted_latencies(part) for part in intervals.by_invocation(operations)]
-    return {fraction: [quantile(latencies, fraction) for latencies in by_interval] for fraction in QUANTILES}
+
+    @cache
+    def samples(number: int) -> list[list[int]]:
+        return [_sorted_latencies(part) for part in replace(intervals, number=number).by_invocation(operations)]
+
+    series = {}
+    for fraction, min_samples in MIN_SAMPLES.items():
+        number = min(intervals.number, len(operations) // (2 * min_samples))
+        if number < MIN_STEPS:
+            continue
+        series[fraction] = [quantile(latencies, fraction) for latencies in samples(number)]
+    return series
 
 
 def rates(operations: Iterable[Operation], intervals: Intervals) -> dict[str, list[float]]:

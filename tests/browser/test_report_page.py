@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 from failing_runs import EVERY_SYSTEM, failing_run
-from report_viewer import NARROW, WIDE, Viewer, report_viewer
+from report_viewer import LAPTOP, NARROW, WIDE, Viewer, report_viewer
 from samples.handmade import MS, Step, build, invalid_verdict, record
 
 from splitbrain import check, linearizable, run
@@ -15,6 +15,7 @@ from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.reports.events.state import state_after
 from splitbrain.reports.html.run_page import render, render_check
+from splitbrain.reports.model.server_record import RoleSpan, ServerRecord
 from splitbrain.reports.trace.storage import read_trace
 
 pytestmark = pytest.mark.slow
@@ -94,29 +95,51 @@ def test_a_long_history_with_hostile_values(viewer: Viewer) -> None:
     assert viewer.page.title() == "invalid: primary_backup"
 
 
-@pytest.mark.parametrize("width", [1280, 390])
-def test_plots_fit_the_window_and_share_one_axis(width: int, page: Any) -> None:
+@pytest.mark.parametrize("zoom", ["", f"&range={95 * MS}_{155 * MS}"], ids=["whole", "zoomed"])
+@pytest.mark.parametrize("size", [LAPTOP, NARROW], ids=["laptop", "narrow"])
+def test_plots_fit_the_window_and_share_the_axis_of_the_overview(size: Any, zoom: str, viewer: Viewer) -> None:
     """A pause lasts from 100 to 150 ms. A stale read of 10 ms is requested as it begins."""
     steps: list[Step] = [(0, "write", 4, None, "ok", 0, 1), (1, "write", 7, None, "ok", 20, 90)]
     pause = [NemesisEvent(what="start", time=100 * MS, fault="pause"), NemesisEvent(what="heal", time=150 * MS)]
     history = build([*steps, (2, "read", None, 4, "ok", 100, 110)], nemesis=pause)
-    page.set_viewport_size({"width": width, "height": 900})
-    page.set_content(render(record(), history, [invalid_verdict(history, "stale read", range(3))]))
+    html = render(record(), history, [invalid_verdict(history, "stale read", range(3))])
+    viewer.open(html, f"#tab=metrics{zoom}", size)
 
     def box(selector: str) -> Any:
-        return page.locator(selector).last.evaluate("each => each.getBoundingClientRect().toJSON()")
+        return viewer.root.locator(selector).last.evaluate("each => each.getBoundingClientRect().toJSON()")
 
     def middle(selector: str) -> tuple[float, float]:
         found = box(selector)
         return found["x"] + found["width"] / 2, found["y"] + found["height"] / 2
 
-    start, stop = middle(".times :text-is('0.100 s')")[0], middle(".times :text-is('0.150 s')")[0]
-    for selector in (".track.fault i", ".plot .shade"):
-        assert (box(selector)["left"], box(selector)["right"]) == pytest.approx((start, stop), abs=1.5)
+    start, stop = box(".interval.fault")["left"], box(".interval.fault")["right"]
+    assert (stop - start) / box(".plot")["width"] == pytest.approx(50 / (60 if zoom else 200), abs=0.01)
+    assert (box(".plot .shade")["left"], box(".plot .shade")["right"]) == pytest.approx((start, stop), abs=1.5)
     assert middle(".plot .ring") == pytest.approx((start, middle(".plot :text-is('10 ms')")[1]), abs=1.5)
     assert middle(".plot .points") == pytest.approx(middle(".plot .ring"), abs=1.5)
     assert middle(".plot .violation")[0] == pytest.approx(start + (stop - start) / 5, abs=1.5)
-    assert box(".plot")["right"] <= width
+    assert box(".plot")["right"] <= size["width"]
+    assert viewer.texts("th") == ["Operation", "Outcome", "Count", "Max"]
+    assert viewer.root.locator(".quantile").count() == 0
+
+
+@pytest.mark.parametrize("has_groups", [True, False])
+def test_twelve_servers_leave_the_faults_and_lane_names_readable(has_groups: bool, viewer: Viewer) -> None:
+    groups = {f"g{group}s{number}": f"g{group}" for group in range(4) for number in range(3)}
+    roles = tuple(RoleSpan(name, "leader" if name.endswith("s0") else "follower", 0, 100 * MS) for name in groups)
+    servers = ServerRecord(names=tuple(groups), groups=groups if has_groups else {}, asked={}, roles=roles, logs=())
+    kill = NemesisEvent(what="start", time=100 * MS, fault="kill", targets=tuple(groups))
+    history = build([(n, "write", n, None, "ok", n, 9) for n in range(6)], nemesis=[kill])
+    viewer.open(render(record(), history, [], servers), "#tab=trace", LAPTOP)
+
+    fault, overview = (viewer.find(selector).bounding_box() for selector in (".interval.fault", ".overview"))
+    assert fault["y"] + fault["height"] <= overview["y"] + overview["height"]
+    headings = viewer.find(".lane-group :is(b, button)")
+    assert set(headings.evaluate_all("all => all.map(each => each.scrollWidth - each.clientWidth)")) == {0}
+    if has_groups:
+        assert viewer.texts(".interval.leader") == [f"g{group}s0 leader" for group in range(4)]
+        viewer.root.get_by_title("Show the servers of g3").click()
+        assert viewer.texts(".interval.stopped") == ["all stopped"] * 4 + ["kill"] * 3
 
 
 def test_transactions_show_their_cycle(viewer: Viewer) -> None:

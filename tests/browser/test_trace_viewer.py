@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from report_viewer import Viewer, report_viewer
+from report_viewer import LAPTOP, Viewer, report_viewer
 from samples.handmade import MS, record
 from samples.traced_run import (
     DROP,
@@ -210,7 +210,7 @@ def test_all_tabs_share_one_selection(viewer: Viewer) -> None:
     assert viewer.selected == PUT
     viewer.tab("Metrics")
     viewer.find(".plot").first.click()
-    plot, cursor = (viewer.find(selector).first.bounding_box() for selector in (".plot", ".plot .cursor"))
+    plot, cursor = (viewer.find(selector).first.bounding_box() for selector in (".plot", ".plots .cursor"))
     assert cursor["x"] == pytest.approx(plot["x"] + plot["width"] / 2, abs=5)
     viewer.tab("Faults")
     viewer.find("td button", "partition").click()
@@ -276,7 +276,21 @@ def test_a_window_is_stated_and_starts_from_its_snapshot(blank_viewer: Viewer) -
     assert blank_viewer.texts(".field") == []
 
 
-def test_the_inspector_is_resized_by_dragging(viewer: Viewer) -> None:
+def test_a_laptop_has_room_for_twenty_rows_of_source(blank_viewer: Viewer) -> None:
+    blank_viewer.open(page_of(traced_run()), size=LAPTOP)
+    panel, line = (blank_viewer.find(selector).first.bounding_box() for selector in (".panel", ".line-number"))
+    assert 20 * line["height"] <= panel["height"] <= LAPTOP["height"] - panel["y"]
+
+
+def test_a_shrunk_run_states_its_own_seed(blank_viewer: Viewer) -> None:
+    runs = (replace(traced_run(), record=record(facts=(("system", "raft"), ("seed", seed)))) for seed in "80")
+    blank_viewer.open(page_of(*runs))
+    assert "seed 0 (originally 8)" in blank_viewer.find(".byline").inner_text()
+
+
+@pytest.mark.parametrize("height", [768, 900])
+def test_the_inspector_is_resized_by_dragging(height: int, viewer: Viewer) -> None:
+    viewer.page.set_viewport_size({"width": 1440, "height": height})
     box = viewer.find(".inspector").bounding_box()
     drag(viewer, (box["x"], box["y"] + 20), (640, box["y"] + 20))
     assert viewer.find(".inspector").bounding_box()["width"] == 800

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 WIDE, NARROW = {"width": 1440, "height": 900}, {"width": 390, "height": 844}
+LAPTOP = {"width": 1366, "height": 768}
 _PAINTED = "new Promise(done => requestAnimationFrame(() => setTimeout(done)))"
 
 
@@ -23,10 +24,10 @@ class Viewer:
         page.on("pageerror", lambda error: self.problems.append(error.stack))
         page.on("request", lambda request: self.problems.extend(re.findall("^http.*", request.url)))
 
-    def open(self, html: str, fragment: str = "") -> None:
+    def open(self, html: str, fragment: str = "", size: dict[str, int] = WIDE) -> None:
         path = next(self._paths)
         path.write_text(html, "utf-8")
-        self.page.set_viewport_size(WIDE)
+        self.page.set_viewport_size(size)
         self.page.goto(path.as_uri() + fragment)
         self.wait()
 

@@ -26,6 +26,7 @@ from .intervals import Interval, fault_intervals, server_statuses
 
 MAX_OPERATIONS: Final = 1_000
 MAX_UNRESOLVED: Final = 200
+AXIS_LABELS: Final = 200
 MAX_LOG_LINES: Final = 2_000
 MAX_LOG_LINE_CHARS: Final = 1_000
 
@@ -87,6 +88,8 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
     }
     operations = _operation_rows(run, [operation for operation in all_operations if operation.index in included])
     times += (time for row in operations for time in (row.start, row.end) if time is not None)
+    # The time axis takes its ticks from the labelled times, and needs some outside of the window too.
+    times += (operation.invoked for operation in all_operations[:: 1 + len(all_operations) // AXIS_LABELS])
 
     context = RowContext.of(trace)
     return RunData(

@@ -1,6 +1,6 @@
 """The view model of one run for the report's templates. Its values are computed on demand."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final, Literal
@@ -10,7 +10,6 @@ from markupsafe import Markup
 from splitbrain.checkers.checker import Checker
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.history import History
-from splitbrain.histories.operation import Operation
 
 from ...counterexample.explain import Explanation, explanations
 from ...events.schema import Field, Trace
@@ -119,12 +118,17 @@ class RunView:
         keys = {op.key for op in operations}
         begun = (op for op in self.run.history.operations if op.key in keys and op.invoked <= last)
         concurrent = [op for op in begun if (op.completed or op.invoked) >= first]
-        axis = replace(self.axis, first=first, last=last)
-        return self._timeline(axis, concurrent, cycle=bool(self.counterexample.cycle))
-
-    @property
-    def whole_timeline(self) -> Markup:
-        return self._timeline(self.axis, self.run.history.operations, cycle=False)
+        history = self.run.history
+        return timeline(
+            replace(self.axis, first=first, last=last),
+            concurrent,
+            client_names(history.operations, history.labels),
+            spans(history.nemesis, self.run.record.effects),
+            self.run.servers,
+            self.counterexample,
+            cycle=bool(self.counterexample.cycle),
+            has_result=self.run.has_result,
+        )
 
     @cached_property
     def linearization(self) -> Linearization | None:
@@ -143,11 +147,20 @@ class RunView:
     @cached_property
     def charts(self) -> Charts | None:
         history = self.run.history
-        return charts(self.run, self.axis) if len(history) and has_durations(history) else None
+        if not (len(history) and has_durations(history)):
+            return None
+        return charts(self.run, self.axis, exact={operation.index for operation in self.data.operations})
 
     @cached_property
     def latencies(self) -> Sequence[LatencyStats]:
         return counts(self.run.history.operations)
+
+    @property
+    def latency_columns(self) -> dict[str, str]:
+        """The titles of the fields of `latencies` that have a value in any row."""
+        titles = {"median": "Median", "p95": "p95", "p99": "p99", "longest": "Max"}
+        filled = {field for row in self.latencies for field in titles if getattr(row, field) is not None}
+        return {field: title for field, title in titles.items() if field in filled}
 
     @cached_property
     def faults(self) -> list[FaultRow]:
@@ -170,22 +183,3 @@ class RunView:
     @property
     def warnings(self) -> tuple[str, ...]:
         return (*self.run.record.warnings, *self.run.history.warnings)
-
-    @cached_property
-    def _client_names(self) -> Mapping[int, str]:
-        return client_names(self.run.history.operations, self.run.history.labels)
-
-    def _timeline(self, axis: Axis, operations: Sequence[Operation], *, cycle: bool) -> Markup:
-        """Draw the operations and faults. With `cycle`, also draw the counterexample's dependency cycle."""
-        history = self.run.history
-        faults = spans(history.nemesis, self.run.record.effects)
-        return timeline(
-            axis,
-            operations,
-            self._client_names,
-            faults,
-            self.run.servers,
-            self.counterexample,
-            cycle=cycle,
-            has_result=self.run.has_result,
-        )

@@ -12,6 +12,7 @@ from served_runs import LINE, ROW, served
 
 from splitbrain.bench.cli import main
 from splitbrain.bench.exit_codes import BAD_INPUT
+from splitbrain.bench.web.index import MAX_LISTED
 from splitbrain.bench.web.server import RunServer
 
 
@@ -51,12 +52,21 @@ def test_runs_are_grouped_by_campaign_and_failure(server: RunServer, tmp_path: P
     shutil.copytree(tmp_path / "runs" / "default" / "bad", tmp_path / "runs" / "replay" / "bad")
     single, night = sorted(server.index.listing("", "")["sections"], key=lambda section: section.name)
     assert [(each.system, each.options, each.failures, each.runs) for each in night.failures] == [("raft", "w=1", 3, 3)]
-    assert (night.passed, len(night.runs)) == (700, 3)
+    assert (night.passed, len(night.runs)) == (700, 3 + MAX_LISTED)
     assert [(each.system, each.options, each.failures) for each in single.failures] == [
         ("ping_pong", "bug previous-ping", 2)
     ]
     assert [run.kind.grade for run in single.runs] == ["invalid", "invalid", "valid"]
     assert '<a href="/"' in get(server, "/files/default/bad/report.html")[1]
+
+
+def test_passing_runs_are_listed_with_their_mode_and_without_empty_parts(server: RunServer, tmp_path: Path) -> None:
+    rows = [msgspec.structs.replace(ROW, grade="valid", cause="", world=world) for world in ("local", "simulated")]
+    (tmp_path / "runs" / "night" / "results.jsonl").write_bytes(msgspec.json.Encoder().encode_lines(rows))
+    page = get(server, "/?system=raft")[1]
+    assert all(part in page for part in ("2 passed</small>", "<td>real</td>", "<td>simulated</td>"))
+    assert "Failure</button>" not in page
+    assert page.count("<h2>") == 1
 
 
 def test_only_files_inside_the_directory_are_served(server: RunServer, tmp_path: Path) -> None:

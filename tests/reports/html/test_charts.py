@@ -8,6 +8,7 @@ from random import Random
 from typing import Any
 
 import pytest
+from report_data import runs_in
 from samples.handmade import MS, Step, build, invalid_verdict, record
 
 from splitbrain import Test, run
@@ -24,7 +25,6 @@ from splitbrain.reports.html.timeline import Axis
 from splitbrain.reports.html.viewer.fault_rows import fault_rows
 from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.record import Crash, Liveness
-from splitbrain.reports.model.server_record import RoleSpan, ServerRecord
 
 UNITS = {"ns": 1, "µs": 1e3, "ms": 1e6, "s": 1e9}
 STALE: list[Step] = [
@@ -34,9 +34,9 @@ STALE: list[Step] = [
 ]
 
 
-def charts_of(history: History, last: int = 1000, servers: ServerRecord | None = None, **changed: object) -> Charts:
+def charts_of(history: History, last: int = 1000, **changed: object) -> Charts:
     """The plots from 0 to `last` milliseconds. With 1000, an x is a millisecond."""
-    return charts(CheckedRun(record(**changed), history, [], servers), Axis(0, last * MS, 0))
+    return charts(CheckedRun(record(**changed), history, []), Axis(0, last * MS, 0), exact=range(1000))
 
 
 def random_history(operations: int, last: int) -> History:
@@ -67,8 +67,8 @@ def dot_centres(plot: Plot, outcome: str) -> set[tuple[int, int]]:
     """The centres of all dots of an outcome."""
     (path,) = (path for name, path in plot.paths.items() if name.startswith(f"points {outcome}"))
     found, x, y = set[tuple[int, int]](), 0, 0
-    for move, right, down, length in re.findall(r"([Mm])(\d+) (\d+)v(\d+)", path):
-        x, y = (int(right), int(down)) if move == "M" else (x + int(right), y + int(down))
+    for move, right, down, length in re.findall(r"([Mm])([\d.]+) (\d+)v(\d+)", path):
+        x, y = (int(float(right)), int(down)) if move == "M" else (x + int(right), y + int(down))
         found.update((x, y + step) for step in range(int(length) + 1))
         y += int(length)
     return found
@@ -106,8 +106,8 @@ def test_quantiles_and_rates_agree_with_numpy() -> None:
     (kind,) = shown.kinds
     assert shown.interval == 90 * MS
     invoked, completed = numpy.array([(each.invoked, each.completed) for each in history]).T
-    in_intervals = [(completed - invoked)[invoked // (90 * MS) == number] for number in range(100)]
-    for percent in (50, 95, 99):
+    for percent, steps in ((50, 100), (95, 30), (99, 6)):
+        in_intervals = [(completed - invoked)[invoked // (9000 * MS // steps) == number] for number in range(steps)]
         expected = [y_of(kind.latency, numpy.percentile(took, percent, method="inverted_cdf")) for took in in_intervals]
         assert levels(kind.latency.paths[f"quantile q{percent}"]) == pytest.approx(expected, abs=1)
     (kind,) = charts_of(history, 10_000).kinds
@@ -127,44 +127,36 @@ def test_operations_without_an_end_or_a_duration_have_their_own_rows() -> None:
 def test_rare_kinds_of_operations_share_a_plot() -> None:
     steps: list[Step] = [(n, f"f{min(n, 8)}", None, None, "ok", n, n + 1) for n in range(10)]
     kinds = [(kind.name, kind.operations) for kind in charts_of(build(steps)).kinds]
-    assert kinds == [("f8", 2), ("f0", 1), ("f1", 1), ("f2", 1), ("5 others", 5)]
+    assert kinds == [("All operations", 10), ("f8", 2), ("f0", 1), ("f1", 1), ("f2", 1), ("5 others", 5)]
 
 
-def test_faults_and_leaders_are_plotted_at_their_times() -> None:
+def test_the_times_with_active_faults_are_shaded() -> None:
     nemesis = [
         *fault(0, "pause", 100, 300),
         *fault(1, "pause", 200, 400),
+        *fault(3, "kill", 420, 450, "no target"),
         *fault(2, "crash", 500, None),
-        *fault(3, "kill", 600, 700, "no target"),
         *fault(4, "partition", 700, None),
         NemesisEvent(what="heal", time=800 * MS),
     ]
-    roles = [RoleSpan("s1", "leader", 0, 500 * MS), RoleSpan("s2", "leader", 450 * MS, 900 * MS)]
-    servers = ServerRecord(names=(), asked={}, roles=(*roles, RoleSpan("s3", "follower", 0, MS)), logs=())
-    shown = charts_of(build(STALE, nemesis=nemesis), servers=servers)
-    assert {lane.name: [[(bar.start, bar.stop) for bar in row] for row in lane.rows] for lane in shown.lanes} == {
-        "crash": [[(500, 1000)]],  # The heal does not bring that server back.
-        "partition": [[(700, 800)]],
-        "pause": [[(100, 300)], [(200, 400)]],
-        "s1 leads": [[(0, 500)]],
-        "s2 leads": [[(450, 900)]],
-    }
-    assert [(bar.start, bar.stop) for bars in shown.shades for bar in bars] == [(500, 1000), (700, 800), (100, 400)]
+    # The heal does not bring the crashed server back.
+    assert charts_of(build(STALE, nemesis=nemesis)).shades == [(100, 400), (500, 1000)]
 
 
 def test_a_simulated_run_that_passes_shows_its_leader(tmp_path: Path) -> None:
     run(Test(system="raft", seed=1, faults="none", operations=10), tmp_path / "run")
     page = (tmp_path / "run" / "report.html").read_text("utf-8")
-    assert len(re.findall(r"<b>s\d leads</b>", page)) == 1
+    assert [role.name for role in runs_in(page)[0].roles].count("leader") == 1
 
 
 def test_a_wrong_response_is_marked() -> None:
     history = build(STALE)
     shown = charts(
-        CheckedRun(record(), history, [invalid_verdict(history, "stale read", [0, 1, 2])]), Axis(0, 1000 * MS, 0)
+        CheckedRun(record(), history, [invalid_verdict(history, "stale read", [0, 1, 2])]), Axis(0, 1000 * MS, 0), ()
     )
-    writes, reads = (kind.latency for kind in shown.kinds)
-    assert shown.violation == (410, "violation at 0.410 s")
+    combined, writes, reads = (kind.latency for kind in shown.kinds)
+    assert shown.violation == 410
+    assert combined.ring == reads.ring
     assert (writes.ring, reads.ring) == (None, (400, y_of(reads, 10 * MS)))
 
 
@@ -186,8 +178,7 @@ def test_a_wrong_response_is_marked() -> None:
     ],
 )
 def test_other_violations_are_marked(changed: dict[str, Any], x: int | None) -> None:
-    violation = charts_of(build(STALE), **changed).violation
-    assert (violation and violation[0]) == x
+    assert charts_of(build(STALE), **changed).violation == x
 
 
 def test_the_table_of_faults_is_sorted_and_has_the_times_of_the_history() -> None:
@@ -219,7 +210,11 @@ def test_matplotlib_plot_has_the_same_data() -> None:
     succeeded, endless = axes.collections
     assert succeeded.get_offsets().tolist() == [[0, 10], [0.2, 100], [0.4, 10]]
     assert endless.get_offsets().tolist() == [[1.2, 1]]
-    assert axes.get_legend_handles_labels()[1] == ["fault", "ok", "info", "median", "95 %", "99 %"]
-    medians = axes.patches[1].get_data().values
-    assert medians[[0, 2, 4]].tolist() == [10, 100, 10]
+    assert axes.get_legend_handles_labels()[1] == ["fault", "ok", "info"]
+    pyplot.close(axes.figure)
+
+    axes = build([(n, "read", None, None, "ok", 100 * n, 100 * n + 1 + n // 20) for n in range(80)]).plot()
+    (medians,) = (patch.get_data() for patch in axes.patches)
+    assert medians.values.tolist() == [1, 2, 3, 4]
+    assert medians.edges[[0, -1]].tolist() == [0, 7.904]
     pyplot.close(axes.figure)

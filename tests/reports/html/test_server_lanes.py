@@ -43,8 +43,6 @@ def assert_lane_matches(page: RunData, server: str, periods: list[tuple[str, int
     assert stops == [period for period in periods if period[0] in ("kill", "pause")]
 
     roles = [bar for bar in lane if bar.name in ("leader", "role")]
-    if not roles:  # The view service has none.
-        return
     responses = [operation.end for operation in page.operations if operation.outcome == "ok"]
     for kind, since, until in periods:
         if kind == "kill":

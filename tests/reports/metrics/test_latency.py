@@ -14,12 +14,11 @@ STEPS: list[Step] = [
 ]
 
 
-@pytest.mark.parametrize(
-    ("fraction", "expected"), [(0.0, 1), (0.25, 1), (0.5, 2), (0.51, 3), (0.75, 3), (0.99, 4), (1.0, 4)]
-)
-def test_quantile_is_the_nearest_rank(fraction: float, expected: int) -> None:
-    assert quantile([1, 2, 3, 4], fraction) == expected
-    assert quantile([], fraction) is None
+@pytest.mark.parametrize(("fraction", "size", "expected"), [(0.5, 10, 5), (0.95, 100, 95), (0.99, 500, 495)])
+def test_quantile_is_the_nearest_rank_of_a_large_enough_sample(fraction: float, size: int, expected: int) -> None:
+    assert quantile(range(1, size + 1), fraction) == expected
+    assert quantile(range(1, size + 2), fraction) == expected + 1
+    assert quantile(range(1, size), fraction) is None
 
 
 def test_counts_by_f_and_outcome() -> None:
@@ -29,7 +28,7 @@ def test_counts_by_f_and_outcome() -> None:
         ("write", "ok", 2),
         ("write", "fail", 1),
     ]
-    assert (rows[1].median, rows[1].p99, rows[1].longest) == (10 * MS, 30 * MS, 30 * MS)
+    assert (rows[1].median, rows[1].p99, rows[1].longest) == (None, None, 30 * MS)
     assert rows[0].longest is None, "what was never answered has no latency"
 
 
@@ -40,8 +39,15 @@ def test_rates_count_every_operation_once() -> None:
 
 
 def test_quantiles_count_the_wait_for_a_response_that_never_came() -> None:
-    took = quantiles(build(STEPS).operations, Intervals(0, 150 * MS, 3))
-    assert took[0.5] == [10 * MS, 30 * MS, None]
+    served: list[Step] = [(n, "read", None, None, "ok", 0, 10) for n in range(70)]
+    timed_out: list[Step] = [(n, "read", None, None, "info", 50, 80) for n in range(70, 80)]
+    too_few: list[Step] = [(n, "read", None, None, "ok", 100, 101) for n in range(80, 89)]
+    took = quantiles(build(served + timed_out + too_few).operations, Intervals(0, 200 * MS, 12))
+    assert took == {0.5: [10 * MS, 30 * MS, None, None]}
+
+
+def test_a_short_history_has_no_quantiles() -> None:
+    assert quantiles(build(STEPS).operations, Intervals(0, 150 * MS, 12)) == {}
 
 
 def test_an_instant_has_intervals_too() -> None:

@@ -20,7 +20,8 @@ export function clusterPanel(store) {
       const jump = link(run.clock.number(line.time), () => store.selectLog(logs.indexOf(line)));
       return element("p.entry", {}, jump, element("span", {}, line.text));
     });
-    const status = role && [role.name !== "stopped" && soft("last seen as"), element("span.tag", {}, role.text)];
+    const isReported = role?.name === "leader" || role?.name === "role";
+    const status = role && [isReported && soft("last seen as"), element("span.tag", {}, role.text)];
     const heading = element("h4", {}, element("b", {}, server), status);
     return element("section", {}, heading, lines);
   }

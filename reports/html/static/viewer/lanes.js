@@ -6,11 +6,17 @@ import { groupBy } from "./lists.js";
 /** @import { Run } from "./run.js" */
 /** @import { TraceEvent } from "./types.js" */
 
+/** @typedef {{ group: string, nodes: string[], name: string, width: number }} Lane */
+
 /** Pixels, as in trace.css. */
 export const ROW_HEIGHT = 24;
 const MIDDLE = ROW_HEIGHT / 2;
-const NARROWEST = 18;
+const NARROWEST = 22;
 const WIDEST = 40;
+const NAME_LETTER_WIDTH = 8;
+const GROUP_LETTER_WIDTH = 6;
+/** A longer name is truncated. */
+const MOST_LETTERS = 12;
 const STATUS_KINDS = ["invoke", "complete", "start", "kill", "pause", "resume"];
 
 export class Lanes {
@@ -19,34 +25,58 @@ export class Lanes {
    * @type {Map<string, boolean>}
    */
   #chosen = new Map();
-  /** @type {{ group: string, nodes: string[] }[]} */
+  /** @type {Lane[]} */
   #lanes = [];
-  #spacing = WIDEST;
+  #hasRotatedNames = false;
 
   /** @param {Run} run */
   constructor(run) {
     this.run = run;
-    const nodes = run.trace.nodes.toSorted((a, b) => a.kind.localeCompare(b.kind));
-    this.groups = groupBy(nodes, (node) => node.group || `${node.kind}s`);
+    const clients = run.trace.nodes.filter((node) => node.kind === "client").map((node) => node.name);
+    this.groups = [...groupBy(clients, () => "clients"), ...run.serverGroups];
   }
 
   get width() {
-    return this.#lanes.length * this.#spacing;
+    return totalWidth(this.#lanes);
   }
 
   /**
-   * Collapses the clients, and then the replica groups, if their lanes do not fit.
+   * While the lanes do not fit, collapses the clients, then collapses the replica groups, and then rotates the names.
    * @param {number} room Pixels.
    */
   layOut(room) {
-    const allFit = this.run.trace.nodes.length * NARROWEST <= room;
-    const serversFit = (this.run.servers.length + 1) * NARROWEST <= room;
-    this.#lanes = [...this.groups].flatMap(([group, members]) => {
-      const nodes = members.map((node) => node.name);
-      const fits = allFit || group === "servers" || (serversFit && group !== "clients");
-      return (this.#chosen.get(group) ?? fits) ? nodes.map((node) => ({ group, nodes: [node] })) : [{ group, nodes }];
+    const all = this.#lanesWith(() => true);
+    const allServers = this.#lanesWith((group) => group !== "clients");
+    const fewest = this.#lanesWith((group) => group === "servers");
+    const lanes = [all, allServers].find((candidate) => totalWidth(candidate) <= room) ?? fewest;
+    const isLong = (/** @type {Lane} */ lane) => lane.nodes.length === 1 && lane.name.length > 2;
+    this.#hasRotatedNames = totalWidth(lanes) > room && lanes.some(isLong);
+    const spare = Math.max(0, Math.floor((room - totalWidth(lanes)) / lanes.length));
+    for (const lane of lanes) {
+      if (this.#hasRotatedNames && isLong(lane)) lane.width = NARROWEST;
+      else if (lane.width < WIDEST) lane.width = Math.min(WIDEST, lane.width + spare);
+    }
+    this.#lanes = lanes;
+  }
+
+  /**
+   * Lanes that are just wide enough for their headings.
+   * @param {(group: string) => boolean} isExpanded Applies unless the user has chosen.
+   * @returns {Lane[]}
+   */
+  #lanesWith(isExpanded) {
+    return this.groups.flatMap(([group, nodes]) => {
+      const groupWidth = nodes.length > 1 ? textWidth(group, GROUP_LETTER_WIDTH) : 0;
+      if (nodes.length > 1 && !(this.#chosen.get(group) ?? isExpanded(group))) {
+        const name = `×${nodes.length}`;
+        return { group, nodes, name, width: Math.max(textWidth(name, NAME_LETTER_WIDTH), groupWidth) };
+      }
+      return nodes.map((node) => {
+        const name = nodes.length > 1 ? shortName(node, group) : node;
+        const width = Math.max(textWidth(name, NAME_LETTER_WIDTH), Math.ceil(groupWidth / nodes.length));
+        return { group, nodes: [node], name, width };
+      });
     });
-    this.#spacing = Math.max(NARROWEST, Math.min(WIDEST, Math.floor(room / this.#lanes.length)));
   }
 
   /** @param {() => void} redraw */
@@ -58,19 +88,18 @@ export class Lanes {
         redraw();
       };
       const title = `${isExpanded ? "Collapse" : "Expand"} ${group}`;
-      const names = lanes.map(({ nodes }) => {
-        const name = isExpanded ? this.#shortName(nodes[0], group) : `×${nodes.length}`;
-        return element("b", { title: nodes.join(", ") }, name);
-      });
-      const hasHeading = lanes.length > 1 || !isExpanded || lanes[0].nodes[0].startsWith(group);
+      const names = lanes.map(({ nodes, name, width }) =>
+        element("b", { title: nodes.join(", "), style: `width:${width}px` }, name),
+      );
+      const hasHeading = lanes.length > 1 || !isExpanded;
       return element(
         "div.lane-group",
-        { style: `width:${lanes.length * this.#spacing}px` },
+        { style: `width:${totalWidth(lanes)}px` },
         hasHeading && element("button", { click, title, "aria-expanded": isExpanded }, group),
         element("div", {}, names),
       );
     });
-    return element("div.lane-names", {}, groups);
+    return element(this.#hasRotatedNames ? "div.lane-names.rotated" : "div.lane-names", {}, groups);
   }
 
   /**
@@ -134,22 +163,32 @@ export class Lanes {
     return this.run.roleAt(nodes[0], time)?.name ?? "";
   }
 
-  /**
-   * `g1s2` becomes `s2` in a narrow lane of the group `g1`.
-   * @param {string} node
-   * @param {string} group
-   */
-  #shortName(node, group) {
-    const fits = (node.length + 1) * 7.5 <= this.#spacing;
-    if (fits) return node;
-    return (node.startsWith(group) && node.slice(group.length)) || node.replace(/^(process|client) /, "");
-  }
-
   /** @param {string | undefined} node */
   #x(node) {
     const position = this.#lanes.findIndex((lane) => lane.nodes.includes(node ?? ""));
-    return position < 0 ? undefined : Math.floor((position + 0.5) * this.#spacing) + 0.5;
+    if (position < 0) return undefined;
+    return totalWidth(this.#lanes.slice(0, position)) + Math.floor(this.#lanes[position].width / 2) + 0.5;
   }
+}
+
+/** @param {Lane[]} lanes */
+function totalWidth(lanes) {
+  return lanes.reduce((sum, lane) => sum + lane.width, 0);
+}
+
+/** @param {string} text @param {number} letterWidth */
+function textWidth(text, letterWidth) {
+  return Math.max(NARROWEST, Math.min(text.length, MOST_LETTERS) * letterWidth + 6);
+}
+
+/**
+ * `g1s2` becomes `s2` below the heading `g1`, `web-2` becomes `2` below `web`, and `process 3` becomes `3`.
+ * @param {string} node
+ * @param {string} group
+ */
+function shortName(node, group) {
+  const rest = node.startsWith(group) ? node.slice(group.length).replace(/^[-_]/, "") : "";
+  return rest || node.replace(/^(process|client) /, "");
 }
 
 /** @param {TraceEvent} event @param {string} node */

@@ -4,7 +4,7 @@ import { Clock } from "./clock.js";
 import { bisect, groupBy } from "./lists.js";
 import { States } from "./states.js";
 
-/** @import { Location, RunData, TraceEvent } from "./types.js" */
+/** @import { Location, RunData, TraceEvent, TraceNode } from "./types.js" */
 
 /** @param {string} encoded The output of reports/html/viewer/packing.py. */
 export async function loadRun(encoded) {
@@ -33,12 +33,14 @@ export class Run {
     this.events = events;
     this.functions = data.trace.functions ?? [];
     this.servers = data.trace.nodes.filter((node) => node.kind === "server").map((node) => node.name);
+    this.serverGroups = serverGroups(data.trace.nodes);
     this.states = new States(this.events, data.trace.windows ?? []);
     this.operations = new Map(data.operations.map((operation) => [operation.index, operation]));
     this.operationsByClient = groupBy(data.operations, (operation) => operation.client);
     this.rolesByNode = groupBy(data.roles, (role) => role.nodes[0]);
+    const recorded = data.roles.filter((role) => role.name !== "unknown");
     /** The end of the recording of roles. A role that lasts until then was never seen to end. */
-    this.rolesEnd = data.roles.reduce((latest, role) => Math.max(latest, role.end), 0);
+    this.rolesEnd = recorded.reduce((latest, role) => Math.max(latest, role.end), 0);
     this.eventsByOperation = groupBy(this.events, (event) => event.operation);
     this.eventsByTime = groupBy(this.events, (event) => event.time);
     this.killsAndStarts = events.filter((event) => event.kind === "kill" || event.kind === "start");
@@ -105,4 +107,14 @@ export class Run {
   locationText(location) {
     return `${this.functions[location.function].file.split("/").at(-1)}:${location.line}`;
   }
+}
+
+/**
+ * The names of the servers in each replica group. Without groups, or with one for each server, all are in `servers`.
+ * @param {TraceNode[]} nodes
+ */
+function serverGroups(nodes) {
+  const groupOf = new Map(nodes.filter((node) => node.kind === "server").map((node) => [node.name, node.group]));
+  const hasReplicas = new Set(groupOf.values()).size < groupOf.size;
+  return groupBy([...groupOf.keys()], (server) => (hasReplicas && groupOf.get(server)) || "servers");
 }

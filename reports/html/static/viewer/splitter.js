@@ -13,7 +13,8 @@ export function splitter(pane, dimension) {
     if (!handle.hasPointerCapture(event.pointerId)) return;
     const { right, bottom } = pane.getBoundingClientRect();
     const size = dimension === "width" ? right - event.clientX : bottom - event.clientY;
-    pane.style.setProperty(`--${dimension}`, `clamp(15%, ${size}px, 85%)`);
+    const unit = dimension === "width" ? "vw" : "%";
+    pane.style.setProperty(`--${dimension}`, `clamp(15${unit}, ${size}px, 85${unit})`);
   });
   return handle;
 }

@@ -9,7 +9,8 @@ import { counted } from "./lists.js";
 
 const OVERSCAN = 4;
 /** The share of the table's width that the lanes should take at most. */
-const LANE_SHARE = 0.27;
+const LANE_SHARE = 0.28;
+const LANE_SHARE_WITHOUT_EFFECTS = 0.4;
 
 export class EventTable {
   /** @type {Map<TraceEvent, HTMLElement>} */
@@ -40,7 +41,8 @@ export class EventTable {
     const longestPlace = events.reduce((longest, event) => Math.max(longest, event.place.length), 4);
     this.pane.style.setProperty("--place", `${Math.min(longestPlace, 20)}ch`);
     this.pane.style.setProperty("--time", `${Math.max(4, clock.number(events.at(-1)?.time ?? 0).length) + 1}ch`);
-    this.lanes.layOut(this.pane.clientWidth * LANE_SHARE);
+    const hasEffects = events.some((event) => event.effect);
+    this.lanes.layOut(this.pane.clientWidth * (hasEffects ? LANE_SHARE : LANE_SHARE_WITHOUT_EFFECTS));
     fill(
       this.heading,
       element("span.gutter"),
@@ -48,7 +50,7 @@ export class EventTable {
       this.lanes.heading(() => this.#layOut()),
       element("span.place", {}, "Node"),
       element("span.summary", {}, "Event"),
-      events.some((event) => event.effect) && element("span.outcome", {}, "Effect"),
+      hasEffects && element("span.outcome", {}, "Effect"),
     );
     this.#redraw();
   }
@@ -114,7 +116,7 @@ export class EventTable {
     row.classList.toggle("failure", event === run.failure);
     row.classList.toggle("key-event", event.isMain);
     row.classList.toggle("raised", Boolean(event.errors));
-    row.classList.toggle("new-role", event.previous_role !== undefined);
+    row.classList.toggle("new-role", event.previous_role !== undefined && event.kind !== "kill");
     return row;
   }
 

@@ -3,6 +3,7 @@
 import { element, fill, find, findAll, link, soft } from "./dom.js";
 import { mountWatch } from "./field-panel.js";
 import { mountInspector } from "./inspector.js";
+import { mountMetrics } from "./metrics.js";
 import { mountHistory, mountLogs } from "./records.js";
 import { EventTable } from "./table.js";
 import { mountToolbar } from "./toolbar.js";
@@ -57,21 +58,6 @@ function mountTrace(tab, store) {
   mountToolbar(find(tab, ".toolbar"), store);
   mountInspector(find(tab, ".inspector"), store);
   new EventTable(find(tab, ".event-table"), store);
-}
-
-/** @param {HTMLElement} tab @param {Store} store */
-function mountMetrics(tab, store) {
-  const [start, end] = [Number(tab.dataset.start), Number(tab.dataset.end)];
-  for (const plot of findAll(tab, ".plot")) {
-    plot.append(element("div.cursor"));
-    plot.addEventListener("click", (event) => {
-      const { left, width } = plot.getBoundingClientRect();
-      store.select(store.run.eventAt(start + ((event.clientX - left) / width) * (end - start)));
-    });
-  }
-  store.subscribe(["selection"], () => {
-    tab.style.setProperty("--at", `${(100 * (store.view.selection.time - start)) / (end - start)}%`);
-  });
 }
 
 /**

@@ -1,23 +1,27 @@
-// The rows of the overview: operations, roles, the owners of the key, and faults.
+// The rows of the overview: faults, operations, roles, and the owners of the key.
 
 import { distinctSorted, groupBy } from "./lists.js";
 
 /** @import { Run } from "./run.js" */
-/** @import { Interval } from "./types.js" */
 
 /** @typedef {{ start: number, end: number, text: string, style: string, operation?: number, node?: string }} Bar */
-/** @typedef {{ name: string, bars: Bar[] }} Track */
+/** @typedef {{ name: string, bars: Bar[], isGroup?: boolean }} Track */
 
 /** With more clients or servers than this, several share a track. */
 const MOST_TRACKS = 6;
 
-/** @param {Run} run @returns {Track[]} */
-export function tracksOf(run) {
+/**
+ * Faults come first, so that many servers cannot push them out of view.
+ * @param {Run} run
+ * @param {Set<string>} expandedGroups
+ * @returns {Track[]}
+ */
+export function tracksOf(run, expandedGroups) {
   const tracks = [
-    ...clientTracks(run),
-    ...serverTracks(run),
-    ...ownerTracks(run),
     ...faultTracks(run),
+    ...clientTracks(run),
+    ...serverTracks(run, expandedGroups),
+    ...ownerTracks(run),
     windowTrack(run),
   ];
   return tracks.filter((track) => track.bars.length > 0);
@@ -48,20 +52,54 @@ function clientTracks({ data, operationsByClient }) {
 }
 
 /**
- * A track for each server, or with many servers one for the leaders of each group.
+ * A track for each server, or with many servers in several groups, an expandable one for each group.
  * @param {Run} run
+ * @param {Set<string>} expandedGroups
  * @returns {Track[]}
  */
-function serverTracks(run) {
-  const servers = run.trace.nodes.filter((node) => node.kind === "server");
-  const groups = groupBy(servers, (node) => (servers.length > MOST_TRACKS && node.group) || node.name);
-  const bar = (/** @type {Interval} */ role) => ({ ...role, style: role.name, node: role.nodes[0] });
-  return [...groups].map(([name, members]) => {
-    const bars = members.flatMap((node) => run.rolesByNode.get(node.name) ?? []).map(bar);
-    if (members.length === 1) return { name, bars };
-    const leaders = bars.filter(({ style }) => style === "leader");
-    return { name, bars: leaders.map((leader) => ({ ...leader, text: `${leader.node} ${leader.text}` })) };
+function serverTracks(run, expandedGroups) {
+  const isCrowded = run.servers.length > MOST_TRACKS && run.serverGroups.size > 1;
+  return [...run.serverGroups].flatMap(([group, servers]) => {
+    const tracks = servers.map((node) => {
+      const statuses = run.rolesByNode.get(node) ?? [];
+      return { name: node, bars: statuses.map((status) => ({ ...status, style: status.name, node })) };
+    });
+    if (!isCrowded || servers.length === 1) return tracks;
+    return [groupTrack(group, tracks), ...(expandedGroups.has(group) ? tracks : [])];
   });
+}
+
+/**
+ * Shows the group's running leaders, and the times at which all its servers are stopped.
+ * @param {string} name
+ * @param {Track[]} members
+ * @returns {Track}
+ */
+function groupTrack(name, members) {
+  const changes = new Set(members.flatMap(({ bars }) => bars.flatMap(({ start, end }) => [start, end])));
+  const times = [...changes].sort((a, b) => a - b);
+  /** @type {Bar[]} */
+  const bars = [];
+  for (const [position, end] of times.slice(1).entries()) {
+    const start = times[position];
+    const statuses = members.flatMap(
+      (member) => member.bars.findLast((bar) => bar.start <= start && start < bar.end) ?? [],
+    );
+    const status = groupStatus(statuses, members.length);
+    const previous = bars.at(-1);
+    if (previous?.text === status.text) previous.end = end;
+    else bars.push({ ...status, start, end });
+  }
+  return { name, bars, isGroup: true };
+}
+
+/** @param {Bar[]} statuses The statuses of a group's servers at one time. @param {number} size */
+function groupStatus(statuses, size) {
+  const { leader: leaders, stopped, role } = Object.fromEntries(groupBy(statuses, (status) => status.style));
+  if (leaders)
+    return { style: "leader", text: `${leaders.map((leader) => leader.node).join(", ")} ${leaders[0].text}` };
+  if (stopped?.length === size) return { style: "stopped", text: "all stopped" };
+  return role ? { style: "role", text: "no leader seen" } : { style: "unknown", text: "roles unknown" };
 }
 
 /** @param {Run} run @returns {Track[]} */
