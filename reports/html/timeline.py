@@ -75,9 +75,10 @@ class Axis:
         return LEFT + (time - self.first) * (WIDTH - LEFT - RIGHT) // (self.last - self.first)
 
     def ticks(self) -> range:
-        """Return up to eight round times."""
+        """Return up to eight round times, or five if they are long dates or timestamps."""
+        most = 8 if len(self.clock.at(self.last)) <= 15 else 5
         steps = (digit * 10**power for power in count() for digit in (1, 2, 5))
-        step = next(step for step in steps if self.last - self.first < 8 * step)
+        step = next(step for step in steps if self.last - self.first < most * step)
         # Start at the first time that is a whole number of steps from the origin.
         return range(self.first + (self.origin - self.first) % step, self.last + 1, step)
 

@@ -74,6 +74,11 @@ def counts(operations: Iterable[Operation]) -> tuple[LatencyStats, ...]:
     return tuple(_count(f, outcome, groups[f, outcome]) for f, outcome in rows)
 
 
+def filled_columns(rows: Sequence[LatencyStats], **titles: str) -> dict[str, str]:
+    """Return the `titles`, by field name, of the columns that have a value in any row."""
+    return {field: title for field, title in titles.items() if any(getattr(row, field) is not None for row in rows)}
+
+
 def quantile(ordered: Sequence[int], fraction: float) -> int | None:
     """Return the nearest-rank quantile of sorted values, or None if there are fewer than its `MIN_SAMPLES`."""
     if len(ordered) < MIN_SAMPLES[fraction]:

@@ -249,11 +249,13 @@ def _liveness(record: "RunRecord") -> Iterator[Line]:
 
 
 def _operations(history: History) -> Iterator[Line]:
-    from ..metrics.latency import counts
+    from ..metrics.latency import counts, filled_columns
 
-    rows = [("operations", "", "count", "median", "p99", "max")]
-    for row in counts(history.operations):
-        times = (duration(row.median), duration(row.p99), duration(row.longest))
+    stats = counts(history.operations)
+    columns = filled_columns(stats, median="median", p99="p99", longest="max")
+    rows = [("operations", "", "count", *columns.values())]
+    for row in stats:
+        times = (duration(getattr(row, field)) for field in columns)
         rows.append((sanitize_text(row.f), row.outcome, f"{row.count:,}", *times))
     yield Line("")
     for position, text in enumerate(aligned(rows, left=2)):

@@ -108,7 +108,7 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
         culprit=culprit,
         is_stuck=run.violation is not None and run.violation.kind == "liveness",
         roles=server_statuses(run, trace, start, end),
-        faults=list(fault_intervals(run, end)),
+        faults=list(fault_intervals(run, start, end)),
         logs=[] if is_redacted else _logs(run, trace),
         is_redacted=is_redacted,
     )

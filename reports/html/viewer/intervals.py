@@ -10,7 +10,7 @@ from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 from splitbrain.nemesis.family import STOPS
 
 from ...events.schema import Trace
-from ...formatting.fault_spans import spans
+from ...formatting.fault_spans import active, spans
 from ...formatting.text import sanitize_text, truncate_text
 from ...model.checked_run import CheckedRun
 from ...trace.history_events import fault_text
@@ -26,8 +26,9 @@ class Interval(msgspec.Struct, frozen=True):
     end: int
 
 
-def fault_intervals(run: CheckedRun, end: int) -> Iterator[Interval]:
-    for fault in spans(run.history.nemesis, run.record.effects):
+def fault_intervals(run: CheckedRun, start: int, end: int) -> Iterator[Interval]:
+    """Yield the faults that had targets."""
+    for fault in active(spans(run.history.nemesis, run.record.effects), start, end):
         text = truncate_text(fault_text(fault.family, fault.detail or ", ".join(fault.targets)), 300)
         stop = end if fault.stop is None else fault.stop
         yield Interval(sanitize_text(fault.family), text, fault.targets, fault.start, stop)

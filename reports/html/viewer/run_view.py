@@ -18,7 +18,7 @@ from ...formatting.fault_spans import spans
 from ...formatting.times import TimeFormat, format_of, has_durations
 from ...metrics.crash_points import location_label
 from ...metrics.fault_phase import under_faults
-from ...metrics.latency import LatencyStats, counts
+from ...metrics.latency import LatencyStats, counts, filled_columns
 from ...model.assertions import Assertion
 from ...model.checked_run import CheckedRun
 from ...trace.from_history import trace_of_history
@@ -157,10 +157,7 @@ class RunView:
 
     @property
     def latency_columns(self) -> dict[str, str]:
-        """The titles of the fields of `latencies` that have a value in any row."""
-        titles = {"median": "Median", "p95": "p95", "p99": "p99", "longest": "Max"}
-        filled = {field for row in self.latencies for field in titles if getattr(row, field) is not None}
-        return {field: title for field, title in titles.items() if field in filled}
+        return filled_columns(self.latencies, median="Median", p95="p95", p99="p99", longest="Max")
 
     @cached_property
     def faults(self) -> list[FaultRow]:

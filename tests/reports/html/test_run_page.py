@@ -213,6 +213,7 @@ def test_the_servers_of_a_database_are_shown_with_their_roles_and_logs() -> None
     logs = (LogLine("n2", 35 * MS, "<b>elected"),)
     servers = ServerRecord(names=("n1", "n2"), asked={0: "n1", 1: "n1", 2: "n2"}, roles=roles, logs=logs)
     (data,) = runs_in(render(record(), history, [invalid_verdict(history, "stale read", [0, 1, 2])], servers))
-    assert [(role.name, role.nodes) for role in data.roles] == [("leader", ("n1",)), ("leader", ("n2",))]
+    assert [role.nodes for role in data.roles if role.name == "leader"] == [("n1",), ("n2",)]
+    assert [role.nodes for role in data.roles if role.name == "unknown"] == [("n1",), ("n2",), ("n2",)]
     assert [operation.server for operation in data.operations[:3]] == ["n1", "n1", "n2"]
     assert data.logs == list(logs)
