@@ -32,6 +32,10 @@ ROUNDED_COLUMNS: Final = 500
 """The number of positions on the time axis for operations that the overview omits."""
 MAX_SPARSE_POINTS: Final = 250
 """Above this number of operations, points are smaller, and the quantile lines are drawn on top of them."""
+DRAWING_ORDER: Final = ("ok", "info", "fail")
+"""Failures are drawn over successes, and the small squares of `fail` over the large dots of `info`."""
+ABSOLUTE_MOVE_EVERY: Final = 50
+"""Relative moves keep a path short, but the browser's rounding errors add up until the next absolute move."""
 
 T = TypeVar("T")
 
@@ -63,6 +67,7 @@ class Charts:
     Attributes:
         ticks: The time label at each x, for browsers without JavaScript.
         shades: The x ranges in which any fault was active.
+        combined: The plots of all `kinds` together. The browser copies their points, so the page stores each once.
         violation: The violation's x.
         interval: The bucket width for rates, in nanoseconds.
         unit: The nanoseconds per timestamp unit of the file, if that unit may be a guess.
@@ -70,7 +75,9 @@ class Charts:
 
     ticks: Mapping[float, str]
     shades: Sequence[tuple[float, float]]
+    combined: OperationPlots | None
     kinds: Sequence[OperationPlots]
+    is_sparse: bool
     violation: float | None
     interval: float
     unit: int | None
@@ -81,16 +88,30 @@ def charts(run: CheckedRun, axis: Axis, exact: Container[int]) -> Charts:
     operations = run.history.operations
     intervals = Intervals.for_operations(axis.first, axis.last, len(operations))
     scale = LatencyScale.of(operations)
-    kinds = []
-    for name, group in _by_type(operations):
-        latency = _latency_plot(group, intervals, scale, exact)
+    is_sparse = len(operations) <= MAX_SPARSE_POINTS
+
+    def plots(name: str, group: Sequence[Operation], points: Mapping[str, str]) -> OperationPlots:
+        lines = {
+            f"quantile q{fraction * 100:.0f}": _steps(latencies, scale.y)
+            for fraction, latencies in quantiles(group, intervals).items()
+        }
+        ring = None
         if run.culprit is not None and any(operation is run.culprit for operation in group):
-            latency = replace(latency, ring=(_x(intervals, run.culprit.invoked), scale.y(_latency(run.culprit))))
-        kinds.append(OperationPlots(name, len(group), latency, _rate_plot(group, intervals)))
+            ring = _x(intervals, run.culprit.invoked), scale.y(_latency(run.culprit))
+        latency = Plot(scale.height, scale.labels, {**lines, **points} if is_sparse else {**points, **lines}, ring)
+        return OperationPlots(name, len(group), latency, _rate_plot(group, intervals))
+
+    kinds = [
+        plots(name, group, _points(group, intervals, scale, exact)) for name, group in _by_type(operations).items()
+    ]
+    outcomes = {operation.outcome for operation in operations}
+    empty_paths = {f"points {outcome}": "" for outcome in DRAWING_ORDER if outcome in outcomes}
     return Charts(
         ticks={_x(intervals, time): axis.clock.at(time) for time in axis.ticks()},
         shades=_fault_ranges(run, intervals),
+        combined=plots("All operations", operations, empty_paths) if len(kinds) > 1 else None,
         kinds=kinds,
+        is_sparse=is_sparse,
         violation=None if run.violated_at is None else _x(intervals, run.violated_at),
         interval=intervals.width,
         unit=axis.labels.unit if axis.labels.times == "numbers" else None,
@@ -141,35 +162,26 @@ class LatencyScale:
         return EXTRA_ROW * self.has_endless + round(from_top * LATENCY_HEIGHT)
 
 
-def _by_type(operations: Sequence[Operation]) -> list[tuple[str, Sequence[Operation]]]:
-    """Return the name and operations of each plot: all operations, and then each type, the most common first."""
+def _by_type(operations: Sequence[Operation]) -> Mapping[str, list[Operation]]:
+    """Return the operations of each plot, the most common type first."""
     by_f: defaultdict[str, list[Operation]] = defaultdict(list)
     for operation in operations:
         by_f[operation.f].append(operation)
     commonest_first = {f: by_f[f] for f in sorted(by_f, key=lambda f: (-len(by_f[f]), f))}
-    combined = [("All operations", operations)] if len(by_f) > 1 else []
-    return [*combined, *_at_most(MAX_KINDS, commonest_first).items()]
+    return _at_most(MAX_KINDS, commonest_first)
 
 
-def _latency_plot(
+def _points(
     operations: Sequence[Operation], intervals: Intervals, scale: LatencyScale, exact: Container[int]
-) -> Plot:
+) -> dict[str, str]:
+    """Return the SVG path of each outcome, by CSS class."""
     points: defaultdict[str, set[tuple[float, int]]] = defaultdict(set)
     for number, column in enumerate(replace(intervals, number=ROUNDED_COLUMNS).by_invocation(operations)):
         middle = round((number + 0.5) * SPAN / ROUNDED_COLUMNS)
         for op in column:
             x = _x(intervals, op.invoked) if op.index in exact else middle
             points[op.outcome].add((x, scale.y(_latency(op))))
-    # Failures are drawn over successes, and the small squares of `fail` over the large dots of `info`.
-    outcomes = [outcome for outcome in ("ok", "info", "fail") if outcome in points]
-    is_sparse = len(operations) <= MAX_SPARSE_POINTS
-    size_class = " sparse" if is_sparse else ""
-    dots = {f"points {outcome}{size_class}": _dots(points[outcome]) for outcome in outcomes}
-    lines = {
-        f"quantile q{fraction * 100:.0f}": _steps(latencies, scale.y)
-        for fraction, latencies in quantiles(operations, intervals).items()
-    }
-    return Plot(scale.height, scale.labels, lines | dots if is_sparse else dots | lines)
+    return {f"points {outcome}": _dots(points[outcome]) for outcome in DRAWING_ORDER if outcome in points}
 
 
 def _rate_plot(operations: Sequence[Operation], intervals: Intervals) -> Plot:
@@ -199,13 +211,14 @@ def _dots(points: Iterable[tuple[float, int]]) -> str:
         if not strokes[x] or y > strokes[x][-1][1] + 3:
             strokes[x].append([y, y])
         strokes[x][-1][1] = y
-    path = []
+    path: list[str] = []
+    pen_x, pen_y = 0.0, 0
     for x, column in strokes.items():
-        pen = None
         for top, bottom in column:
-            path.append(f"M{x} {top}" if pen is None else f"m0 {top - pen}")
-            path.append(f"v{bottom - top}")
-            pen = bottom
+            is_absolute = len(path) % ABSOLUTE_MOVE_EVERY == 0
+            move = f"M{x} {top}" if is_absolute else f"m{round(x - pen_x, 4):.7g} {top - pen_y}"
+            path.append(f"{move}v{bottom - top}")
+            pen_x, pen_y = x, bottom
     return "".join(path)
 
 

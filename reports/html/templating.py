@@ -37,6 +37,7 @@ def render_template(
     `styles` are files in `static/`, and `script` is source text. The defaults are for the pages that list runs.
     """
     css = "".join(map(_static, ("page.css", *styles)))
+    css = re.sub(r"\n +|/\*.*?\*/", " ", css)  # Omit indentation and comments.
     if script is None:
         script = _static("lists.js") + (_static("live.js") if served else "")
     # The Content Security Policy. Pages quote the system's output, so only the embedded script may run.

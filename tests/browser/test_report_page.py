@@ -118,6 +118,8 @@ def test_plots_fit_the_window_and_share_the_axis_of_the_overview(size: Any, zoom
     assert middle(".plot .ring") == pytest.approx((start, middle(".plot :text-is('10 ms')")[1]), abs=1.5)
     assert middle(".plot .points") == pytest.approx(middle(".plot .ring"), abs=1.5)
     assert middle(".plot .violation")[0] == pytest.approx(start + (stop - start) / 5, abs=1.5)
+    combined = box(".combined .points")  # From the first write to the read.
+    assert combined["width"] == pytest.approx(2 * (stop - start), abs=1.5)
     assert box(".plot")["right"] <= size["width"]
     assert viewer.texts("th") == ["Operation", "Outcome", "Count", "Max"]
     assert viewer.root.locator(".quantile").count() == 0

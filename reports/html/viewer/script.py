@@ -1,6 +1,7 @@
 """Joins the viewer's JavaScript modules into one script, so that a report is one file and needs no build step.
 
 The modules may use only `import { a, b } from "./name.js"`, and `export` before a function, a class or a constant.
+Indentation and comments are removed to keep reports small, so a string must not span lines.
 """
 
 import re
@@ -14,6 +15,7 @@ MODULES: Final = Path(__file__).parents[1] / "static" / "viewer"
 _IMPORT: Final = re.compile(r'\nimport (\{[^}]*\}) from "\./([\w.-]+)";')
 _EXPORT: Final = re.compile(r"\nexport (?:async function|function|class|const) (\w+)")
 _JSDOC: Final = re.compile(r"/\*\*\s.*?\*/\s*", re.DOTALL)
+_INDENT_AND_COMMENT: Final = re.compile(r"^ *(//.*\n)?", re.MULTILINE)
 
 
 @cache
@@ -29,4 +31,5 @@ def _scope(name: str, source: str) -> str:
     """Wrap a module in a function that returns its exports. Its imports become lookups in `modules`."""
     exports = ", ".join(_EXPORT.findall(source))
     body = _IMPORT.sub(r'\nconst \1 = modules["\2"];', source).replace("\nexport ", "\n")
-    return f'modules["{name}"] = (() => {{\n{_JSDOC.sub("", body)}return {{ {exports} }};\n}})();\n'
+    body = _INDENT_AND_COMMENT.sub("", _JSDOC.sub("", body))
+    return f'modules["{name}"] = (() => {{\n{body}return {{ {exports} }};\n}})();\n'

@@ -66,10 +66,10 @@ def y_of(plot: Plot, latency: float) -> float:
 def dot_centres(plot: Plot, outcome: str) -> set[tuple[int, int]]:
     """The centres of all dots of an outcome."""
     (path,) = (path for name, path in plot.paths.items() if name.startswith(f"points {outcome}"))
-    found, x, y = set[tuple[int, int]](), 0, 0
-    for move, right, down, length in re.findall(r"([Mm])([\d.]+) (\d+)v(\d+)", path):
-        x, y = (int(float(right)), int(down)) if move == "M" else (x + int(right), y + int(down))
-        found.update((x, y + step) for step in range(int(length) + 1))
+    found, x, y = set[tuple[int, int]](), 0.0, 0
+    for move, right, down, length in re.findall(r"([Mm])([\d.]+) (-?\d+)v(\d+)", path):
+        x, y = (float(right), int(down)) if move == "M" else (round(x + float(right), 4), y + int(down))
+        found.update((int(x), y + step) for step in range(int(length) + 1))
         y += int(length)
     return found
 
@@ -127,7 +127,7 @@ def test_operations_without_an_end_or_a_duration_have_their_own_rows() -> None:
 def test_rare_kinds_of_operations_share_a_plot() -> None:
     steps: list[Step] = [(n, f"f{min(n, 8)}", None, None, "ok", n, n + 1) for n in range(10)]
     kinds = [(kind.name, kind.operations) for kind in charts_of(build(steps)).kinds]
-    assert kinds == [("All operations", 10), ("f8", 2), ("f0", 1), ("f1", 1), ("f2", 1), ("5 others", 5)]
+    assert kinds == [("f8", 2), ("f0", 1), ("f1", 1), ("f2", 1), ("5 others", 5)]
 
 
 def test_the_times_with_active_faults_are_shaded() -> None:
@@ -154,9 +154,9 @@ def test_a_wrong_response_is_marked() -> None:
     shown = charts(
         CheckedRun(record(), history, [invalid_verdict(history, "stale read", [0, 1, 2])]), Axis(0, 1000 * MS, 0), ()
     )
-    combined, writes, reads = (kind.latency for kind in shown.kinds)
+    writes, reads = (kind.latency for kind in shown.kinds)
     assert shown.violation == 410
-    assert combined.ring == reads.ring
+    assert shown.combined.latency.ring == reads.ring
     assert (writes.ring, reads.ring) == (None, (400, y_of(reads, 10 * MS)))
 
 

@@ -10,6 +10,7 @@ const SPAN = 1000;
 
 /** @param {HTMLElement} tab @param {Store} store */
 export function mountMetrics(tab, store) {
+  combinePoints(tab);
   const [first, last] = [Number(tab.dataset.start), Number(tab.dataset.end)];
   for (const plots of findAll(tab, ".plots")) {
     const axis = new TimeAxis(plots, store, (time) => store.select(store.run.eventAt(time)));
@@ -19,5 +20,16 @@ export function mountMetrics(tab, store) {
         svg.setAttribute("viewBox", `${left} 0 ${right - left || SPAN} ${svg.getAttribute("height")}`);
       }
     });
+  }
+}
+
+/**
+ * Copies the points of each operation type into the plot of all operations.
+ * @param {HTMLElement} tab
+ */
+function combinePoints(tab) {
+  for (const combined of tab.querySelectorAll(".combined .points")) {
+    const parts = tab.querySelectorAll(`.one-type [class="${combined.classList}"]`);
+    combined.setAttribute("d", [...parts].map((part) => part.getAttribute("d")).join(""));
   }
 }
