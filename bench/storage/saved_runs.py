@@ -41,6 +41,7 @@ class SavedRun:
     origin: Origin | None = None
     summary: str = ""  # for a pass, the `sentence` without its counts and caveats
     caveat_count: int = 0
+    world: str = "simulated"
 
     @property
     def exit_code(self) -> int:
@@ -82,6 +83,7 @@ def load_saved_run(directory: Path) -> SavedRun | None:
         origin=results.origin,
         summary=record.summary,
         caveat_count=len(record.caveats),
+        world=test.world,
     )
 
 
@@ -96,6 +98,7 @@ class _Test(msgspec.Struct):
     seed: int
     bug: str | None = None
     options: tuple[tuple[str, str], ...] = ()
+    world: str = "simulated"
 
 
 class _Recorded(msgspec.Struct):
