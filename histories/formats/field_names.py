@@ -67,7 +67,7 @@ NAMES: Final[dict[str, str]] = {
     + " opval payload body amount delta increment addend by step new newvalue",
     "output": "out output outputs result results answer returnvalue retval ret return response resp res reply returned "
     + _expand_templates(
-        _VALUE_TEMPLATES, "out output read resp response result reply return returned ret received observed got"
+        _VALUE_TEMPLATES, "out output read resp response result reply return returned ret received observed got get"
     )
     + " read received observed actual got granted acquired gotlock lockacquired lockgranted obtained locked members "
     "elements balances previous",
@@ -99,6 +99,11 @@ RANKS: Final = {
 
 STANDARD_NAMES: Final = words("process client clientid f op operation key value in out input output call return")
 """Names that take precedence over other names with the same meaning."""
+
+EXPORTED_COLUMNS: Final = frozenset(
+    ("index", "process", "f", "key", "input", "output", "outcome", "call", "return", "invoked")
+)
+"""The columns that identify a frame produced by `to_pandas`."""
 
 TABLES: Final = words("table tablename collection")
 NAMESPACES: Final = TABLES | words("bucket namespace keyspace schema")

@@ -10,6 +10,7 @@ from typing import Final
 
 from ...field_mapping import (
     ALL,
+    BLANK_ERROR,
     ECHO,
     MEANINGS,
     OWN,
@@ -23,7 +24,9 @@ from ...field_mapping import (
 from ..vocabulary import READ_OPS, VAGUE_ALIASES, WRITE_OPS, known_meaning, operation, set_operations
 
 UNUSED_ARGUMENT: Final = UnsupportedChoice(
-    "an argument that matters", "no bundled model supports it: use a custom model with --model module:NAME"
+    "an argument that matters",
+    "no bundled model supports it: use a custom model with --model module:NAME",
+    is_of_extra_field=True,
 )
 
 _SHARED_MEANINGS: Final = ("rounded", "retry")
@@ -190,6 +193,8 @@ class MappingBuilder:
             return meanings[0]
         if token == ALL:
             subject = f"what {f} returns" if "previous" in meanings else f"how the responses to {f} are encoded"
+        elif token == BLANK_ERROR:
+            subject = "what an empty error message means"
         elif token == ECHO:
             subject = f"why {f} returns its input"
         else:
