@@ -15,6 +15,7 @@ import msgspec
 from msgspec import Struct
 
 from splitbrain.errors import UsageError
+from splitbrain.support.advice import Advice, advice_with
 
 Options: TypeAlias = Mapping[tuple[str, str], str]
 """Entries of `--fields`, `--answers` and `--f`: `--fields key=term` is `{("fields", "key"): "term"}`.
@@ -67,7 +68,7 @@ class UnsupportedChoice(Struct, frozen=True):
     """A possible interpretation of a file that cannot be checked, so no option selects it."""
 
     label: str
-    advice: str
+    advice: str | Advice
     only_adds: bool = False
     """Whether it can only add violations, so that an invalid history stays invalid."""
     is_of_extra_field: bool = False
@@ -75,7 +76,8 @@ class UnsupportedChoice(Struct, frozen=True):
 
 
 MISREAD_VALUES: Final = UnsupportedChoice(
-    "another field or encoding", "pass --fields input=NAME,output=NAME, or record read and written values in one form"
+    "another field or encoding",
+    advice_with("pass {}, or record read and written values in one form", "fields", "input=NAME,output=NAME"),
 )
 
 
@@ -215,7 +217,7 @@ def option_token(value: object) -> str:
 
 
 def command_line(options: Options) -> str:
-    """Format the options as shell arguments."""
+    """Format the options as shell arguments, or as keyword arguments during `splitbrain.check`."""
     from shlex import quote
 
     flags: dict[str, list[str]] = {"format": [], "fields": [], "answers": [], "f": []}
@@ -224,7 +226,14 @@ def command_line(options: Options) -> str:
             flags[flag].append(f"{name}={meaning}" if name else meaning)
     if unused := [name for flag, name in options if flag == "none"]:
         flags["fields"].append(f"none={'+'.join(unused)}")
-    return " ".join(f"--{flag} {quote(','.join(entries))}" for flag, entries in flags.items() if entries)
+    texts = {flag: ",".join(entries) for flag, entries in flags.items() if entries}
+    shell = " ".join(f"--{flag} {quote(text)}" for flag, text in texts.items())
+    return str(Advice(shell, python=", ".join(f"{flag}={text!r}" for flag, text in texts.items())))
+
+
+def option_text(raw_option: RawOption) -> str:
+    """Convert `fields` or `answers` from Python to the text of its command-line option."""
+    return ",".join(_entries(raw_option))
 
 
 def parse(fields: RawOption = "", answers: RawOption = "") -> Options:

@@ -13,7 +13,7 @@ ambiguities, and its `answers` the meanings of responses. `history.reread` reads
 import os
 from collections.abc import Iterator
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 from msgspec.structs import astuple, replace
@@ -28,7 +28,14 @@ from splitbrain.checkers.models.operation_names import renamed, with_standard_na
 from splitbrain.checkers.responses import COUNTER_UPDATES, STATUS_CODES
 from splitbrain.checkers.transactions.levels import respects_time
 from splitbrain.checkers.verdict import Validity, Verdict
-from splitbrain.errors import ContractError, HistoryError, InvalidResponseError, NoTimesError, OperationError
+from splitbrain.errors import (
+    ContractError,
+    HistoryError,
+    InvalidResponseError,
+    NoTimesError,
+    OperationError,
+    UnsupportedOperationError,
+)
 from splitbrain.histories import initial
 from splitbrain.histories.field_mapping import (
     COUNT,
@@ -43,6 +50,7 @@ from splitbrain.histories.jepsen_store import file_of, store_of
 from splitbrain.histories.line_numbers import LineNumbers
 from splitbrain.histories.store import load_with
 from splitbrain.histories.time_limit import RECORDS_PER_CHECK, OutOfTimeError, time_limit
+from splitbrain.support.advice import TIME_OPTION, Advice, spelled
 
 from ..storage.file_names import HISTORY
 from .check_result import CheckResult as CheckResult
@@ -72,11 +80,6 @@ if TYPE_CHECKING:
 
     from .ambiguous_input import Comparison
 
-_OUT_OF_TIME: Final = (
-    "timed out before every interpretation of the file was checked: increase --time, or choose one "
-    "with the options shown under `Read as`"
-)
-
 
 def check_history(
     source: str | History, options: CheckOptions, budget: Budget, name: str = ""
@@ -96,7 +99,7 @@ def check_history(
         with time_limit(budget.seconds):
             history = _load(file, options)
     except OutOfTimeError:
-        reason = "timed out while reading the file: increase --time"
+        reason = f"timed out while reading the file: increase {TIME_OPTION}"
         yield unknown_result(History(), options, budget, name or source, reason)
         return
     except NoTimesError as error:
@@ -163,7 +166,10 @@ class _Check(Struct, frozen=True):
         try:
             comparison = self._compare_interpretations(history)
         except OutOfTimeError:
-            yield self.unknown_result(history, history.reading, _OUT_OF_TIME)
+            choose = Advice("the options shown under `Read as`", "fields= and answers=")
+            advice = f"increase {TIME_OPTION}, or choose one with {choose}"
+            reason = f"timed out before every interpretation of the file was checked: {advice}"
+            yield self.unknown_result(history, history.reading, reason)
             return
         if comparison is not None and comparison.alternatives:
             result = self.unknown_result(history, history.reading, comparison.sentence)
@@ -331,7 +337,8 @@ class _Check(Struct, frozen=True):
         if record is not None and record.grade in ("invalid", "crashed"):
             return result
         if record is None or record.grade in ("unknown", "interrupted"):
-            reason = "the run's own checkers reached no verdict and are not loaded: pass --workload or --model"
+            option = Advice("--workload or --model", "model=")
+            reason = f"the run's own checkers reached no verdict and are not loaded: pass {option}"
             return replace(result, stage=_unknown(reason))
         own = Verdict("of the run", Validity.VALID, f"according to the run's own checkers: {record.sentence}")
         return replace(result, stage=Verdicts((own,)))
@@ -382,7 +389,7 @@ def _without_excluded(history: History) -> History:
     """Remove the operations that --f excludes, and add a warning with their count."""
     included = history.filter(lambda operation: operation.f != IGNORED_OPERATION)
     if len(included) < len(history):
-        warning = f"--f excluded {len(history) - len(included):,} of {len(history):,} operations"
+        warning = f"{spelled('f')} excluded {len(history) - len(included):,} of {len(history):,} operations"
         return included.with_warnings((*included.warnings, warning))
     return included
 
@@ -395,7 +402,7 @@ def _verdicts_of(choice: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
         if not choice.is_inferred:
             raise
         # The model was only inferred, so this is not an error in the history.
-        advice = "" if "--f " in error.reason else f": {ADVICE}"
+        advice = "" if isinstance(error, UnsupportedOperationError) else f": {ADVICE}"
         what = f"the model {choice.model.name}" if choice.model else "any known model"
         yield _unknown(f"the history does not fit {what}: {error.reason}{advice}")
     except (AttributeError, TypeError, ValueError) as error:  # A model's step may have returned the wrong shape.

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.advice import spelled
 
 from .model import Adapted, Model
 from .try_lock import with_rejections_failed
@@ -21,7 +22,7 @@ HOLDER_RELEASES = "only its holder releases it"
 """The assumption of the models that track a lock's holder."""
 AMBIGUOUS_NAMES_REASON = (
     "no two clients request the same lock, so the values may instead name concurrent holders of a single lock: "
-    "pass --model {}:single, or --fields key=FIELD if they name locks"
+    "pass {}, or {} if they name locks"
 )
 
 
@@ -44,7 +45,8 @@ def with_names_as_keys(history: History, model_name: str) -> tuple[History, tupl
     history = history.with_operations(named)
     if _may_name_holders(history):
         # With `unjudged` set, the history can still fail, but cannot be reported as valid.
-        history = history.with_source(unjudged=AMBIGUOUS_NAMES_REASON.format(model_name))
+        reason = AMBIGUOUS_NAMES_REASON.format(spelled("model", f"{model_name}:single"), spelled("fields", "key=FIELD"))
+        history = history.with_source(unjudged=reason)
     return history, notes
 
 
@@ -58,7 +60,8 @@ def unknown_holders_reason(history: History, *, is_reentrant: bool = False) -> s
     needs_holders = is_reentrant or any(f == "release" for f, _ in history.counts)
     if not history.labels.anonymous or not needs_holders:
         return ""
-    return "without clients, the lock's holders are unknown: pass --fields client=NAME, or --model mutex:anybody"
+    advice = f"pass {spelled('fields', 'client=NAME')}, or {spelled('model', 'mutex:anybody')}"
+    return f"without clients, the lock's holders are unknown: {advice}"
 
 
 def _may_name_holders(history: History) -> bool:

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from splitbrain.errors import HistoryError, InvalidResponseError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.advice import Advice, spelled
 
 from . import grow_only_sets
 from .model import Adapted, Model, Step
@@ -23,11 +24,15 @@ def adapt(model: Model, history: History) -> Adapted:
     """Build the model for the history. Raise InvalidResponseError for a response that is not a boolean."""
     # grow_only_sets.py passes its model here. Initial values per key replace its step, which removes the label.
     if kind_of(model) != "set":
-        raise UsageError("a set with remove or contains takes one initial value for all keys, as in [1,2]")
+        raise UsageError(
+            "a set with remove, contains or results of add takes one initial value for all keys, as in [1,2]"
+        )
     history = _with_booleans(history)
-    if have_no_input(history, {"remove", "contains"}):  # The keys are the elements, as in a map.
+    lookups = functions(history) & {"remove", "contains"}
+    if lookups and have_no_input(history, lookups):  # The keys are the elements, as in a map.
         if "read" in functions(history) or any(operation.key is None for operation in history):
-            raise HistoryError("remove and contains have no element: specify its field with --fields input=NAME")
+            option = spelled("fields", "input=NAME")
+            raise HistoryError(f"remove and contains have no element: specify its field with {option}")
         history = map_operations(history, lambda each: replace(each, input=None))
     whole = Model(
         model.name,
@@ -63,8 +68,10 @@ def _with_booleans(history: History) -> History:
                 f"operation {operation.index}: {operation.f} returns {format_model_value(operation.output)}, "
                 "not true or false"
             )
+            options = Advice("--fields output=NAME or --answers", "fields='output=NAME' or answers=")
             raise InvalidResponseError(
-                f"{what}: name its response with --fields output=NAME or --answers", operation.index
+                f"{what}: name its response with {options}",
+                operation.index,
             )
         return replace(operation, output=bool(operation.output))
 
