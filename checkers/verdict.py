@@ -88,7 +88,8 @@ class Evidence:
         anomaly: The name of the pattern, such as "stale read".
         culprit: The index of the operation to look at first.
         states: Descriptions of the possible states just before the culprit returned, given these operations.
-        answers: The culprit's allowed results, given all other results. Empty if not verified.
+        answers: The culprit's allowed results, given all other valid results. Empty if not verified.
+        example_response: One allowed result of an update, if there are too many for `answers`.
         formerly: The anomaly's less specific name in earlier releases, or "".
         stuck: Where the search got stuck, if no short proof was found.
         is_proof: False if `operations` only illustrate the violation, and the verdict depends on the full history.
@@ -114,6 +115,7 @@ class Evidence:
     stuck: StuckPoint | None = None
     is_proof: bool = True
     line: int | None = field(default=None, compare=False)
+    example_response: str = ""
 
     def __repr__(self) -> str:
         indexes = ", ".join(str(operation.index) for operation in self.operations[:MAX_REPR_OPERATIONS])

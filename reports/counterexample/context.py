@@ -7,6 +7,7 @@ from typing import Final
 from splitbrain.histories.operation import Operation, Value
 
 from ..formatting.implied_values import installs, observed_value, refused
+from ..formatting.text import either
 from ..formatting.times import TimeFormat
 
 MAX_OBSERVERS: Final = 30
@@ -34,12 +35,21 @@ class AnomalyContext:
     scope: Sequence[Operation]
     clock: TimeFormat
     valid_responses: tuple[str, ...] = ()
+    example_response: str = ""
+    """One valid response, if there are too many for `valid_responses`."""
     has_tags: bool = False
     """Whether the model is an object store, whose gets return a tag as well as the value."""
     refusals: tuple[Operation, ...] = ()
     """The failed register writes, each of which would explain the culprit's response if it took effect."""
     elsewhere: Operation | None = None
     """The write of the culprit's value to another key."""
+
+    @property
+    def expected(self) -> str:
+        """The culprit's valid responses, as in `1 or 2`, or else an example. It is "" if none is known."""
+        if self.valid_responses:
+            return either(self.valid_responses)
+        return f"a result such as {either([self.example_response])}" if self.example_response else ""
 
     def observers(self) -> tuple[Operation, ...]:
         """Return the counterexample's operations that observed a value: the culprit, then the latest first."""

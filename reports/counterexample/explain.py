@@ -30,7 +30,7 @@ from splitbrain.histories.selection import concerning
 
 from ..formatting.clients import client_names, with_client_names
 from ..formatting.fault_spans import Span, active, describe_series, describe_span, spans
-from ..formatting.implied_values import READS, WRITERS, attempted_value, refused
+from ..formatting.implied_values import READS, WRITERS, attempted_value, expected_base, refused
 from ..formatting.implied_values import observed_value as shown_by
 from ..formatting.text import error_of, format_key, format_response, format_value, keyed_request, request
 from ..formatting.times import TimeFormat, format_of
@@ -264,6 +264,8 @@ def _explanation(
     # Also list the related writes, each with a remark.
     failed_writes = _refusals(evidence, operations)
     remarks = dict.fromkeys(_allowed_writes(evidence, scope), ALLOWED_REMARK)
+    if culprit and (base := expected_base(culprit, evidence.answers, scope)) and base not in operations:
+        remarks[base] = "the expected result extends its value"
     if other_key_write:
         remarks[other_key_write] = f"to another key, {format_key(other_key_write.key)}"
     remarks |= dict.fromkeys(failed_writes, "would explain the result if it took effect")
@@ -278,7 +280,13 @@ def _explanation(
     case = AnomalyContext(
         evidence.anomaly, evidence.key, tuple(operations), culprit, constraints, scope, headline_clock, evidence.answers
     )
-    case = replace(case, has_tags=has_tags, refusals=failed_writes, elsewhere=other_key_write)
+    case = replace(
+        case,
+        has_tags=has_tags,
+        refusals=failed_writes,
+        elsewhere=other_key_write,
+        example_response=evidence.example_response,
+    )
     explanation = Explanation(
         anomaly=evidence.anomaly,
         key=format_key(evidence.key),

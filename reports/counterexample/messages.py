@@ -27,12 +27,13 @@ from ..formatting.implied_values import (
     WRITERS,
     attempted_value,
     can_be_composed,
+    expected_base,
     installs,
     observed_value,
     refused,
     stored_value,
 )
-from ..formatting.text import either, format_key, format_response, format_value, noun, request
+from ..formatting.text import format_key, format_response, format_value, noun, request
 from . import collection_messages
 from .cas_chains import skipped_write
 from .context import MAX_OBSERVERS, AnomalyContext
@@ -174,6 +175,12 @@ def _lost_append(case: AnomalyContext) -> Iterator[str]:
                 yield f"{_with_expected(case, reader)} ({_acknowledged(case, append)})"
 
 
+def _appended_to_another_value(case: AnomalyContext) -> Iterator[str]:
+    """Describe an append whose result does not start with the value that an acknowledged write left."""
+    if case.culprit is not None and (write := expected_base(case.culprit, case.valid_responses, case.scope)):
+        yield f"{_with_expected(case, case.culprit)} ({_acknowledged(case, write)})"
+
+
 def _skipped_by_chain(case: AnomalyContext) -> Iterator[str]:
     """Describe a chain of compare-and-sets that builds on an old write, and ignores a newer acknowledged one."""
     culprit = case.culprit
@@ -262,9 +269,9 @@ def _total(operation: Operation) -> int | None:
 def _generic(case: AnomalyContext) -> str:
     subject = f"these {case.constraints} operations" if case.constraints > 1 else "this operation"
     if case.culprit is not None and case.culprit.f == "cas" and case.valid_responses == ("false",):
-        return f"{_observation_text(case, case.culprit)}, but the compare-and-set should have returned false"
-    if case.culprit is not None and case.valid_responses:
-        return f"{_observation_text(case, case.culprit)}; expected {either(case.valid_responses)}"
+        return f"{_observation_text(case, case.culprit)}, but it should have returned false"
+    if case.culprit is not None and case.expected:
+        return f"{_observation_text(case, case.culprit)}; expected {case.expected}"
     if case.culprit is not None and case.constraints == 1:
         return f"{_observation_text(case, case.culprit)}, which no linearization allows"
     if case.culprit is not None and (observed_value(case.culprit) or case.culprit.f not in WRITERS):
@@ -279,6 +286,7 @@ COMMON_FINDERS: Final[tuple[Finder, ...]] = (
     _seen_replaced,
     _lost_append,
     _appended_twice,
+    _appended_to_another_value,
     _skipped_by_chain,
 )
 """The finders for all anomalies, tried after the specific ones.
@@ -358,7 +366,7 @@ def _observation_text(case: AnomalyContext, operation: Operation) -> str:
     seen = observed_value(operation)
     if seen is None:
         request_text = f"{request(operation, 40)}{_key_text(case, ' on ')}"
-        response = format_response(operation, 60, has_result=operation == case.culprit and bool(case.valid_responses))
+        response = format_response(operation, 60, has_result=operation == case.culprit and bool(case.expected))
         result = format_value(operation.output) if isinstance(operation.output, bool) else response
         return f"process {operation.process}'s {request_text} returned {result}{_time_text(case, operation)}"
     value_text = f"{_key_text(case, ' ', ' =')} {format_value(seen.value, 40)}"
@@ -377,8 +385,7 @@ def _refusal(operation: Operation) -> str:
 
 def _with_expected(case: AnomalyContext, reader: Operation) -> str:
     """For example `process 3 read x = 4 at 1.204 s, expected 7`. Only the culprit's allowed results are known."""
-    has_expected = case.valid_responses and reader is case.culprit and reader.f != "cas"
-    expected = either(case.valid_responses) if has_expected else ""
+    expected = case.expected if reader is case.culprit and reader.f != "cas" else ""
     observation = _observation_text(case, reader)
     return f"{observation}, expected {expected}" if 0 < len(expected) <= MAX_EXPECTED_CHARS else observation
 

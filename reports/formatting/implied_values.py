@@ -8,7 +8,7 @@ successful `cas 3 → 4`, the *observed* value is 3, and the *attempted* and *st
 has only the attempted value.
 """
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Final
 
 from msgspec import Struct
@@ -88,6 +88,26 @@ def stored_value(operation: Operation) -> KnownValue | None:
     if operation.f == "append" and isinstance(operation.output, str):
         return KnownValue(operation.output)
     return None
+
+
+def expected_base(append: Operation, allowed: Collection[str], operations: Iterable[Operation]) -> Operation | None:
+    """Return the last acknowledged write whose value the append could have extended, but did not.
+
+    `allowed` has the append's valid responses, as JSON. If `append "b"` returned "b" instead of "ab", the result is the
+    write that left "a".
+    """
+    if append.f != "append" or not isinstance(append.input, str) or not isinstance(append.output, str):
+        return None
+    from json import dumps
+
+    base = None
+    for write in operations:
+        stored = stored_value(write) if write.key == append.key and write.precedes(append) else None
+        if stored is None or not isinstance(stored.value, str) or append.output.startswith(stored.value):
+            continue
+        if dumps(stored.value + append.input, ensure_ascii=False) in allowed:
+            base = write
+    return base
 
 
 def can_be_composed(value: str, operations: Iterable[Operation], once: str | None = None) -> bool:

@@ -15,7 +15,7 @@ from splitbrain.histories.operation import Operation, Value
 from splitbrain.nemesis.family import WITHHOLDING
 
 from ..events.values import encode, words_in
-from ..formatting.implied_values import refused
+from ..formatting.implied_values import expected_base, refused
 from ..formatting.operation_values import written
 from ..formatting.text import format_key, format_value
 from ..model.checked_run import CheckedRun
@@ -69,6 +69,9 @@ def expected_writes(run: CheckedRun) -> tuple[Operation, ...]:
         return ()
     contradicted = [op for op in run.history.operations if op.index == run.violation.contradicts]
     writes = [op for op in contradicted if written(op) is not None] or list(_writers(run, [*contradicted]))
+    base = expected_base(culprit, run.violation.allowed, run.history.operations)
+    if base is not None and base not in writes:
+        writes.append(base)
     missing = set(run.violation.allowed) - {format_value(written(op)) for op in writes}
     for other in reversed(run.history.operations):
         is_candidate = other.key == culprit.key and other.invoked <= (culprit.completed or 0)

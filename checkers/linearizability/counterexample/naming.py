@@ -20,7 +20,7 @@ from ...verdict import Evidence, Validity, weakened
 from ..engines import choose
 from ..engines.engine import Conflict
 from ..remaining_budget import Deadline
-from .allowed_responses import allowed_responses
+from .allowed_responses import allowed_responses, example_response
 from .confirm import REFERENCE_BUDGET, is_counterexample, violation_position
 from .failed_writes import explaining_failed_writes
 from .states_before import states_before
@@ -101,7 +101,9 @@ def with_anomaly(
     for operation in explaining:
         named = _with_operation(model, operations, named, operation, clock)
     states = tuple(sorted(map(model.describe_state, states_before(model, named, clock))))
-    return replace(named, states=states, answers=allowed_responses(model, operations, culprit, clock))
+    answers = allowed_responses(model, operations, culprit, clock)
+    example = "" if answers else example_response(model, operations, culprit, clock)
+    return replace(named, states=states, answers=answers, example_response=example)
 
 
 def _with_operation(
