@@ -104,7 +104,7 @@ def format_key(key: Value) -> str:
 
 
 def request(operation: Operation, limit: int = 60) -> str:
-    """Format the request without its key: `write 7`, `compare-and-set 3 → 4`, `read`, `transfer 1 from 4 to 3`."""
+    """Format the request without its key: `write 7`, `cas 3 → 4`, `read`, `transfer 1 from 4 to 3`."""
     value = operation.input
     if operation.f == "txn" and (steps := _steps(value)):
         return sanitize_text(
@@ -114,7 +114,7 @@ def request(operation: Operation, limit: int = 60) -> str:
         source, target, amount = (format_value(part, limit) for part in value)
         return f"transfer {amount} from {source} to {target}"
     if operation.f == "cas" and isinstance(value, tuple) and len(value) == 2:
-        return f"compare-and-set {format_value(value[0], limit)} → {format_value(value[1], limit)}"
+        return f"cas {format_value(value[0], limit)} → {format_value(value[1], limit)}"
     if operation.f == "put-if" and isinstance(value, tuple) and len(value) == 2:
         return f"put {format_value(value[1], limit)} if the tag is {format_value(value[0], limit)}"
     if operation.f == "delete-if":
@@ -174,9 +174,9 @@ def _elements(value: Value) -> str:
 
 
 def noun(operation: Operation, limit: int = 60) -> str:
-    """Format the request as a noun phrase: `write of 7`, `compare-and-set of 3 → 4`, `read`."""
-    verb, _, arguments = request(operation, limit).partition(" ")
-    return f"{verb} of {arguments}" if arguments else verb
+    """Format the request as a noun phrase: `write of 7`, `cas 3 → 4`, `read`."""
+    text = request(operation, limit)
+    return text if operation.f == "cas" else text.replace(" ", " of ", 1)
 
 
 def format_response(operation: Operation, limit: int = 60, *, has_result: bool = False) -> str:
@@ -222,9 +222,6 @@ def variant(bug: str | None, options: Iterable[tuple[str, str]]) -> str:
 
 def label(operation: Operation, limit: int = 28) -> str:
     """Return a short label for the operation: `write 7`, `read → 4`, `cas 3 → 4`."""
-    value = operation.input
-    if operation.f == "cas" and isinstance(value, tuple) and len(value) == 2:
-        return f"cas {format_value(value[0], limit)} → {format_value(value[1], limit)}"
     if operation.f in READS and operation.outcome == "ok":
         return f"{operation.f} → {format_value(operation.output, limit)}"
     return request(operation, limit)

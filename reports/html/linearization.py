@@ -258,12 +258,11 @@ _WHY_UNPLACED: Final = {
 
 
 def _label(operation: Operation, limit: int, *, has_result: bool) -> str:
-    """Return a label such as `write 7`, `read → 4` or `cas 3 to 4 → no response`."""
+    """Return a label such as `write 7`, `read → 4` or `cas 3 → 4: no response`."""
     request_text = request(operation, 10_000)
     response = format_response(operation, 10_000, has_result=has_result)
-    if operation.f == "cas":
-        request_text = request_text.replace("compare-and-set", "cas", 1).replace(" → ", " to ", 1)
-    return truncate_text(request_text, limit) + ("" if response == OK else f" → {elided(response, limit)}")
+    separator = ": " if operation.f == "cas" else " → "
+    return truncate_text(request_text, limit) + ("" if response == OK else separator + elided(response, limit))
 
 
 def _set_difference_text(allowed: object, actual: Value) -> str:

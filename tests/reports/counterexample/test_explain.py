@@ -46,7 +46,7 @@ def test_a_write_that_a_chain_of_compare_and_sets_skipped_is_named() -> None:
         (2, "cas", (4, 5), True, "ok", 700, 800),
     ]
     assert headline(steps, "not linearizable") == (
-        "process 2's compare-and-set 4 → 5 on x succeeded at 0.800 s "
+        "process 2's cas 4 → 5 on x succeeded at 0.800 s "
         "(already acknowledged: write of 3 by process 1 at 0.500 s); "
         "the replaced value derives from the older write of 2"
     )
@@ -111,7 +111,7 @@ def test_refused_yet_visible(outcome: Outcome, output: Value, said: str) -> None
     steps: list[Step] = [(0, "cas", (4, 9), output, outcome, 0, 50), (1, "read", None, 9, "ok", 100, 200)]
     assert headline(steps, "refused, yet visible") == (
         "process 1 read x = 9 at 0.200 s, but the only operation that writes 9, "
-        f"the compare-and-set of 4 → 9 by process 0, {said} at 0.050 s"
+        f"the cas 4 → 9 by process 0, {said} at 0.050 s"
     )
 
 
@@ -122,8 +122,8 @@ def test_two_successful_compare_and_sets_of_one_value() -> None:
         (2, "cas", (4, 6), True, "ok", 150, 250),
     ]
     assert headline(steps, "two successful compare-and-sets of one value") == (
-        "process 1 and process 2 both succeeded in replacing x = 4 (compare-and-set 4 → 5 at 0.200 s, "
-        "compare-and-set 4 → 6 at 0.250 s), but only one operation writes 4"
+        "process 1 and process 2 both succeeded in replacing x = 4 (cas 4 → 5 at 0.200 s, "
+        "cas 4 → 6 at 0.250 s), but only one operation writes 4"
     )
 
 

@@ -83,7 +83,7 @@ def writers(history: History, value: str, *, refused: bool = True) -> list[Opera
     return [o for o in found if refused or not (o.outcome == "fail" or (o.outcome == "ok" and o.output is False))]
 
 
-SEES = r"process (\d+)(?: read x =|'s compare-and-set) (\w+)(?: → \w+ on x succeeded)? at ([\d.]+) s"
+SEES = r"process (\d+)(?: read x =|'s cas) (\w+)(?: → \w+ on x succeeded)? at ([\d.]+) s"
 
 
 def is_overwritten(history: History, text: str) -> bool:
@@ -173,8 +173,8 @@ def is_refused(history: History, text: str) -> bool:
 def is_swapped_twice(history: History, text: str) -> bool:
     said = re.fullmatch(
         r"process (\d+) (?:and process (\d+) both succeeded|succeeded twice) in replacing x = (\w+) "
-        r"\(compare-and-set .+ at ([\d.]+) s, "
-        r"compare-and-set .+ at ([\d.]+) s\), but (only one|no) operation writes \3"
+        r"\(cas .+ at ([\d.]+) s, "
+        r"cas .+ at ([\d.]+) s\), but (only one|no) operation writes \3"
         r"( without failing)?",
         text,
     )

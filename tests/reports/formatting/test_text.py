@@ -91,8 +91,8 @@ def test_json_can_be_printed_in_any_encoding() -> None:
 def test_operation_formatting() -> None:
     swap = operation("cas", (3, 4), True)
     assert (request(swap), noun(swap), label(swap)) == (
-        "compare-and-set 3 → 4",
-        "compare-and-set of 3 → 4",
+        "cas 3 → 4",
+        "cas 3 → 4",
         "cas 3 → 4",
     )
     assert format_response(swap) == "ok"

@@ -38,7 +38,7 @@ def partial_linearization(history, model):
             [WRITE, (1, "cas", (1, 2), True, "ok", 2, 4), (2, "cas", (1, 3), True, "ok", 3, 5)],
             {
                 "2": "expected false, got true",
-                "1": "the response fits, but then process 1's cas 1 to 2 cannot be linearized",
+                "1": "the response fits, but then process 1's cas 1 → 2 cannot be linearized",
             },
         ),
         (
