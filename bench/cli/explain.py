@@ -11,6 +11,7 @@ project: then nothing is imported or rerun (foreign_runs.py).
 
 import dataclasses
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -20,7 +21,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.checker import budget_of
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.store import load
-from splitbrain.reports.events.schema import Trace
+from splitbrain.reports.events.schema import Function, Trace
 from splitbrain.reports.formatting.labels import display_facts, group_name, verdict_name
 from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.model.record import EXACT_REPLAY, NO_PROMISE, RunRecord
@@ -116,11 +117,12 @@ def command(
     shrink_seconds: float,
     runs_dir: Path,
 ) -> Output:
-    """Explain why RUN failed: the violation, the required faults, and the key events with their state changes.
+    """Explain why RUN failed: the violation, the required faults, the key events, and the code that they ran.
 
     RUN is a run directory, a run id or a prefix of one, a campaign, or `latest`. The default is the latest failure.
     The saved run is printed immediately. If it is simulated and not yet fully shrunk, it is then shrunk within
     --shrink-time and explained again. With --all, a simulated run that did not fail is rerun to list its events.
+    Only the most relevant functions are listed; -v or a filter lists the others too.
     Exits with the run's exit code.
     """
     if since is not None and until is not None and since > until:
@@ -342,14 +344,23 @@ def _events_without_failure(directory: Path, record: RunRecord, event_filter: Fi
             return
         trace = run.trace
     assert trace is not None
-    yield from _listing(trace, dataclasses.replace(event_filter, all=True))
+    yield from _listing(trace, record, dataclasses.replace(event_filter, all=True))
 
 
-def _listing(trace: Trace, event_filter: Filter) -> list[Line]:
+def _listing(trace: Trace, record: RunRecord, event_filter: Filter) -> list[Line]:
     names = [node.name for node in trace.nodes]
     if unknown := [node for node in event_filter.nodes if node not in names]:
         raise UsageError(f"--node: this run has no node {unknown[0]!r}; it has {', '.join(names)}")
-    return [Line(""), *listing(trace, event_filter, table_width(), is_verbose=verbosity() == "verbose")]
+    is_library = partial(_is_library, dict(record.facts).get("system", ""))
+    is_verbose = verbosity() == "verbose"
+    return [Line(""), *listing(trace, event_filter, table_width(), is_verbose=is_verbose, is_library=is_library)]
+
+
+def _is_library(system: str, function: Function) -> bool:
+    """Return whether a function is bundled with Splitbrain, outside of the tested system's own package."""
+    module = catalogue.SYSTEMS.get(system, "").partition(":")[0]  # For example, `splitbrain.systems.paxos`.
+    own_folder = module.removeprefix("splitbrain.").replace(".", "/") + "/"
+    return function.file.startswith("systems/") and not function.file.startswith(own_folder)
 
 
 def _events(directory: Path, record: RunRecord, event_filter: Filter) -> Iterator[Line]:
@@ -366,6 +377,6 @@ def _events(directory: Path, record: RunRecord, event_filter: Filter) -> Iterato
             yield from stuck_lines(record.story)
             yield from conclusion_lines(record.story)
             yield from state_lines(record.story, table_width()) if event_filter == KEY_EVENTS else ()
-        yield from _listing(trace, event_filter)
+        yield from _listing(trace, record, event_filter)
     if event_filter == KEY_EVENTS:
         yield from value_flow_lines(record)

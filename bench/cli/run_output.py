@@ -150,7 +150,7 @@ def brief(
     directory: Path | None,
     warnings: Sequence[str] = (),
 ) -> list[Line]:
-    """Return the default output of a run: key events, warnings, one verdict, and two commands."""
+    """Return the default output of a run: key events, warnings, one verdict, and the next commands."""
     record = results.record
     explained = smallest or results
     violation = explained.violation
@@ -180,6 +180,8 @@ def brief(
             lines.append(digest.shrinking_line(explained.size, results.size, violation, results.violation))
     lines += (Line(f"  {line.text}") for line in advice_lines(record, directory))
     if directory is not None and (directory / REPORT).exists():
+        if violation is not None:
+            lines += explain_hint(explained.record, directory)
         lines.append(digest.command_line("Inspect", replay_command(directory, "show")))
     return lines + digest.reproduce_lines(explained.record if is_shrunk else record)
 
@@ -242,7 +244,7 @@ def shrink_hint(test: Test, directory: Path, *, is_begun: bool = False) -> Line:
 def explain_hint(record: RunRecord, directory: Path) -> list[Line]:
     """Suggest `splitbrain explain` if the run has trace events."""
     has_events = record.story is not None and record.story.events
-    return [Line(f"Details: {replay_command(directory, 'explain')}", "dim")] if has_events else []
+    return [digest.command_line("Explain", replay_command(directory, "explain"))] if has_events else []
 
 
 def _missing_file_notes(result: RunResult) -> list[Line]:

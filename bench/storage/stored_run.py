@@ -56,6 +56,7 @@ class _Evidence(msgspec.Struct):
     sentences: tuple[str, ...] = ()
     cycle: tuple[Dependency, ...] = ()
     is_proof: bool = True
+    example_response: str = ""
 
     def restored(self, operations: Mapping[int, Operation]) -> Evidence:
         fields = msgspec.structs.asdict(self)

@@ -219,13 +219,17 @@ def _is_response(send: Send, context: RowContext) -> bool:
 
 
 def _responses(event: Event, context: RowContext) -> list[str]:
+    """If a key event responds to several clients, only count the responses that are unrelated to the failure."""
     if event.kind == "send":
         return []
     sends = [send for send in event.sends if _is_response(send, context)]
-    has_several_receivers = len({send.to for send in sends}) > 1
-    responses = [
-        _send_text(send, event, context) + (f" to {send.to}" if has_several_receivers else "") for send in sends
-    ]
+    receivers = {send.to for send in sends}
+    if len(receivers) == 1:
+        return list(dict.fromkeys(_send_text(send, event, context) for send in sends))
+    unrelated = {receiver for receiver in receivers if context.is_bystander(event, receiver)}
+    responses = [f"{_send_text(send, event, context)} to {send.to}" for send in sends if send.to not in unrelated]
+    if unrelated:
+        responses.append(f"responds to {pluralize(len(unrelated), 'other client' if responses else 'client')}")
     return list(dict.fromkeys(responses))
 
 

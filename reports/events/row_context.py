@@ -19,6 +19,7 @@ class RowContext:
         operation_words: The words and numbers in the clients' operations and their results.
         id_fields: The message fields in which clients send the index of their operation.
         open_operations: For an event that involves a client, the index of that client's latest operation.
+        key_operations: The indexes of the operations that have a key event.
         last_kill: The id of the last kill before the failure. Only earlier disk writes can have been lost.
         fatal_error: The exception that ended the run.
         has_state: Whether state changes were recorded.
@@ -32,6 +33,7 @@ class RowContext:
     operation_words: frozenset[str] = frozenset()
     id_fields: frozenset[str] = frozenset()
     open_operations: Mapping[tuple[int, str], int | None] = field(default_factory=dict)  # By event id and client.
+    key_operations: frozenset[int] = frozenset()
     functions: Sequence[Function] = ()  # The source code to which events refer by index.
     last_kill: int = -1  # Without a kill, this is below every event id.
     fatal_error: str = ""
@@ -51,6 +53,7 @@ class RowContext:
             operation_words=frozenset(words_in(operations)),
             id_fields=_id_fields(trace),
             open_operations=_open_operations(trace),
+            key_operations=frozenset(event.operation for event in trace.key_events if event.operation is not None),
             functions=trace.functions,
             last_kill=max((kill for kill in kills if failure is None or kill <= failure.id), default=-1),
             fatal_error=_fatal_error(trace, failure),
@@ -66,6 +69,11 @@ class RowContext:
         # Early in a run, small counters are near the clock too. The minimum excludes them.
         is_near_clock = type(value) is int and value >= MILLISECOND and abs(value - event.time) <= SECOND
         return is_near_clock and str(value) not in self.operation_words
+
+    def is_bystander(self, event: Event, client: str) -> bool:
+        """Return whether, at a key event, the client is known to wait for an operation outside of the key events."""
+        operation = self.open_operations.get((event.id, client))
+        return event.key is not None and operation is not None and operation not in self.key_operations
 
     def is_current_request_id(self, event: Event, client: str, name: str, value: Json) -> bool:
         """Return whether a field only identifies the client's current operation. An outdated id is worth showing."""

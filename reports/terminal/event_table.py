@@ -5,11 +5,14 @@ consists of a `label`, a raw `payload`, message `fields` and a `note`. Fields af
 shown only if they fit.
 """
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import zip_longest
 from textwrap import wrap
 from typing import Final
+
+from msgspec import structs
 
 from splitbrain.support.units import MILLISECOND
 
@@ -21,7 +24,7 @@ from .line import Line
 WIDTH: Final = 120
 """The width of a table that is not printed to a terminal."""
 
-WIDTH_FOR_CODE: Final = 110  # A narrower table has no column for the source location.
+WIDTH_FOR_CODE: Final = 110  # A narrower table has the source location after the effects, not in a column.
 MIN_COLUMN_WIDTH: Final = 20
 MAX_PAYLOAD_CHARS: Final = 160
 _GAP: Final = "  "
@@ -83,12 +86,14 @@ class Columns:
 
     def _body(self, cells: Cells) -> list[str]:
         """Return the event and effect columns. An event without effects spans both."""
+        if cells.code and not self.code:
+            cells = _with_location(cells)
         if not cells.effects:
             return _event_lines(cells, self._body_width, 1)
         if not self.effect:  # Without a column for them, the effects follow below the event.
-            effects = _packed(cells.effects, self.event - len("⇒ "), "; ")
+            effects = packed(cells.effects, self.event - len("⇒ "), "; ")
             return [*_event_lines(cells, self.event, 1), *(f"⇒ {effect}" for effect in effects)]
-        effects = _packed(cells.effects, self.effect, "; ")
+        effects = packed(cells.effects, self.effect, "; ")
         event = _event_lines(cells, self.event, len(effects))
         return [self._side_by_side(*pair) for pair in zip_longest(event, effects, fillvalue="")]
 
@@ -142,7 +147,7 @@ def state_lines(summary: TraceSummary, width: int = WIDTH) -> Iterator[Line]:
     name_width = max(len(node.name) for node in summary.stalled_nodes)
     room = max(MIN_COLUMN_WIDTH, width - name_width - 2 * len(_GAP))
     for node in summary.stalled_nodes:
-        for name, text in zip_longest([node.name], _packed(node.facts, room, "; "), fillvalue=""):
+        for name, text in zip_longest([node.name], packed(node.facts, room, "; "), fillvalue=""):
             yield Line(f"{_GAP}{name:{name_width}}{_GAP}{text}")
 
 
@@ -159,21 +164,10 @@ def summary_text(summary: TraceSummary, origin: int, width: int = WIDTH) -> list
     return [line.text for line in lines]
 
 
-def _event_lines(cells: Cells, width: int, height: int) -> list[str]:
-    """Return an event with the fields that fit into `height` lines."""
-    start = " ".join(filter(None, (cells.label, truncate_text(cells.payload, MAX_PAYLOAD_CHARS))))
-    parts = [start, *cells.fields[: cells.required_fields]]
-    height = max(height, len(_packed([*parts, cells.note], width, " ")))
-    for field in cells.fields[cells.required_fields :]:
-        if len(field) <= width and len(_packed([*parts, field, cells.note], width, " ")) <= height:
-            parts.append(field)
-    return _packed([*parts, cells.note], width, " ") or [""]
-
-
-def _packed(parts: Sequence[str], width: int, separator: str) -> list[str]:
+def packed(parts: Sequence[str], width: int, separator: str) -> list[str]:
     """Fill lines with whole parts. Only a part that is wider than a line is wrapped.
 
-    >>> _packed(["x = 1", "syncs", "sends Reply"], 15, "; ")
+    >>> packed(["x = 1", "syncs", "sends Reply"], 15, "; ")
     ['x = 1; syncs', 'sends Reply']
     """
     lines: list[str] = []
@@ -184,6 +178,25 @@ def _packed(parts: Sequence[str], width: int, separator: str) -> list[str]:
         else:
             lines += _wrapped(part, width)
     return lines
+
+
+def _with_location(cells: Cells) -> Cells:
+    """Append the file and line of the code, as in `at server.py:92`, to the effects or else to the event."""
+    location = "at " + re.sub(r"(:\d+) .*", r"\1", cells.code)
+    if cells.effects:
+        return structs.replace(cells, effects=(*cells.effects, location))
+    return structs.replace(cells, note=f"{cells.note} {location}".strip())
+
+
+def _event_lines(cells: Cells, width: int, height: int) -> list[str]:
+    """Return an event with the fields that fit into `height` lines."""
+    start = " ".join(filter(None, (cells.label, truncate_text(cells.payload, MAX_PAYLOAD_CHARS))))
+    parts = [start, *cells.fields[: cells.required_fields]]
+    height = max(height, len(packed([*parts, cells.note], width, " ")))
+    for field in cells.fields[cells.required_fields :]:
+        if len(field) <= width and len(packed([*parts, field, cells.note], width, " ")) <= height:
+            parts.append(field)
+    return packed([*parts, cells.note], width, " ") or [""]
 
 
 def _wrapped(text: str, width: int) -> list[str]:

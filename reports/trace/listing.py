@@ -1,4 +1,4 @@
-"""The events that `splitbrain explain` prints: one changed field per line, and then the source that they ran."""
+"""The events that `splitbrain explain` prints: their fields and effects, and then the source that they ran."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -11,23 +11,25 @@ from ..events.applied_commands import applying_line
 from ..events.effects import file_text, ordered_changes
 from ..events.row_context import RowContext
 from ..events.rows import MAX_PAYLOAD_CHARS, cells_of, change_text, field_texts, message_text
-from ..events.schema import COMPLETES, Change, Event, FinalState, Json, Location, Trace
+from ..events.schema import COMPLETES, PENDING_TIMERS, Change, Event, FinalState, Json, Location, Trace
 from ..events.state import field_changes, state_after
 from ..events.values import has_key, path_text, text
 from ..formatting.text import pluralize, printable, truncate_text
 from ..model.trace_summary import TableRow
-from ..terminal.event_table import Columns, milliseconds
+from ..terminal.event_table import Columns, milliseconds, packed
 from ..terminal.line import Line
 from .index import Index
 from .liveness_events import repetitions
+from .relevance import IsLibrary, ranked_functions
 from .source_listing import source_lines
+from .starting_event import Start, starting_event
 from .table_rows import main_events
 
 MAX_LINES: Final = 6
 """The number of an event's changes, file calls or messages that are shown in a long listing."""
 
 FEW_EVENTS: Final = 3
-"""Up to this many events are shown with all their changes, and with the source of every function."""
+"""Up to this many events are shown with all their changes, and with every function of an external program."""
 
 MAX_VARIABLES: Final = 16
 MAX_VALUE_CHARS: Final = 120
@@ -56,10 +58,13 @@ class Filter:
         return not self.keys or has_key(_contents(event), self.keys)
 
 
-def listing(trace: Trace, event_filter: Filter, width: int, *, is_verbose: bool = False) -> Iterator[Line]:
-    """Yield the events of the table's main rows, and the source that they ran.
+def listing(
+    trace: Trace, event_filter: Filter, width: int, *, is_verbose: bool = False, is_library: IsLibrary = lambda _: False
+) -> Iterator[Line]:
+    """Yield the events of the table's main rows, and the most relevant source that they ran.
 
-    A filter, or `is_verbose`, also considers the other key events, and adds the final state of a liveness failure.
+    A filter, or `is_verbose`, also considers the other key events, lists all their functions, and adds the final state
+    of a liveness failure.
     """
     context = RowContext.of(trace)
     main = {event.id for event in main_events(trace, context)}
@@ -68,6 +73,10 @@ def listing(trace: Trace, event_filter: Filter, width: int, *, is_verbose: bool 
     related = [event for event in matching if event_filter.all or event.key is not None or event.nearby]
     events = [event for event in related if event.id in main] if is_default else related
 
+    start = _starting_handler(trace)
+    start_event = start.event if start and start.event in matching else None
+    if start and start_event:
+        yield _start_line(start, trace)
     more = _more_events(len(events), len(related), len(matching))
     yield Line(f"Showing {len(events):,} of {pluralize(trace.total, 'event')}{more}:", "strong")
     if not matching and (event_filter.since or event_filter.until):
@@ -75,16 +84,32 @@ def listing(trace: Trace, event_filter: Filter, width: int, *, is_verbose: bool 
     if event_filter.all and len(trace.events) < trace.total:
         yield Line(f"The trace is complete only in {_window_times(trace)}.", "dim")
     are_few = len(events) <= FEW_EVENTS
-    printer = _Printer(trace, context, width, is_complete=event_filter.all or are_few)
+    is_compact = is_default and context.has_state
+    printer = _Printer(trace, context, width, is_complete=event_filter.all or are_few, is_compact=is_compact)
     yield from printer.events(events)
     with_source = [event for event in events if are_few or event.key is not None]
-    yield from source_lines(trace, _with_client_handlers(trace, with_source), width, is_complete=are_few)
+    with_source += [start_event] if start_event else []
+    functions = ranked_functions(trace, _with_client_handlers(trace, with_source), start_event, is_library)
+    yield from source_lines(functions, trace.origin, width, is_brief=is_default, is_complete=are_few)
     if is_default:
         return
     state = state_after(trace, trace.failure or 0) if trace.final_states else {}
     for final in trace.final_states:
         if not event_filter.nodes or final.node in event_filter.nodes:
             yield from printer.final_state(final, state.get(final.node, {}).get("memory"))
+
+
+def _starting_handler(trace: Trace) -> Start | None:
+    """Return the starting event if its code is worth reading. The invocation of a stuck operation is only a symptom."""
+    start = starting_event(Index(trace))
+    return start if start and start.event.code and start.event.id != trace.stall_start else None
+
+
+def _start_line(start: Start, trace: Trace) -> Line:
+    event = start.event
+    handler = trace.functions[event.code[0].function]
+    place = f"{handler.name} on {event.node} at {milliseconds(event.time - trace.origin)} ms"
+    return Line(printable(f"Start at: {place} ({start.reason})"), "strong")
 
 
 def _with_client_handlers(trace: Trace, events: Sequence[Event]) -> list[Event]:
@@ -104,10 +129,12 @@ def _more_events(shown: int, related: int, matching: int) -> str:
 
 
 class _Printer:
-    def __init__(self, trace: Trace, context: RowContext, width: int, *, is_complete: bool) -> None:
+    def __init__(self, trace: Trace, context: RowContext, width: int, *, is_complete: bool, is_compact: bool) -> None:
         self._trace = trace
         self._width = width
+        self._value_width = min(width, MAX_PAYLOAD_CHARS) - len(self._labelled("", ".").text)
         self._is_complete = is_complete  # Whether to show all changes, instead of the first few.
+        self._is_compact = is_compact  # Whether changes share lines, and the code is a column.
         self._index = Index(trace)
         self._repetitions = repetitions(self._index, context)
 
@@ -141,26 +168,21 @@ class _Printer:
         cells = cells_of(event, RowContext(keys=self._trace.keys, functions=self._trace.functions))
         # Unlike a payload, a note is never truncated.
         note = " ".join(filter(None, (cells.payload, cells.note, self._repetitions.get(event.id))))
-        cells = replace(cells, fields=fields, required_fields=len(fields), payload="", note=note, effects=(), code="")
+        code = cells.code if self._is_compact else ""
+        cells = replace(cells, fields=fields, required_fields=len(fields), payload="", note=note, effects=(), code=code)
         return TableRow(time=event.time, cells=cells, is_failure=event.id == self._trace.failure)
 
     def _details(self, event: Event) -> Iterator[Line]:
         if event.message is not None and len(event.message.data) > MAX_PAYLOAD_CHARS:  # The row has only its start.
-            parts = wrap(printable(event.message.data), self._width - len(self._labelled("data", ".").text))
+            parts = wrap(printable(event.message.data), self._value_width)
             yield from self._truncated([self._labelled("data", part) for part in parts])
-        if event.code:
+        if event.code and not self._is_compact:
             yield self._labelled("code", self._function(Location(event.code[0].function, event.code[0].entry)))
-        if applied := applying_line(event, self._trace.functions, self._trace.keys):
-            yield self._labelled("calls", self._function(applied))
+            if applied := applying_line(event, self._trace.functions, self._trace.keys):
+                yield self._labelled("calls", self._function(applied))
         if event.previous_role is not None and event.kind not in ("role", "kill"):
             yield self._labelled("role", f"{event.previous_role or 'none'} → {event.role or 'none'}")
-        # Disk changes would only repeat the event's file calls.
-        changes = [
-            change for change in ordered_changes(event, self._trace.keys) if not (event.files and change.is_on_disk)
-        ]
-        yield from self._truncated(
-            [self._labelled("state", change_text(change, MAX_VALUE_CHARS), change.at) for change in changes]
-        )
+        yield from self._changes(event)
         files = () if event.kind == "file" else event.files
         yield from self._truncated(
             [self._labelled("file", f"{file_text(file)} {file.data}", file.at) for file in files]
@@ -171,9 +193,28 @@ class _Printer:
             yield from self._truncated(list(self._sends(event)))
         yield from (Line(f"{_INDENT}raised  {error}", "unsure") for error in event.errors)
         for label, value in event.details.items():
+            if label == PENDING_TIMERS and self._is_compact:  # A stuck client's timers are summarized above the events.
+                continue
             yield from (
                 Line(f"{_INDENT}{label}: {truncate_text(line, 400)}", "dim") for line in value.splitlines()[:20]
             )
+
+    def _changes(self, event: Event) -> list[Line]:
+        # Disk changes would only repeat the event's file calls.
+        changes = [
+            change for change in ordered_changes(event, self._trace.keys) if not (event.files and change.is_on_disk)
+        ]
+        if not self._is_compact:
+            return self._truncated(
+                [self._labelled("state", change_text(change, MAX_VALUE_CHARS), change.at) for change in changes]
+            )
+        if event.is_first_start:
+            return []
+        texts = [change_text(change, MAX_VALUE_CHARS) for change in changes]
+        if len(texts) > MAX_LINES + 1 and not self._is_complete:
+            texts[MAX_LINES:] = [f"… {len(texts) - MAX_LINES} more with --all"]
+        lines = packed(texts, self._value_width, "; ")
+        return [self._labelled("" if position else "state", line) for position, line in enumerate(lines)]
 
     def _sends(self, event: Event) -> Iterator[Line]:
         receivers: dict[tuple[str, Location | None], list[str]] = {}

@@ -24,6 +24,7 @@ from ...model.server_record import LogLine
 from ...trace.history_events import fault_text, response_text
 from ...trace.index import Index
 from ...trace.liveness_events import repetitions
+from ...trace.starting_event import starting_event
 from ...trace.table_rows import main_events
 
 MAX_OPERATIONS: Final = 1_000
@@ -61,6 +62,7 @@ class RunData(msgspec.Struct, frozen=True, kw_only=True):
     """Without its events, which are in `rows`."""
     rows: list[tuple[Event, Row]]
     main_events: list[int]  # The ids of the events in the terminal's table.
+    starting_event: int | None  # The id of the event that is selected at first.
     span: tuple[int, int]
     origin: int  # The time that is shown as 0.
     time_labels: list[tuple[int, str]] | None
@@ -101,10 +103,12 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
     times += (time for row in operations for time in (row.start, row.end) if time is not None)
 
     context = RowContext.of(trace)
+    opening = starting_event(Index(trace))
     return RunData(
         trace=replace(trace, events=()),
         rows=_rows(trace, context),
         main_events=[event.id for event in main_events(trace, context)],
+        starting_event=opening.event.id if opening else None,
         span=(start, end),
         origin=clock.origin,
         time_labels=None if clock.is_in_seconds else [(time, clock.at(time)) for time in sorted(set(times))],

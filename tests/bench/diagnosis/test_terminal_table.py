@@ -143,7 +143,26 @@ def test_the_table_explain_and_the_viewer_open_with_the_same_events(tmp_path):
     completing = {event.cause for event in events if event.kind == "complete"}
     events += (event for event in trace.events if event.id in completing)
     executed = {trace.functions[call.function].name for event in events for call in event.code}
-    assert sorted(re.findall(r"(\S+)  \(\* ran at", printed)) == sorted(executed)
+    listed = re.findall(r"(\S+)  \(\* ran at", printed)
+    (omitted,) = re.findall(r"(\d+) more functions ran. To see all of them, pass -v", printed)
+    assert len(executed - set(listed)) == len(executed) - len(listed) == int(omitted)
+    verbose = "\n".join(line.text for line in listing(trace, Filter(), 120, is_verbose=True))
+    assert executed <= set(re.findall(r"(\S+)  \(\* ran at", verbose))
+
+
+def test_explain_and_the_viewer_start_at_the_handler_that_broke_an_invariant(tmp_path):
+    result = traced_run(DEMO, tmp_path)
+    trace = trace_of(result)
+    start_id = run_data(
+        CheckedRun(result.record, result.history, result.verdicts, None, trace), trace, None
+    ).starting_event
+    (start,) = (event for event in trace.events if event.id == start_id)
+    finding = result.record.findings[0]
+    assert (start.node, start.time) == (finding.node, finding.time)
+
+    lines = [line.text for line in listing(trace, Filter(), 120)]
+    assert lines[0].startswith(f"Start at: Server.on_Request on {finding.node}")
+    assert "Server.on_Request" in next(line for line in lines if "(* ran at" in line)
 
 
 def test_a_liveness_failure_starts_with_the_stuck_operation_and_its_timers(tmp_path, monkeypatch):

@@ -139,3 +139,10 @@ def test_the_requests_of_different_operations_do_not_count_as_retries():
     nodes = Node("c0", "client"), Node("s1", "server")
     summary = summarize_trace(Trace(format=1, nodes=nodes, events=numbered, total=6, stall_start=0, failure=5))
     assert [row.cells.note for row in summary.main_rows if row.kind == "drop"] == ["", "×2", ""]
+
+
+@pytest.mark.parametrize("width", [50, 80, 120])
+@pytest.mark.parametrize("effects", [(), ("x = 1", "sends Reply")])
+def test_every_width_points_to_the_source(width, effects):
+    row = TableRow(time=0, cells=Cells("c0 → s1", "Put", effects=effects, code="server.py:92 on_Put"))
+    assert sum("server.py:92" in line.text for line in table_lines([row], 0, width)) == 1

@@ -16,7 +16,7 @@ export class Store {
   constructor(run, tab) {
     const level = run.events.some((event) => event.isMain) ? "key" : "all";
     const filter = { level, search: "", node: "", type: "" };
-    const event = openingEvent(run);
+    const event = run.event(run.data.starting_event ?? undefined) ?? run.events.at(run.data.is_stuck ? -1 : 0);
     const range = openingRange(run);
     this.run = run;
     /** @type {View} */
@@ -156,19 +156,4 @@ function openingRange(run) {
   const length = last - first;
   if (length <= 0 || length > SMALLEST_VISIBLE_SHARE * (end - start)) return undefined;
   return [Math.max(start, first - length / 4), Math.min(end, last + length / 4)];
-}
-
-/**
- * The server's handler at the point of no return or before the failure, so that the report opens with source code.
- * A liveness failure opens at the stuck operation.
- * @param {Run} run
- */
-function openingEvent(run) {
-  if (run.data.is_stuck) return run.event(run.trace.stall_start) ?? run.failure ?? run.events.at(-1);
-  const decisive = run.event(run.trace.conclusions?.point_of_no_return);
-  if (decisive?.code && run.servers.includes(decisive.node ?? "")) return decisive;
-  for (let event = run.failure; event; event = run.event(event.cause)) {
-    if (event.code && run.servers.includes(event.node ?? "")) return event;
-  }
-  return run.failure ?? run.events.at(0);
 }

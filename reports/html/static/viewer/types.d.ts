@@ -101,6 +101,7 @@ export type Range = [start: number, end: number];
 export type RunData = {
   trace: Trace;
   main_events: number[];
+  starting_event: number | null;
   span: Range;
   origin: number;
   time_labels: [number, string][] | null;

@@ -1,0 +1,47 @@
+"""Chooses the event at which the viewer opens, and at which `explain` and its source listing start.
+
+It is derived from the trace instead of being stored in it, so the traces of earlier releases have one too.
+"""
+
+from typing import NamedTuple
+
+from ..events.schema import Event
+from .index import Index
+
+
+class Start(NamedTuple):
+    event: Event
+    reason: str
+
+
+def starting_event(index: Index) -> Start | None:
+    """Return the recorded event that is closest to the cause, or None if the trace has no failure."""
+    trace = index.trace
+    if handler := _violating_handler(index):
+        return Start(handler, "the first violation")
+    if stall_start := index.by_id.get(trace.stall_start):
+        return Start(stall_start, "the start of the wait")
+    decisive = index.by_id.get(trace.conclusions.point_of_no_return)
+    if decisive and _is_server_handler(decisive, index):
+        return Start(decisive, "the point of no return")
+
+    event = failure = index.by_id.get(trace.failure)
+    while event is not None:
+        if _is_server_handler(event, index):
+            return Start(event, "led to the failure")
+        event = index.by_id.get(event.cause)
+    return None if failure is None else Start(failure, "the failure")
+
+
+def _violating_handler(index: Index) -> Event | None:
+    """Return the handler that broke the first invariant. That can be long before a client notices."""
+    trace = index.trace
+    violation = next((event for event in trace.key_events if event.kind == "violation"), None)
+    if violation is None or (violation.id == trace.failure and trace.stall_start is not None):  # A missed deadline.
+        return None
+    handler = index.by_id.get(violation.cause)
+    return handler if handler is not None and handler.code else None
+
+
+def _is_server_handler(event: Event, index: Index) -> bool:
+    return bool(event.code) and event.node in index.servers
