@@ -219,18 +219,16 @@ def _is_response(send: Send, context: RowContext) -> bool:
 
 
 def _responses(event: Event, context: RowContext) -> list[str]:
-    """If a key event responds to several clients, only count the responses that are unrelated to the failure."""
+    """If a key event responds to several clients, omit the responses that are unrelated to the failure."""
     if event.kind == "send":
         return []
     sends = [send for send in event.sends if _is_response(send, context)]
     receivers = {send.to for send in sends}
-    if len(receivers) == 1:
+    if len(receivers) <= 1:
         return list(dict.fromkeys(_send_text(send, event, context) for send in sends))
-    unrelated = {receiver for receiver in receivers if context.is_bystander(event, receiver)}
-    responses = [f"{_send_text(send, event, context)} to {send.to}" for send in sends if send.to not in unrelated]
-    if unrelated:
-        responses.append(f"responds to {pluralize(len(unrelated), 'other client' if responses else 'client')}")
-    return list(dict.fromkeys(responses))
+    related = (send for send in sends if not context.is_bystander(event, send.to))
+    responses = dict.fromkeys(f"{_send_text(send, event, context)} to {send.to}" for send in related)
+    return list(responses) or [f"responds to {len(receivers)} clients"]
 
 
 def _peer_messages(event: Event, context: RowContext) -> list[str]:

@@ -24,7 +24,7 @@ from .line import Line
 WIDTH: Final = 120
 """The width of a table that is not printed to a terminal."""
 
-WIDTH_FOR_CODE: Final = 110  # A narrower table has the source location after the effects, not in a column.
+WIDTH_FOR_CODE: Final = 110  # A narrower table has the source location inside the row, not in a column.
 MIN_COLUMN_WIDTH: Final = 20
 MAX_PAYLOAD_CHARS: Final = 160
 _GAP: Final = "  "
@@ -87,7 +87,7 @@ class Columns:
     def _body(self, cells: Cells) -> list[str]:
         """Return the event and effect columns. An event without effects spans both."""
         if cells.code and not self.code:
-            cells = _with_location(cells)
+            return min(map(self._body, _with_location(cells)), key=len)
         if not cells.effects:
             return _event_lines(cells, self._body_width, 1)
         if not self.effect:  # Without a column for them, the effects follow below the event.
@@ -180,12 +180,12 @@ def packed(parts: Sequence[str], width: int, separator: str) -> list[str]:
     return lines
 
 
-def _with_location(cells: Cells) -> Cells:
-    """Append the file and line of the code, as in `at server.py:92`, to the effects or else to the event."""
+def _with_location(cells: Cells) -> Iterator[Cells]:
+    """Yield the ways to show the code as `at server.py:92`: after the effects, or after the event."""
     location = "at " + re.sub(r"(:\d+) .*", r"\1", cells.code)
     if cells.effects:
-        return structs.replace(cells, effects=(*cells.effects, location))
-    return structs.replace(cells, note=f"{cells.note} {location}".strip())
+        yield structs.replace(cells, code="", effects=(*cells.effects, location))
+    yield structs.replace(cells, code="", note=f"{cells.note} {location}".strip())
 
 
 def _event_lines(cells: Cells, width: int, height: int) -> list[str]:

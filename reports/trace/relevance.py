@@ -14,6 +14,7 @@ from typing import Final
 from ..events.schema import Event, Function, Trace
 
 STARTING_EVENT: Final = 6
+DISK_WRITE: Final = 4  # It wrote to disk, and a node was killed later.
 DECISION: Final = 3  # It evaluated a condition, and did not only pass data on.
 NO_EFFECT: Final = 2  # It ran for a message that a node ignored.
 PERIPHERAL: Final = 0.3  # It ran only in clients, or at a node's first start.
@@ -49,12 +50,15 @@ def ranked_functions(
                 lines[call.function].update(call.lines)
     clients = {node.name for node in trace.nodes if node.kind == "client"}
     handlers = _handlers_by_function(trace)
+    disk_writers = _disk_writers(events)
 
     def score(number: int) -> float:
         function = trace.functions[number]
         weight: float = STARTING_EVENT if start in callers[number] else 1
         if callers[number][0].executed_by:  # An external program's functions are already in order of distinctiveness.
             return weight
+        if number in disk_writers:
+            weight *= DISK_WRITE
         if _has_decision(function, lines[number]):
             weight *= DECISION
         if all(event.node in clients or event.is_first_start for event in callers[number]):
@@ -80,6 +84,12 @@ def _handlers_by_function(trace: Trace) -> dict[int, set[int]]:
         for call in event.code:
             handlers[call.function].add(event.code[0].function)
     return handlers
+
+
+def _disk_writers(events: Sequence[Event]) -> set[int]:
+    last_kill = max((event.id for event in events if event.kind == "kill"), default=-1)
+    changes = (change for event in events if event.id < last_kill for change in event.changes)
+    return {change.at.function for change in changes if change.is_on_disk and change.at}
 
 
 def _has_decision(function: Function, executed: set[int]) -> bool:

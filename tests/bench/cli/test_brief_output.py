@@ -60,14 +60,15 @@ def test_a_pass_takes_at_most_8_lines(printed, terminal, system):
 
 
 @pytest.mark.slow
-def test_a_failure_ends_with_one_verdict_and_two_commands(printed):
+def test_a_failure_ends_with_one_verdict_and_three_commands(printed):
     lines = printed(1, "run", *STALE, "--seed", 4)
     assert len(lines) <= 25
     assert ["ms", "node", "event", "effect"] in map(str.split, lines)
     (verdict,) = (line for line in lines if "INVALID" in line)
     assert re.match(r"INVALID  stale read.* on x: ", verdict)
-    inspect, reproduce = (shlex.split(line) for line in lines if "splitbrain " in line)
+    explain, inspect, reproduce = (shlex.split(line) for line in lines if "splitbrain " in line)
     assert printed(1, *reproduce[2:], "-q") == [f"{verdict} (raft, bug reads-locally, seed 4)"]
+    assert explain[1:] == ["splitbrain", "explain", inspect[-1]]
     assert Path(inspect[-1], "report.html").is_file()
 
 

@@ -36,7 +36,7 @@ def assert_whole(story):
     for width in (80, 120):
         _, *lines = (line.text for line in table_lines(rows, 0, width))
         assert max(map(len, lines)) <= width
-        assert required <= words(" ".join(lines)) <= optional | times | {">"}
+        assert required <= words(" ".join(lines)) <= optional | times | {">", "at"}
         assert "…" not in "".join(lines)
 
 
@@ -151,7 +151,8 @@ def test_the_table_explain_and_the_viewer_open_with_the_same_events(tmp_path):
 
 
 def test_explain_and_the_viewer_start_at_the_handler_that_broke_an_invariant(tmp_path):
-    result = traced_run(DEMO, tmp_path)
+    tests = seeds("primary_backup", bug="no-backup-ack", faults="partition", goal="linearizable")
+    result = traced_run(first(tests, lambda result: "linearizable" in result.found_by).test, tmp_path)
     trace = trace_of(result)
     start_id = run_data(
         CheckedRun(result.record, result.history, result.verdicts, None, trace), trace, None

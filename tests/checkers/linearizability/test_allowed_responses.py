@@ -130,14 +130,20 @@ def test_a_lost_write_behind_a_stale_read_has_the_expected_result() -> None:
     history = build(
         [
             (0, "put", "5 ", None, "ok", 0, 1),
-            (0, "put", "7 ", None, "ok", 2, 3),
+            (0, "append", "7 ", "5 7 ", "ok", 2, 3),
             (1, "get", None, "", "ok", 4, 5),
-            (1, "append", "9 ", "9 ", "ok", 6, 7),
-            (0, "get", None, "7 ", "ok", 8, 9),
+            (1, "get", None, "5 7 ", "ok", 6, 7),
+            (1, "append", "9 ", "5 9 ", "ok", 8, 9),
         ]
     )
+    assert 'expected "5 7 9 " (already acknowledged: append of "7 "' in explain(check(history, "kv"), history)[0]
+
+
+def test_an_append_names_the_put_that_it_lost() -> None:
+    puts: list[Step] = [(0, "put", "5 ", None, "ok", 0, 1), (0, "put", "7 ", None, "ok", 2, 3)]
+    history = build([*puts, (1, "append", "25 ", "25 ", "ok", 4, 5)])
     headline, *rows = explain(check(history, "kv"), history)
-    assert 'expected "7 9 " (already acknowledged: put of "7 "' in headline
+    assert 'expected "7 25 " (already acknowledged: put of "7 "' in headline
     assert any('put "7 "' in row for row in rows)
 
 

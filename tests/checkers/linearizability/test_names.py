@@ -62,7 +62,7 @@ def test_an_append_after_a_lost_write_shows_the_expected_response() -> None:
     evidence, sentence = explain_violation("kv", (0, "append", "2 ", "2 "), (1, "append", "12 ", "12 "))
     assert evidence.anomaly == "lost write"
     assert evidence.answers == ('"2 12 "',)
-    assert sentence.endswith('expected "2 12 "')
+    assert 'expected "2 12 " (already acknowledged: append of "2 "' in sentence
 
 
 def test_an_old_version_is_a_stale_read_only_if_the_new_one_is_seen_later() -> None:

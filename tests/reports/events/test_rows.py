@@ -7,7 +7,8 @@ from splitbrain.bench.campaign.output.terminal import fault_list
 from splitbrain.bench.runtimes.simulated.changes import differences, snapshot_of
 from splitbrain.nemesis.effects import new_effect
 from splitbrain.nemesis.fault import Effect, Fault, Unit
-from splitbrain.reports.events.rows import Row, change_text, row_of
+from splitbrain.reports.events.row_context import RowContext
+from splitbrain.reports.events.rows import Row, cells_of, change_text, row_of
 from splitbrain.reports.events.schema import Change, Event, KeyEventReason, Message, Node, Send, Trace
 from splitbrain.reports.events.values import encode, segment, text
 from splitbrain.reports.trace.fault_fields import faults_field
@@ -73,7 +74,7 @@ def test_only_the_latest_of_many_faults_are_listed():
     assert faults_field(kills, 0).value == f"9 in total, ending with {last}"
 
 
-def test_a_key_event_only_counts_the_responses_to_unrelated_operations():
+def test_a_key_event_omits_the_responses_to_unrelated_operations():
     key = KeyEventReason("selected", 0)
     clients = ("c0", "c1", "c2")
     invocations = (
@@ -84,4 +85,4 @@ def test_a_key_event_only_counts_the_responses_to_unrelated_operations():
     handler = Event(id=3, time=0, kind="timer", node="s1", sends=sends, key=key)
     nodes = tuple(Node(client, "client") for client in clients)
     context = RowContext.of(Trace(format=1, nodes=nodes, events=(*invocations, handler), total=4))
-    assert cells_of(handler, context).effects == ("sends Reply to c1", "responds to 2 other clients")
+    assert cells_of(handler, context).effects == ("sends Reply to c1",)

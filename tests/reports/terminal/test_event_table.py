@@ -6,6 +6,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from splitbrain.reports.events.conditions import conditions_of
+from splitbrain.reports.events.rows import Cells
 from splitbrain.reports.events.schema import (
     ESSENTIAL,
     RELEVANT,
@@ -20,8 +21,8 @@ from splitbrain.reports.events.schema import (
     Trace,
     Window,
 )
-from splitbrain.reports.model.trace_summary import KeyEventRow, TraceSummary
-from splitbrain.reports.terminal.event_table import summary_text
+from splitbrain.reports.model.trace_summary import KeyEventRow, TableRow, TraceSummary
+from splitbrain.reports.terminal.event_table import summary_text, table_lines
 from splitbrain.reports.trace.summarize import summarize_trace
 
 NOW = 5_000_000
