@@ -17,15 +17,18 @@ class Start(NamedTuple):
 def starting_event(index: Index) -> Start | None:
     """Return the recorded event that is closest to the cause, or None if the trace has no failure."""
     trace = index.trace
+    failure = index.by_id.get(trace.failure)
     if handler := _violating_handler(index):
         return Start(handler, "the first violation")
     if stall_start := index.by_id.get(trace.stall_start):
         return Start(stall_start, "the start of the wait")
+    if failure and trace.final_states:  # A liveness failure of an earlier release, which stored no `stall_start`.
+        return Start(failure, "the failure")
     decisive = index.by_id.get(trace.conclusions.point_of_no_return)
     if decisive and _is_server_handler(decisive, index):
         return Start(decisive, "the point of no return")
 
-    event = failure = index.by_id.get(trace.failure)
+    event = failure
     while event is not None:
         if _is_server_handler(event, index):
             return Start(event, "led to the failure")
