@@ -59,6 +59,7 @@ def run_and_show(
     shrink_seconds: float = 0.0,
     latest_in: Path | None = None,
     announces_failure: bool = True,
+    shows_result: bool = True,
 ) -> RunResult:
     """Run a test, save it in `directory`, and print the result.
 
@@ -125,11 +126,18 @@ def run_and_show(
     if write_errors:
         raise write_errors[0]
 
-    # 3. Print the result.
+    if shows_result:
+        show_result(result, shrunk, remarks)
+    return result
+
+
+def show_result(result: RunResult, shrunk: CheckedRun | None = None, notes: Sequence[Line] = ()) -> None:
+    """Print a run's result. With `-v`, its verdict has already been printed."""
     with suppress(KeyboardInterrupt):
         results = results_of(result.record, result.history, result.verdicts)
-        remarks += (*_missing_file_notes(result), *stale_read_hint(test, results.violation, results.record.effects))
-        if verbose:
+        hint = stale_read_hint(result.test, results.violation, results.record.effects)
+        remarks = (*notes, *_missing_file_notes(result), *hint)
+        if verbosity() == "verbose":
             whole_run = details(result.record, result.history, result.verdicts, shrunk, table_width())
             show((*whole_run, *remarks, Line(""), *report_lines(result.record, result.directory), *_next_steps(result)))
         else:
@@ -140,7 +148,6 @@ def run_and_show(
                     *_next_steps(result),
                 ]
             )
-    return result
 
 
 def brief(
@@ -150,7 +157,7 @@ def brief(
     directory: Path | None,
     warnings: Sequence[str] = (),
 ) -> list[Line]:
-    """Return the default output of a run: key events, warnings, one verdict, and two commands."""
+    """Return the default output of a run: key events, warnings, one verdict, and the next commands."""
     record = results.record
     explained = smallest or results
     violation = explained.violation
@@ -158,6 +165,8 @@ def brief(
     # Failures that were observed but ignored. `verdict=True` prints a line even with -q.
     ignored = [Line(text, "unsure", verdict=True) for text in record.ignored]
     if verbosity() == "quiet":
+        if record.grade == "valid":
+            verdict = digest.quiet_pass_line(record)
         name = digest.failure_name(violation) if violation else ""
         text = f"{verdict.text} [{name}]" if name else verdict.text
         return [*ignored, Line(f"{text} ({digest.subject(record)})", verdict.tone, verdict=True)]
@@ -180,6 +189,8 @@ def brief(
             lines.append(digest.shrinking_line(explained.size, results.size, violation, results.violation))
     lines += (Line(f"  {line.text}") for line in advice_lines(record, directory))
     if directory is not None and (directory / REPORT).exists():
+        if violation is not None:
+            lines += explain_hint(explained.record, directory)
         lines.append(digest.command_line("Inspect", replay_command(directory, "show")))
     return lines + digest.reproduce_lines(explained.record if is_shrunk else record)
 
@@ -242,7 +253,7 @@ def shrink_hint(test: Test, directory: Path, *, is_begun: bool = False) -> Line:
 def explain_hint(record: RunRecord, directory: Path) -> list[Line]:
     """Suggest `splitbrain explain` if the run has trace events."""
     has_events = record.story is not None and record.story.events
-    return [Line(f"Details: {replay_command(directory, 'explain')}", "dim")] if has_events else []
+    return [digest.command_line("Explain", replay_command(directory, "explain"))] if has_events else []
 
 
 def _missing_file_notes(result: RunResult) -> list[Line]:
