@@ -101,6 +101,7 @@ class Columns:
         """Score a row in this layout; lower is better. The weights trade the table's height against its detail.
 
         A line costs 2. A field that is omitted or split costs 1, and any other part that is not whole on one line 2.
+        A word that is split, such as a long variable name, costs 20.
         """
         lines = self._body(cells)
 
@@ -111,6 +112,7 @@ class Columns:
             2 * len(lines)
             + count_missing(cells.fields)
             + 2 * count_missing((cells.label, cells.payload, *cells.effects))
+            + 20 * count_missing(" ".join((cells.label, *cells.effects)).split())
         )
 
     def _side_by_side(self, event: str, effect: str) -> str:
