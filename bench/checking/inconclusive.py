@@ -30,7 +30,7 @@ from .replica_reads import too_few_readers
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import requires_final_reads, unread_keys
 from .unserved_majority import unserved_majority
-from .writes import NEVER_REFUSED, acknowledged_writes
+from .writes import acknowledged_writes, was_served
 
 TRY_OTHER_SEEDS: Final = "; try other seeds (--seeds 20)"
 """Advice for a single run, which is left out where many seeds are run."""
@@ -191,9 +191,8 @@ def stopped_serving_one_kind(run: RunMetrics) -> str:
     # The unserved operations since the last served one, under keys such as ("write", "") and ("write", " on key x").
     unserved: defaultdict[tuple[str, str], list[Operation]] = defaultdict(list)
     for op in run.operations:
-        is_served = op.outcome == "ok" or (op.outcome == "fail" and op.f not in NEVER_REFUSED)
         for group in {(op.f, ""), (op.f, "" if op.key is None else f" on key {op.key}")}:
-            if is_served:
+            if was_served(op):
                 unserved.pop(group, None)
             else:
                 unserved[group].append(op)

@@ -25,6 +25,10 @@ NEVER_REFUSED: Final = frozenset({"read", "get", "write", "put", "set", "append"
 """A system that serves these operations has no reason to refuse them. A `cas` or a `dequeue` may rightly fail."""
 
 
+def was_served(operation: Operation) -> bool:
+    return operation.outcome == "ok" or (operation.outcome == "fail" and operation.f not in NEVER_REFUSED)
+
+
 def acknowledged_writes(operations: Sequence[Operation], checkers: Sequence[Checker]) -> list[Operation] | None:
     """Return the successful operations that changed state, or None if no operation is known to be a write.
 

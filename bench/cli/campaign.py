@@ -4,6 +4,7 @@ A `Tally` holds the totals of the finished runs. A `Triage` adds their failure g
 of the same name. `known` lists the failure groups that the campaign file accepts.
 """
 
+import os
 from collections.abc import Callable, Iterator
 from difflib import get_close_matches
 from functools import partial
@@ -29,6 +30,7 @@ from ..campaign.output.junit import junit as junit_of
 from ..campaign.output.markdown import markdown as markdown_of
 from ..campaign.tracking.triage import Triage
 from ..definition import catalogue
+from ..definition.python_files import PACKAGE_FILE
 from ..exit_codes import BAD_INPUT, NOT_A_PASS, worst
 from ..runner.replay_command import replay_command
 from ..storage.campaign_directories import directory_name
@@ -263,7 +265,7 @@ def _default_name(what: tuple[str, ...]) -> str:
     """For example `nightly` for nightly.toml, `raft+paxos`, or `raft+7` for a long list of systems."""
     if what[0].lower().endswith(".toml"):
         return Path(what[0]).stem
-    name = "+".join(dict.fromkeys(map(catalogue.canonical, what)))
+    name = "+".join(dict.fromkeys(map(catalogue.canonical, what))).replace(os.sep + PACKAGE_FILE, "")
     return name if len(name) <= MAX_NAME_LENGTH else f"{what[0]}+{len(what) - 1}"
 
 

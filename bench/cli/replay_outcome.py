@@ -112,9 +112,14 @@ class Replay:
         """The search that can confirm a fix, unless the replay has failed."""
         if not self.had_failure or self.deciding_run.found_by:
             return None
+        return search_command(self.original_test)
+
+    @property
+    def original_test(self) -> Test:
+        """The test before shrinking if it is known, and otherwise the replayed one."""
         test = self.result.test
         current = {name: getattr(test, name) for name in CODE_FIELDS}
-        return search_command(replace(_unshrunk_test(self.path) or test, **current))
+        return replace(_unshrunk_test(self.path) or test, **current)
 
 
 def outcome_lines(replay: Replay) -> Iterator[Line]:
@@ -147,7 +152,7 @@ def _failure_lines(replay: Replay) -> Iterator[Line]:
     name = f" ({violation.name})" if violation and violation.name else ""
     with_code = " with the changed code" if replay.is_edited else ""
     assessment = replay.assessment
-    where = ", in a variant with other timing" if assessment else ""
+    where = ", in a variant of the run" if assessment else ""
     match replay.outcome:
         case "same-failure" if with_code or not replay.has_same_events:
             yield Line(f"The same failure still occurs{with_code}{where}.", "strong")

@@ -69,7 +69,7 @@ def run_and_show(
     """
     reported: list[RunResult] = []
     write_errors: list[OSError] = []
-    verbose = verbosity() == "verbose"
+    verbose = shows_result and verbosity() == "verbose"
 
     preserve_failure_exit(lambda: any(each.found_by for each in reported))
 

@@ -45,6 +45,7 @@ from .help import Command
 from .jobs import jobs, jobs_option
 from .json_output import Output, json_option, path_of, result_document
 from .recorded_runs import load_stored_test, require_recorded_architecture, rerun_saved, use_recorded_isolation
+from .result_files import require_folder
 from .run_argument import choose_run
 from .run_output import brief, run_and_show, shrink_hint
 from .terminal import Reporter, announce, display_path, reporter, show
@@ -85,6 +86,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
     require_recorded_architecture(stored, path)
     test = stored.test
     use_recorded_isolation(path)
+    require_folder(emit_test)
     if emit_test is not None and emit_test.exists():
         raise UsageError(f"{emit_test} already exists: choose a different name")
     if not runtime_kind_for(test).is_deterministic:

@@ -74,7 +74,7 @@ def regression_test_source(result: RunResult, folder: Path = Path(), original: T
     assert failure is not None
     tests = {"TEST": test}
     functions = [_function(name, "TEST", test, failure.key, folder)]
-    if original is not None and not original.requests and original != test and runtime_kind_for(test).is_expensive:
+    if original is not None and includes_original(test, original):
         tests["ORIGINAL"] = original
         # The indentation and the comment sign take 6 columns.
         comment = (*wrap(WHY_ORIGINAL, MAX_LINE_LENGTH - 6), f"  {search_command(original)}")
@@ -88,6 +88,11 @@ def regression_test_source(result: RunResult, folder: Path = Path(), original: T
         constants = f"# {WHY_FOLDER}\nwith chdir({_working_directory_expression(folder)}):\n{constants}"
     head = "\n\n".join((f'"""{_docstring(result)}"""', "\n".join(_imports([*tests.values()])), glossary + constants))
     return "\n\n\n".join((head, *functions)) + "\n"
+
+
+def includes_original(shrunk: Test, original: Test) -> bool:
+    """Whether the run before shrinking is a second regression test."""
+    return not original.requests and original != shrunk and runtime_kind_for(shrunk).is_expensive
 
 
 def failure_identifier(result: RunResult) -> str:

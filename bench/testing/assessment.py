@@ -5,11 +5,12 @@ must block: the run is inconclusive, but the test passes. And a valid run may on
 regression test passes only if its variants do too.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 from typing import Final, Literal
 
+from splitbrain.checkers.models.values import on_key
 from splitbrain.reports.model.failure import Failure, failure_of
 from splitbrain.reports.model.pass_rule import as_unconfirmed, blocks_pass
 from splitbrain.reports.model.setup_codes import PARTIAL_WORKLOAD
@@ -23,6 +24,7 @@ from ..search.strategies import STRATEGIES
 from ..secondary_failures import may_lack_requests
 from ..verdict_guard import VerdictGuard
 from .seeds import UNTESTED_GRADES
+from .unserved_requests import further_chances, unserved_requests
 from .variants import lost_sites, retargeted_runs, variants
 
 SEARCH_AGAIN: Final = "search again with --until-failure"
@@ -52,16 +54,17 @@ def assess(result: RunResult, is_guarded: Callable[[Failure], bool] | None = Non
         return Assessment("failed", result)
 
     lost = lost_sites(result)
-    retargeted = retargeted_runs(result, run_with_controls) if lost else ()
-    varied = map(run_with_controls, variants(result.test)) if is_guarded else ()
+    if not lost and is_guarded is None:
+        return _by_verdict(result)
+
     passed: list[RunResult] = []
-    for variant in chain(retargeted, varied):
+    for variant in _variant_runs(result, is_regression_test=is_guarded is not None):
         if blocks_pass(variant.record) or variant.grade == "interrupted":
             return Assessment("failed", _with_doubt(variant, is_guarded), variants=passed)
         passed.append(variant)
 
     lost_trigger = f"no server reaches {lost[0]!r} anymore" if lost else ""
-    if (is_guarded or lost) and (problem := _why_untested([result, *passed], lost_trigger)):
+    if problem := _why_untested([result, *passed], lost_trigger):
         reason = f"this test no longer tests anything, because {problem}: {SEARCH_AGAIN}"
         return Assessment("inconclusive", result, reason, passed)
     return replace(_by_verdict(result), variants=passed, lost_trigger=lost_trigger)
@@ -76,6 +79,16 @@ def run_with_controls(test: Test) -> RunResult:
     with VerdictGuard("its rerun", lambda: results and results[-1].found_by) as guard:
         strategy.search_run(run, Investigation(), results.append).execute(test)
     return replace(results[-1], interrupted=results[-1].interrupted or guard.interrupted)
+
+
+def _variant_runs(result: RunResult, *, is_regression_test: bool) -> Iterator[RunResult]:
+    retargeted = retargeted_runs(result, run_with_controls) if lost_sites(result) else ()
+    varied = map(run_with_controls, variants(result.test)) if is_regression_test else ()
+    results = [result]
+    for variant in chain(retargeted, varied):
+        results.append(variant)
+        yield variant
+    yield from further_chances(results, run_with_controls)
 
 
 def _by_verdict(result: RunResult) -> Assessment:
@@ -107,6 +120,9 @@ def _why_untested(results: Sequence[RunResult], lost_trigger: str) -> str:
         return lost_trigger
     if not any(map(_has_success, results)) and runtime_kind_for(results[0].test).is_expensive:
         return "no request succeeds"
+    if unserved := unserved_requests(results):
+        request = results[0].test.requests[unserved[0]]
+        return f"its {request.f}{on_key(request.key)} is never served, even after the faults"
     return ""
 
 

@@ -11,6 +11,7 @@ from seed_search import failing
 
 from splitbrain import Fault, Request, Test, run, verify
 from splitbrain.bench.runner.search_command import search_command
+from splitbrain.bench.testing.assessment import assess
 from splitbrain.systems.primary_backup.bugs import AnswersFirst
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
@@ -124,6 +125,27 @@ def test_a_pass_without_any_change_is_not_a_fix(cli, monkeypatch):
     assert "diverged without any known change" in output
     assert "does not show that it is fixed" in output
     assert replay(cli, "failed")["outcome"] == "diverged"
+
+
+@pytest.mark.slow
+def test_a_fix_that_stops_serving_does_not_pass(cli, monkeypatch):
+    test = Test("primary_backup", bug="no-backup-ack", **BLOCKED_WRITE)
+    run(test, "failed")
+    monkeypatch.setattr(AnswersFirst, "newest", lambda *_: 1_000)  # Every request now looks outdated.
+    replayed = replay(cli, "failed")
+    assert (replayed["outcome"], replayed["exit_code"]) == ("inconclusive", 2)
+    with pytest.raises(AssertionError, match="a variant of this test failed"):
+        verify(test, kept_for="accepted-first")
+
+
+@pytest.mark.slow
+def test_a_request_that_a_slower_fix_leaves_unsent_is_tested():
+    requests = [*BLOCKED_WRITE["requests"], Request("read", "x", thread=0, at="510ms")]
+    result = run("primary_backup", **BLOCKED_WRITE | {"requests": requests})
+    assert len(result.history) == 1
+    assessment = assess(result, lambda failure: True)
+    assert assessment.status == "passed"
+    assert [operation.output for operation in assessment.variants[-1].history] == [None, 1]
 
 
 def test_the_search_for_explicit_requests_has_the_default_size():

@@ -1,0 +1,50 @@
+"""Tests whether a system that passed a shrunk test still serves its requests. Otherwise the pass means nothing.
+
+A correct fix may leave a request without a response: it blocks a write during a partition, or is so much slower that
+the test ends before the next request. A "fix" that has stopped serving looks the same. To tell them apart, these
+requests first get more time, and are then sent after the faults.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace as changed
+
+from msgspec.structs import replace
+
+from ..checking.writes import was_served
+from ..definition.test import Test
+from ..run import RunResult
+from ..search.risky_settings import Run
+from ..shrinking.failure_hints import operations_of_requests
+
+
+def unserved_requests(results: Sequence[RunResult]) -> list[int]:
+    """Return the indexes of a shrunk test's requests that were served neither in its run nor in its variants."""
+    test = results[0].test
+    if test.plan or test.trace:  # These fix the timing of the requests.
+        return []
+    served = {
+        index
+        for result in results
+        for index, operation in operations_of_requests(result, result.test).items()
+        if was_served(operation)
+    }
+    return [index for index in range(len(test.requests)) if index not in served]
+
+
+def further_chances(results: Sequence[RunResult], run: Run) -> Iterator[RunResult]:
+    """Yield up to two more variants, while requests remain unserved."""
+    test = results[0].test
+    if not unserved_requests(results):
+        return
+    longer = run(replace(test, time=test.time + test.timeout))
+    yield longer
+    if unserved := unserved_requests([*results, longer]):
+        yield run(_after_faults(test, unserved))
+
+
+def _after_faults(test: Test, unserved: Sequence[int]) -> Test:
+    requests = (
+        changed(request, at=None, timeout=None) if index in unserved else request
+        for index, request in enumerate(test.requests)
+    )
+    return replace(test, requests=tuple(requests))
