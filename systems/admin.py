@@ -32,7 +32,7 @@ def operations_of(adapter: Adapter) -> dict[str, Operation]:
         return {}
     # An adapter for an earlier release may keep something else under this name, such as a login.
     steps = [step for value in declared.values() for step in _steps_in(value)]
-    if not (adapter._has_own_requests or any(callable(step) or _HTTP_REQUEST.match(str(step)) for step in steps)):
+    if not (adapter._is_store or any(callable(step) or _HTTP_REQUEST.match(str(step)) for step in steps)):
         return {}
 
     for name, value in declared.items():
@@ -70,7 +70,7 @@ def _errors(name: object, steps: tuple[object, ...], adapter: Adapter) -> Iterat
                 yield "must be a regular function that takes only a Site, as in `def compact(site):`"
         elif not isinstance(step, str) or not step.strip():
             yield f"is {step!r:.80}: pass a request, or a function that takes a Site"
-        elif not (adapter._has_own_requests or _HTTP_REQUEST.match(step)):
+        elif not (adapter._is_store or _HTTP_REQUEST.match(step)):
             yield f'is {step!r:.80}: pass an HTTP request such as "POST /compact", or a function that takes a Site'
 
 

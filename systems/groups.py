@@ -27,6 +27,10 @@ def clients_adapter_of(database: Adapter, site: Site) -> tuple[Adapter, Site]:
     return (database, site) if defines(database, "connect") else adapter_of(database, site)
 
 
+def is_declared_store(adapter: Adapter | None) -> bool:
+    return adapter is not None and adapter._is_store
+
+
 def defines(database: Adapter, method: str) -> bool:
     """Whether the adapter overrides this method of `Adapter`."""
     return getattr(type(database), method) is not getattr(Adapter, method)

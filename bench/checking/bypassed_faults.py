@@ -14,8 +14,7 @@ from typing import Final
 from splitbrain.nemesis.family import BLOCKING_LINKS, DISK_FAULTS, FILE_ERRORS, KILLS, PACKETS
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.setup_codes import DATA_OUTSIDE_DISK, SHARED_FILES, UNTRACKED_WRITES
-from splitbrain.systems.groups import defines
-from splitbrain.systems.stores.adapter import StoreAdapter
+from splitbrain.systems.groups import defines, is_declared_store
 
 from ..runtimes.file_usage import FileUsage, FileUse
 from .inconclusive import InconclusiveReason
@@ -30,7 +29,7 @@ def bypass_reason(run: RunMetrics) -> InconclusiveReason | None:
         return None  # Its services share volumes on purpose, and their other files may only be caches.
     shared = run.finished.runtime.files.shared
     # A declared store must replicate. An adapter's servers may share storage by design, but no partition splits that.
-    must_use_network = isinstance(run.system.database, StoreAdapter) or _has_network_faults(run)
+    must_use_network = is_declared_store(run.system.database) or _has_network_faults(run)
     if must_use_network and _is_data(shared):
         limit = _shared_limit(run, shared)
     elif unreached := next(_unreached_data(run), None):
@@ -143,4 +142,4 @@ def _directory_name(run: RunMetrics) -> str:
     """Return the term by which the user knows the simulated disk."""
     if _is_application(run):
         return "a volume that only this server uses, or in the server's directory"
-    return "{directory}" if isinstance(run.system.database, StoreAdapter) else "the server's working directory"
+    return "{directory}" if is_declared_store(run.system.database) else "the server's working directory"

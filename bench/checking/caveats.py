@@ -13,8 +13,7 @@ from splitbrain.checkers.verdict import Verdict, caveats_in
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.setup_codes import UNREAD_SERVERS
-from splitbrain.systems.groups import reports_roles
-from splitbrain.systems.stores.adapter import StoreAdapter
+from splitbrain.systems.groups import is_declared_store, reports_roles
 
 from ..definition.catalogue import bundled
 from .bypassed_faults import bypass_caveats
@@ -100,7 +99,7 @@ def _no_failover(run: RunMetrics) -> str:
         return f"no failover was tested: {advice}"
     if _lacks_roles(run) and counts.episodes:  # `episodes` counts the faults that had an effect.
         advice = "define `role` in the adapter (`leads` in a service), or set `failover` to 0 if there is no leader"
-        if isinstance(run.system.database, StoreAdapter):
+        if is_declared_store(run.system.database):
             advice = "pass `status` and `leader` to the client, or `failover=0` to store() if there is no leader"
         return f"no fault targeted a leader: {advice}"
 

@@ -35,11 +35,13 @@ from ..storage.campaign_directories import directory_name
 from ..storage.file_names import PAGE, ROWS
 from . import completion
 from .campaign_file import CampaignFile, options_parser, read
+from .campaign_json import absent_document, tally_document
 from .commands import preserve_failure_exit
 from .common_options import runs_dir, shrinking
 from .help import COMMON_TEST_OPTIONS, TEST_OPTION_GROUPS, Command
+from .job_options import job_for
 from .jobs import jobs, jobs_option
-from .json_output import Document, Output, absent_document, json_option, path_of, tally_document
+from .json_output import Document, Output, json_option, path_of
 from .option_types import duration_option, integer_option, memory_option
 from .project_defaults import isolation
 from .result_files import OUTPUT_FILE, require_folder, try_write
@@ -247,7 +249,7 @@ def _load_tests(what: tuple[str, ...], requested: RunOptions, seed: int | None) 
     """Return the tests of a campaign file, or of the named systems. Command-line options override the file."""
     files = [each for each in what if each.lower().endswith(".toml")]
     if not files:
-        tests = tuple(requested.job(requested.test(system, seed or 0)) for system in what)
+        tests = tuple(job_for(requested, requested.test(system, seed or 0)) for system in what)
         return CampaignFile(tests, has_seed=seed is not None)
     if len(what) > 1:
         raise UsageError(f"{files[0]} already lists the systems to test: pass no other file or system")

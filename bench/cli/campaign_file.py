@@ -21,6 +21,7 @@ from splitbrain.compat.option_names import RENAMED
 from splitbrain.errors import SplitbrainError, UsageError
 
 from ..campaign.execution.job import Job
+from .job_options import job_for
 from .option_types import duration
 from .run_options import RunOptions, run_options
 
@@ -67,9 +68,7 @@ def read(path: Path, overrides: Mapping[str, Any] | None = None) -> CampaignFile
 
 
 def is_campaign_file(name: str) -> bool:
-    """Whether the file describes a campaign. Cluster files are TOML too, but have neither of these keys."""
-    if not name.lower().endswith(".toml"):
-        return False
+    """Whether a TOML file describes a campaign. Cluster files are TOML too, but have neither of these keys."""
     try:
         data = tomllib.loads(Path(name).read_text(encoding="utf-8-sig"))
     except (OSError, ValueError):
@@ -144,7 +143,7 @@ def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[
             words = [word for name, value in zip(options, values, strict=True) for word in _as_arguments(name, value)]
             requested = _parse_options(words, overrides)
             try:
-                yield requested.job(requested.test(str(system), seed))
+                yield job_for(requested, requested.test(str(system), seed))
             except UsageError as error:
                 # Name the system only if the message does not already.
                 if str(system) in str(error):

@@ -21,8 +21,6 @@ from splitbrain.reports.formatting.text import printable_json
 from splitbrain.reports.model.trace_summary import Event, TraceSummary
 from splitbrain.support.units import SECOND
 
-from ..campaign.execution.row import ResultRow
-from ..campaign.grouping.tally import Tally
 from ..definition.test import Test
 from ..exit_codes import exit_code_for
 from ..run_writer import results_of
@@ -31,8 +29,6 @@ from ..storage.run_directory import Results, read_results
 from .terminal import display_path
 
 if TYPE_CHECKING:
-    from ..campaign.grouping.failure_groups import FailureGroup
-    from ..campaign.tracking.triage import UnseenFailure
     from ..run import RunResult
 
 SCHEMA: Final = 1
@@ -90,72 +86,9 @@ def result_document(result: "RunResult") -> Document:
     return run_document(result.test, result.directory, results, smallest)
 
 
-def tally_document(tally: Tally, locate_run: Callable[[ResultRow], Path | None]) -> Document:
-    """Build the verdict counts and failure groups of many runs. `locate_run` returns a run's directory."""
-    from ..campaign.grouping.failure_groups import failure_groups_of  # A single run does not need this import.
-
-    groups = [_group_document(group, locate_run) for group in failure_groups_of(tally, locate_run)]
-    tested = {"tested": tally.tested, "tested_by_system": tally.by_system, "coverage": tally.coverage}
-    tested["assertions"] = tally.assertions
-    tested["excused"] = [text for _, text in tally.ignored.values()]
-    tested["caveats"] = tally.caveats.listed()
-    tested["sites"] = {
-        system: {name: sorted(each) for name, each in vars(sites).items()} for system, sites in tally.sites.items()
-    }
-    grades = dict(tally.grades)
-    return {"tests": tally.count, "grades": grades, "verdicts": grades, "causes": groups, **tested}
-
-
-def absent_document(absent: "UnseenFailure") -> Document:
-    """Build the document of a tracked failure group that did not recur."""
-    group = absent.tracked
-    signatures = [*dict.fromkeys(each.cause for each in group.examples)]
-    names = {
-        "system": group.system,
-        "bug": group.bug,
-        "name": group.name,
-        "cause": signatures[0],
-        "symptoms": signatures,
-    }
-    failures, runs = group.frequency
-    counts = {"count_before": failures, "runs_before": runs, "looked": group.passes_since_seen}
-    return {**names, "status": absent.status, "gone": absent.status == "gone", "last_seen": group.last_seen, **counts}
-
-
 def path_of(path: Path | None) -> str | None:
     """Return the path for display, or None if it does not exist."""
     return display_path(path) if path is not None and path.exists() else None
-
-
-def _group_document(group: "FailureGroup", locate_run: Callable[[ResultRow], Path | None]) -> Document:
-    example = group.explanation
-    return {
-        **_names(group),
-        "grade": example.row.grade,
-        "verdict": example.row.grade,
-        "count": group.count,
-        "repeats": group.rerun_count,
-        "new": group.new,
-        "known": group.known,
-        "shrunk": example.is_shrunk,
-        "needs_faults": example.required_fault_types,
-        "ends_in": example.function or None,
-        "examples": [
-            {"seed": row.seed, "reason": row.sentence, "run": path_of(locate_run(row)), "replay": row.command}
-            for row in group.examples
-        ],
-    }
-
-
-def _names(group: "FailureGroup") -> Document:
-    signatures = [each.bucket.signature.cause for each in group.parts]
-    return {
-        "system": group.system,
-        "bug": group.bug,
-        "name": group.name,
-        "cause": signatures[0],
-        "symptoms": signatures,
-    }
 
 
 def _files(directory: Path | None, results: Results) -> Document:

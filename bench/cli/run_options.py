@@ -14,14 +14,12 @@ from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import NONE
 from splitbrain.systems.database import programs_of
 
-from ..campaign.execution.job import Job
 from ..definition import arguments, catalogue
 from ..definition.arguments import Option
 from ..definition.test import OPTIONS, Test
 from ..runner.preparation import families, resolve, with_loaded_schedule
 from ..runner.prepared_run import deploy
 from ..runtimes.registry import kind_of
-from ..search.sizes import SIZES
 from . import completion, former_names
 from .common_options import budget, hosts
 from .option_types import duration_option, integer_option
@@ -69,19 +67,6 @@ class RunOptions:
         test = with_loaded_schedule(test, deployment)
         families(test, tested, deployment, kind_of(tested, test))  # Raises if a fault is outside the fault model.
         return test
-
-    def job(self, test: Test) -> Job:
-        """Wrap the test in a job, with the checker limits and recording options."""
-        budget = (self.budget.seconds, self.budget.configurations, self.budget.bytes)
-        if self.coverage:
-            from ..campaign.execution.code_coverage import require_traceable  # coverage.py is slow to load
-
-            require_traceable(test)
-        # A search may vary the workload and sizes such as `servers`, except for those that the user set.
-        fixed = tuple(name for name in (*SIZES, "workload") if self.fields.get(name) is not None)
-        return Job(
-            test=test, fixed=fixed, budget=budget, pcap=self.pcap, keep_data=self.keep_data, coverage=self.coverage
-        )
 
 
 def run_options(command: F) -> F:

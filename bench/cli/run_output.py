@@ -39,6 +39,9 @@ from .stale_read_hint import stale_read_hint
 from .terminal import Reporter, announce, display_path, reporter, show, table_width
 from .verbosity import verbosity
 
+# The folder in the runs directory.
+CAMPAIGN = "default"
+
 ADVICE: Final = {
     "vacuous": "This run tested too little. Check that it passes with --faults none, then raise --time or --timeout.",
     "inert": "No fault was tested. Try more --operations, a longer --time, a higher --rate, or different --faults.",

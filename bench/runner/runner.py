@@ -62,7 +62,6 @@ from .phase import Phase, PhaseName
 from .recovery import Recovery
 from .requests.read_only import reads_of
 from .requests.spare_key import with_spare_key
-from .warm_up import warm_up
 from .warm_up_error import warm_up_error
 
 
@@ -119,7 +118,11 @@ class Runner:
         self._first_final_write: int | None = None
         self._exchanges: list[Exchange] = []  # the raw requests and responses of a `store()`
         self._rates_bodies = test.rules.rates_bodies
-        self._warm_up = warm_up(test, system, workload, calls, self._recovery.promised, self._exchanges)
+        self._warm_up = None
+        if system.database is not None:
+            from .warm_up_choice import warm_up  # It loads the protocols of `store()`, which Python nodes do not need.
+
+            self._warm_up = warm_up(test, system, workload, calls, self._recovery.promised, self._exchanges)
         if self._warm_up is not None:
             self._phases.insert(0, Phase(PhaseName.WARM_UP, self._warm_up, self._warm_up.deadline))
         self.has_begun = False

@@ -56,7 +56,7 @@ class StoreAdapter(Adapter):
     after_start: Callable[[Site], object] | None  # The `set_up` argument of `store`.
     admin: Mapping[str, AdminStep | tuple[AdminStep, AdminStep]]
 
-    _has_own_requests = True
+    _is_store = True
     # Stops `Adapter.ready` from opening a test connection to servers without clients. A backup may mistake it for the
     # primary's connection, and Splitbrain detects a listening port without one.
     _probes_internal_ports = False

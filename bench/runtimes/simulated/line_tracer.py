@@ -9,7 +9,6 @@ exception and return in that frame.
 """
 
 import sys
-from asyncio import CancelledError
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
@@ -23,7 +22,7 @@ from splitbrain.reports.formatting.text import sanitize_text
 from splitbrain.reports.trace.steps import Call
 from splitbrain.support.tracebacks import file_of
 
-_CONTROL_FLOW_EXCEPTIONS: Final = (StopIteration, StopAsyncIteration, CancelledError, BlockingIOError)
+_CONTROL_FLOW_EXCEPTIONS: Final = (StopIteration, StopAsyncIteration, BlockingIOError)
 """Exceptions that iterators and event loops use for normal control flow."""
 
 
