@@ -20,7 +20,6 @@ from .bypassed_faults import bypass_caveats
 from .missed_faults import missed_faults
 from .refused_moves import refused_move_caveats
 from .replica_reads import unread_servers
-from .responses.ambiguities import discarded_acknowledgement_caveat
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import unread_keys
 
@@ -37,7 +36,10 @@ def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ..
             "incomplete-final-reads": unread_keys(run) or _failed_final_requests(run),
             UNREAD_SERVERS: unread_servers(run),
         }
-    texts["discarded-acknowledgement"] = discarded_acknowledgement_caveat(run.finished.summary.exchanges)
+    if exchanges := run.finished.summary.exchanges:
+        from .responses.ambiguities import discarded_acknowledgement_caveat  # Only declared stores need it.
+
+        texts["discarded-acknowledgement"] = discarded_acknowledgement_caveat(exchanges)
     return (
         *(Caveat(code, text) for code, text in texts.items() if text),
         *(Caveat("unverified-writes", text) for text in caveats_in(verdicts)[:1]),

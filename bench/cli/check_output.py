@@ -17,8 +17,7 @@ from splitbrain.histories.field_mapping import FieldMapping, command_line
 from splitbrain.reports.formatting.clients import client_names, names_in_file, with_client_names
 from splitbrain.reports.formatting.labels import verdict_label, verdict_name
 from splitbrain.reports.formatting.text import pluralize, printable
-from splitbrain.reports.terminal.line import Line
-from splitbrain.reports.terminal.verbose import TONES
+from splitbrain.reports.terminal.line import TONES, Line
 from splitbrain.support import output_file
 from splitbrain.support.garbage_collection import without_collector
 

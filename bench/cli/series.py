@@ -21,8 +21,7 @@ from splitbrain.reports.formatting.labels import verdict_label
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import CONTROL_PENDING_WARNING
 from splitbrain.reports.terminal.brief import command_line
-from splitbrain.reports.terminal.line import Line
-from splitbrain.reports.terminal.verbose import TONES
+from splitbrain.reports.terminal.line import TONES, Line
 from splitbrain.support import shell
 from splitbrain.support.units import SECOND
 

@@ -10,8 +10,7 @@ from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
 from splitbrain.reports.formatting.text import pluralize, printable
-from splitbrain.reports.terminal.line import Line
-from splitbrain.reports.terminal.verbose import STYLES, paint
+from splitbrain.reports.terminal.line import STYLES, Line, paint
 from splitbrain.support.units import SECOND
 
 from ..definition.paths import display_path as display_path

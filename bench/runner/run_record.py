@@ -32,7 +32,6 @@ from ..checking.inconclusive import InconclusiveReason, inconclusive_reason_of
 from ..checking.live_check import LiveChecker
 from ..checking.missed_faults import missed_faults
 from ..checking.refused_moves import with_refused_moves
-from ..checking.responses.record import with_responses
 from ..checking.run_metrics import RunMetrics
 from ..checking.stages import Verdicts
 from ..checking.undeclared_limits import (
@@ -127,7 +126,10 @@ def record_of(
         notes=_notes(metrics, live_checker) if grade == "valid" else (),
         invariants=_unbroken_invariants(metrics),
     )
-    record = with_responses(record, run, checked.verdicts)
+    if run.summary.exchanges:
+        from ..checking.responses.record import with_responses  # Only declared stores need it.
+
+        record = with_responses(record, run, checked.verdicts)
     record = with_refused_moves(record, metrics, checked.verdicts)
     record = with_scheduled_expiry(record, metrics, checked.verdicts)
     record = with_failed_undo(record, run, checked.verdicts)

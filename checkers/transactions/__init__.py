@@ -42,13 +42,16 @@ Terms in this package:
 from importlib import import_module
 from typing import TYPE_CHECKING
 
+from splitbrain.histories.transactions.step_lists import are_transactions
+
+from .levels import EVERY, LEVELS, level_named
+
 if TYPE_CHECKING:
     from splitbrain.histories.transactions.columns import Transactions
 
     from .anomalies import Anomaly, Reason
     from .checker import Isolation, isolation
-    from .levels import EVERY, LEVELS, level_named
-    from .steps import are_transactions, transactions_of
+    from .steps import transactions_of
     from .verdict import IsolationVerdict, LevelVerdict, judge
 
 __all__ = [
@@ -67,8 +70,8 @@ __all__ = [
     "transactions_of",
 ]
 
-_MODULES = ("steps", "levels", "verdict", "checker", "anomalies")
-"""The modules that define the exported names. Checking a history without transactions loads only the first."""
+_MODULES = ("steps", "verdict", "checker", "anomalies")
+"""The modules that define the other exported names. A history without transactions needs none of them."""
 
 
 def __getattr__(name: str) -> object:

@@ -50,18 +50,6 @@ _PLAIN: Final = frozenset((int, str, type(None), AmbiguousRead))
 """The types of values that are their own canonical form."""
 
 
-def are_transactions(history: History) -> bool:
-    """Whether the operations of a history are transactions, and nothing else."""
-    if "transactions" in vars(history):
-        return True
-    columns = history.columns
-    # A sample rejects most other histories quickly. Empty lists alone do not count as transactions.
-    if not len(columns) or not all(are_steps(columns.values[input_id]) for input_id in columns.input[:100]):
-        return False
-    inputs = [columns.values[input_id] for input_id in dict.fromkeys(columns.input)]
-    return all(map(are_steps, inputs)) and any(columns.values[input_id] for input_id in columns.input[:1000])
-
-
 def signatures_in(history: History) -> Signatures:
     """Return the signatures that `transactions_of` accepts: `txn`, and other operations whose inputs are steps."""
     names = {f for f, _ in history.counts}

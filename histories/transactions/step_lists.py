@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from ..history import History
 from ..operation import Value
 from .columns import APPEND, DELETE, EXISTS, IF_EMPTY, READS, SCAN, WRITES
 
@@ -23,3 +24,15 @@ def are_steps(value: Value) -> bool:
     return isinstance(value, tuple) and all(
         isinstance(step, tuple) and 2 <= len(step) <= 4 and step[0] in STEPS for step in value
     )
+
+
+def are_transactions(history: History) -> bool:
+    """Whether the operations of a history are transactions, and nothing else."""
+    if "transactions" in vars(history):
+        return True
+    columns = history.columns
+    # A sample rejects most other histories quickly. Empty lists alone do not count as transactions.
+    if not len(columns) or not all(are_steps(columns.values[input_id]) for input_id in columns.input[:100]):
+        return False
+    inputs = [columns.values[input_id] for input_id in dict.fromkeys(columns.input)]
+    return all(map(are_steps, inputs)) and any(columns.values[input_id] for input_id in columns.input[:1000])

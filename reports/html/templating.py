@@ -19,7 +19,7 @@ from markupsafe import Markup
 from ..formatting import labels
 from ..formatting.text import duration, either, pluralize, sanitize_text, truncate_text
 from ..model.record import short_command_label
-from ..terminal.verbose import TONES
+from ..terminal.line import TONES
 
 HERE: Final = Path(__file__).parent
 

@@ -14,8 +14,8 @@ from ..model.record import COMMAND_LABELS, RunRecord, Size, short_command_label
 from ..model.trace_summary import TableRow, TraceSummary
 from ..model.violation import Violation
 from .event_table import conclusion_lines, state_lines, stuck_lines, table_lines
-from .line import Line
-from .verbose import TONES, evidence_lines, finding_lines, headline, location_lines, raw_response_lines
+from .line import TONES, Line
+from .verbose import evidence_lines, finding_lines, headline, location_lines, raw_response_lines
 
 MAX_EVIDENCE_LINES: Final = 12
 LABEL_WIDTH: Final = len("Reproduce:  ")

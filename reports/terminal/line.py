@@ -1,10 +1,27 @@
 """A line of terminal output, with the tone that determines its style."""
 
-from typing import Literal
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final, Literal
 
 from msgspec import Struct
 
+if TYPE_CHECKING:
+    from rich.text import Text
+
 Tone = Literal["plain", "dim", "good", "bad", "unsure", "strong", "command"]
+
+
+TONES: Final[dict[str, Tone]] = {"valid": "good", "invalid": "bad", "crashed": "bad"}
+"""The tone of each verdict. All others are `unsure`."""
+STYLES: Final[dict[Tone, str]] = {
+    "plain": "",
+    "dim": "dim",
+    "good": "bold green",
+    "bad": "bold red",
+    "unsure": "bold yellow",
+    "strong": "bold",
+    "command": "cyan",
+}
 
 
 class Line(Struct, frozen=True):
@@ -13,3 +30,10 @@ class Line(Struct, frozen=True):
     text: str
     tone: Tone = "plain"
     verdict: bool = False
+
+
+def paint(lines: Sequence[Line]) -> "Text":
+    """Join the lines into styled text for a Rich console."""
+    from rich.text import Text
+
+    return Text("\n").join(Text(line.text, style=STYLES[line.tone], no_wrap=True) for line in lines)

@@ -15,27 +15,13 @@ from splitbrain.nemesis.display import format_fault_detail
 from ..formatting.labels import display_facts, fault_name, verdict_label, verdict_name
 from ..formatting.text import duration, pluralize, sanitize_text, truncate_text
 from ..formatting.times import TimeFormat
-from .line import Line, Tone
+from .line import TONES, Line, Tone
 
 if TYPE_CHECKING:
-    from rich.text import Text
-
     from ..model.checked_run import CheckedRun
     from ..model.record import RunRecord, Size
     from ..model.violation import Violation
 
-TONES: Final[dict[str, Tone]] = {"valid": "good", "invalid": "bad", "crashed": "bad"}
-"""The tone of each verdict. All others are `unsure`."""
-
-STYLES: Final[dict[Tone, str]] = {
-    "plain": "",
-    "dim": "dim",
-    "good": "bold green",
-    "bad": "bold red",
-    "unsure": "bold yellow",
-    "strong": "bold",
-    "command": "cyan",
-}
 
 MAX_COUNTEREXAMPLES: Final = 5
 """The maximum number of counterexamples in the terminal. The HTML report has more."""
@@ -175,13 +161,6 @@ def value_flow_lines(record: "RunRecord") -> Iterator[Line]:
     for trail in trails:
         yield from (Line(""), Line(f"{trail.heading} (a byte search can miss or misidentify a value):", "strong"))
         yield from (Line(f"  {text}") for text in trail.lines)
-
-
-def paint(lines: Sequence[Line]) -> "Text":
-    """Join the lines into styled text for a Rich console."""
-    from rich.text import Text
-
-    return Text("\n").join(Text(line.text, style=STYLES[line.tone], no_wrap=True) for line in lines)
 
 
 def aligned(rows: Sequence[tuple[str, ...]], left: int) -> Iterator[str]:

@@ -5,7 +5,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from .observations import Traffic
-from .protocols.conversation import Conversation
 from .protocols.messages import Reply, Request
 from .transfer import LATE_NS, Transfer
 
@@ -86,6 +85,8 @@ def exchanges_of(traffic: Traffic) -> list[Exchange]:
 
 def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchange]:
     """Yield one connection's exchanges. If decoding stops, omit the pending requests, whose outcome is unknown."""
+    from .protocols.conversation import Conversation  # A run without traffic needs no protocol decoders.
+
     conversation = Conversation()
     waiting: deque[Exchange] = deque()
     unfinished: defaultdict[str, list[Transfer]] = defaultdict(list)  # By sender, since its last whole message.

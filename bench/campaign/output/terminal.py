@@ -18,8 +18,7 @@ from splitbrain.reports.formatting.text import sanitize_text
 from splitbrain.reports.metrics.crash_points import SiteCoverage
 from splitbrain.reports.model.assertions import Share, shares_sentence
 from splitbrain.reports.model.run_counts import RunCounts
-from splitbrain.reports.terminal.line import Line, Tone
-from splitbrain.reports.terminal.verbose import TONES
+from splitbrain.reports.terminal.line import TONES, Line, Tone
 
 from ...exit_codes import INVALID
 from ...runner.replay_command import replay_command

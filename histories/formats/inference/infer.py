@@ -4,8 +4,10 @@ from typing import TYPE_CHECKING
 
 from ...field_mapping import NO_OPTIONS, FieldMapping, Options
 from ...history import History
+from ..jepsen.kafka_steps import are_kafka_steps
+from ..mapping.responses import ResponseViews
 from .builder import MappingBuilder
-from .responses import infer_responses
+from .queues import ask_about_queues
 
 if TYPE_CHECKING:
     from ..rows.table import Table
@@ -34,3 +36,27 @@ def infer(records: "Table | History", options: Options = NO_OPTIONS) -> FieldMap
     builder.is_jepsen = records.format == "jepsen" and builder.invocations == ("invoke",)
     infer_responses(builder, operations_of(builder.build(), records))
     return builder.build()
+
+
+def infer_responses(builder: MappingBuilder, history: History) -> None:
+    """Decide the meanings of a history's responses. Raises `HistoryError` if the written values are missing."""
+    if builder.is_for_own_model:
+        from .own_operations import infer_own_responses  # known formats need none of its rules
+
+        infer_own_responses(builder, history)
+        return
+    if are_kafka_steps(history.columns):
+        builder.names = {f: builder.options.get(("f", f), f) for f in sorted(history.columns.functions)}
+        return
+    # Conditional writes have already been renamed, so their recorded names must be added.
+    has_conditions = bool(builder.fields_for("ifabsent", "ifmatch", "expected"))
+    builder.assign_kinds({*history.columns.functions, *(builder.names if has_conditions else ())})
+    ask_about_queues(builder, history)
+    responses = ResponseViews(history, builder.build())
+    names_only_fields = all(flag in ("fields", "none") for flag, _ in builder.options)
+    # Fast path: no response can be a token.
+    if (names_only_fields and responses.are_all_written()) or (not builder.options and responses.are_all_tags()):
+        return
+    from .responses import interpret_responses  # Most files take the fast path, and need none of its rules.
+
+    interpret_responses(builder, history)

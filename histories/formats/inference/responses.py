@@ -22,8 +22,6 @@ from splitbrain.support.advice import spelled
 
 from ...field_mapping import ALL, ECHO, Ambiguity, UnsupportedChoice, field_option, option_token
 from ...history import History
-from ..jepsen.kafka_steps import are_kafka_steps
-from ..mapping.responses import ResponseViews
 from ..vocabulary import (
     COMPARING,
     COUNTER_OPS,
@@ -42,7 +40,6 @@ from .counts import counts_in_responses
 from .deletes import ask_about_deletes
 from .hints import types
 from .kinds import rename_by_context, rename_by_responses
-from .queues import ask_about_queues
 from .read_responses import meanings_for_read
 from .response_index import MAX_STATUS_TOKENS, TESTING_OPS, ResponseIndex, known_text_meaning
 from .unwritten_reads import ask_about_unwritten_reads
@@ -61,25 +58,8 @@ _OPTION: Final = UnsupportedChoice(
 )
 
 
-def infer_responses(builder: MappingBuilder, history: History) -> None:
-    """Decide the meanings of a history's responses. Raises `HistoryError` if the written values are missing."""
-    if builder.is_for_own_model:
-        from .own_operations import infer_own_responses  # known formats need none of its rules
-
-        infer_own_responses(builder, history)
-        return
-    if are_kafka_steps(history.columns):
-        builder.names = {f: builder.options.get(("f", f), f) for f in sorted(history.columns.functions)}
-        return
-    # Conditional writes have already been renamed, so their recorded names must be added.
-    has_conditions = bool(builder.fields_for("ifabsent", "ifmatch", "expected"))
-    builder.assign_kinds({*history.columns.functions, *(builder.names if has_conditions else ())})
-    ask_about_queues(builder, history)
-    responses = ResponseViews(history, builder.build())
-    names_only_fields = all(flag in ("fields", "none") for flag, _ in builder.options)
-    # Fast path: no response can be a token.
-    if (names_only_fields and responses.are_all_written()) or (not builder.options and responses.are_all_tags()):
-        return
+def interpret_responses(builder: MappingBuilder, history: History) -> None:
+    """Apply all rules. Raises `HistoryError` if the written values are missing."""
     index = ResponseIndex(builder, history)
     if builder.is_set:
         _decide_set_responses(index)

@@ -16,9 +16,9 @@ from ..etcd import is_request
 from ..extra_fields import are_ignored
 from ..inference.builder import MappingBuilder
 from ..inference.fields import infer_fields
+from ..inference.infer import infer_responses
 from ..inference.layout import infer_layout
 from ..inference.outcomes import infer_outcomes
-from ..inference.responses import infer_responses
 from ..inference.spellings import fields_with_blank_errors, infer_spellings
 from ..jepsen.history import unused_fields
 from ..known_formats import read_natively

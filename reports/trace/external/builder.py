@@ -24,7 +24,6 @@ from ...traffic.transfer import Disconnect, Transfer
 from ..history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
 from . import refs
 from .code.activities import Activity
-from .code.annotation import with_code
 from .conclusions import conclusions_of
 from .context import Context
 from .faults import FaultEnd, InjectedFault, disk_stall_event, end_event, start_event
@@ -103,7 +102,11 @@ class TraceBuilder:
             # Only simulated runs record traffic, and can be replayed exactly.
             can_stop=bool(observed.traffic.transfers),
         )
-        return with_code(trace, observed.timeline, observed.attribution) if observed.attribution else trace
+        if observed.attribution is None:
+            return trace
+        from .code.annotation import with_code  # Only a failure has recorded source lines.
+
+        return with_code(trace, observed.timeline, observed.attribution)
 
     def excerpt(self) -> Iterator[Entry]:
         """Yield the rows of the most relevant traffic, for `servers.json`."""

@@ -12,8 +12,7 @@ from cli_runner import Command
 from splitbrain.bench.cli import terminal
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.reports.terminal.line import Line
-from splitbrain.reports.terminal.verbose import STYLES
+from splitbrain.reports.terminal.line import STYLES, Line
 
 NATIVE = "native" if kernel.NATIVE else "not native"
 OURS = """{"format":"splitbrain","version":1}

@@ -3,7 +3,8 @@
 from samples.handmade import Step, build, invalid_verdict, record
 
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.terminal.verbose import paint, summary
+from splitbrain.reports.terminal.line import paint
+from splitbrain.reports.terminal.verbose import summary
 
 STEPS: list[Step] = [
     (0, "write", 4, None, "ok", 0, 10),
