@@ -7,7 +7,6 @@ Unless a shape cuts its links, a client reaches every server, so that an isolate
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from random import Random
 
 from msgspec import Struct
@@ -28,8 +27,7 @@ class Nodes(Struct, frozen=True):
         return tuple(name for name in self.servers if name not in self.chosen)
 
 
-@dataclass(frozen=True)
-class Shape:
+class Shape(Struct, frozen=True):
     """A partition shape.
 
     Attributes:

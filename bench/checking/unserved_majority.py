@@ -5,8 +5,9 @@ operation succeeds until the partition ends.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Final
+
+from msgspec import Struct
 
 from splitbrain.nemesis.fault import Unit
 from splitbrain.reports.formatting.text import duration, pluralize
@@ -19,8 +20,7 @@ DEFAULT_FAILOVER_NS: Final = 3 * SECOND
 """A shorter outage may be an election, in a system that declares no `failover`."""
 
 
-@dataclass(frozen=True)
-class UnservedMajority:
+class UnservedMajority(Struct, frozen=True):
     """`servers` were connected for `length` nanoseconds. `operations` counts the attempts, none of which succeeded."""
 
     servers: tuple[str, ...]

@@ -13,17 +13,17 @@ import posixpath
 import re
 import warnings
 from collections.abc import Iterator
-from dataclasses import dataclass
 from functools import lru_cache
 from itertools import pairwise
 from typing import Final
+
+from msgspec import Struct
 
 MAX_PATH_LENGTH: Final = 200
 _THIS_FILE: Final = "__file__"
 
 
-@dataclass(frozen=True)
-class Mentions:
+class Mentions(Struct, frozen=True):
     """Candidate references in a source file. The caller checks which of them exist."""
 
     modules: frozenset[str] = frozenset()

@@ -8,9 +8,11 @@ until any one client has passed the probes. Any other fault lasts a fixed time, 
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from typing import TypeAlias
+
+from msgspec import Struct
 
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.support.lists import listed
@@ -27,8 +29,7 @@ ProbesByThread: TypeAlias = Mapping[int, Sequence[Callable[[], Request]]]
 """For each thread, factories for the requests that must succeed."""
 
 
-@dataclass(frozen=True)
-class Absence:
+class Absence(Struct, frozen=True):
     """A fault that makes servers unavailable after recovery, its trigger, and the probes during or after it."""
 
     fault: Fault

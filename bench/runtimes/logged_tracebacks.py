@@ -2,8 +2,9 @@
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Final
+
+from msgspec import Struct
 
 _GROUP_MARGIN: Final = re.compile(r"^\s+[|+] ")
 _EXCEPTION: Final = re.compile(r"[\w.<>]+(: |$)")
@@ -13,8 +14,7 @@ _REPLACEMENT_FIELD: Final = re.compile(r"\{[^{}]*\}")
 _WORD: Final = re.compile(r"\w+")
 
 
-@dataclass(frozen=True)
-class LoggedTraceback:
+class LoggedTraceback(Struct, frozen=True):
     """`frames` are the indented lines, outermost first. `is_ignored` is true if Python printed "Exception ignored"."""
 
     frames: Sequence[str]

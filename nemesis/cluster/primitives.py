@@ -5,10 +5,11 @@ Nodes are identified by name. Times are nanoseconds.
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
 from enum import Enum, unique
 from random import Random
 from typing import Any, Protocol, TypeVar
+
+from msgspec import Struct
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.event import Invocation
@@ -219,8 +220,7 @@ class ClientTimeouts(Protocol):
         """Let clients wait for this long, or indefinitely with 0."""
 
 
-@dataclass(frozen=True)
-class FaultPrimitives:
+class FaultPrimitives(Struct, frozen=True):
     """The fault primitives of one mode. Unsupported ones are None."""
 
     time: Time

@@ -22,6 +22,8 @@ from dataclasses import dataclass
 from random import Random
 from typing import Final
 
+from msgspec import Struct
+
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.system import FaultModel, Share, Tolerance
 
@@ -47,8 +49,7 @@ class Targeting:
         return self.model.tolerance(self.cluster.groups[server])
 
 
-@dataclass(frozen=True)
-class Injection:
+class Injection(Struct, frozen=True):
     """The parts of a run on which its faults act. `groups` has the group of each server."""
 
     primitives: FaultPrimitives

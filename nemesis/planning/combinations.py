@@ -17,11 +17,11 @@ within the fault model when they fire (injection/admission.py).
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from itertools import pairwise
 from random import Random
 from typing import Final
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.support.units import MILLISECOND
@@ -86,8 +86,7 @@ CRASH_SHARE: Final = 1 / 2
 MAX_SYNCS: Final = 20  # A kill during a sync waits for at most this many syncs.
 
 
-@dataclass(frozen=True)
-class _Context:
+class _Context(Struct, frozen=True):
     """The inputs for generating faults: the system, the run's fault types and patterns, and the random stream."""
 
     target: Target

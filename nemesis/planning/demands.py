@@ -11,8 +11,9 @@ served again.
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass
 from random import Random
+
+from msgspec import Struct
 
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.system import FaultModel
@@ -39,8 +40,7 @@ DEFAULT_FAILOVER_NS = 5000 * MILLISECOND
 """The assumed failover time of a system that declares none."""
 
 
-@dataclass(frozen=True)
-class DemandContext:
+class DemandContext(Struct, frozen=True):
     """The inputs for generating one demand.
 
     `first` is the first free fault id, `duration` the expected length of the fault phase, and `overtime` the most time

@@ -15,8 +15,9 @@ A leader that takes them as proof that it still leads may serve a stale read. On
 servers, and `rest:N` its targets except for one, preferably a follower.
 """
 
-from dataclasses import dataclass
 from typing import Any, Final
+
+from msgspec import Struct
 
 from splitbrain.support.units import MILLISECOND
 
@@ -37,8 +38,7 @@ GAP_NS: Final = 300 * MILLISECOND
 """The quiet time before each episode."""
 
 
-@dataclass(frozen=True)
-class _Timing:
+class _Timing(Struct, frozen=True):
     step: int
     timeout: int
     pause: int

@@ -14,10 +14,10 @@ slow timers. Otherwise it calls `outages`. Both depend on these fields of the fa
 """
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
 from random import Random
 from typing import Final
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -70,8 +70,7 @@ TIMED_PARTITION_WEIGHTS: Final = {
 """Weights for the target and shape of a timed partition. `previous` is the previous outage's target."""
 
 
-@dataclass(frozen=True)
-class Target:
+class Target(Struct, frozen=True):
     """The system for which outages are generated.
 
     `roles` is whether its servers report their roles. `scale` is its *time scale*: the time within which its timers

@@ -11,8 +11,9 @@ selector `primaries` means the current leaders, and `trigger` the node at which 
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from random import Random
+
+from msgspec import Struct
 
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.system import FaultModel
@@ -43,8 +44,7 @@ MAX_STEPS, MAX_LEADER_FAULTS = 12, 24
 """The maximum number of partitions in `moving`, and of faults in `leaders`."""
 
 
-@dataclass(frozen=True)
-class PatternContext:
+class PatternContext(Struct, frozen=True):
     """The inputs for generating a pattern.
 
     `messages` are the names of the message classes, `first` is the first free fault id, and `version` is the planner's.

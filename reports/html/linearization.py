@@ -14,10 +14,11 @@ truthy if it is valid.
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from itertools import zip_longest
 from math import inf
 from typing import Final
+
+from msgspec import Struct
 
 from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.linearizability.partial_linearization.dead_end import Refusal, return_of
@@ -53,8 +54,7 @@ MAX_TEXT_CHARS: Final = 160
 """Longer states and responses are shortened."""
 
 
-@dataclass(frozen=True)
-class StateRow:
+class StateRow(Struct, frozen=True):
     """A state that the culprit could have observed, the state's origin, and why the response does not fit it."""
 
     state: str
@@ -62,8 +62,7 @@ class StateRow:
     reason: str
 
 
-@dataclass(frozen=True)
-class Drawing:
+class Drawing(Struct, frozen=True):
     """The linearization of one key.
 
     At a dead end, `wrong` describes the culprit, and `unplaced` the earliest-returning operation that the order lacks.
@@ -78,8 +77,7 @@ class Drawing:
     states: Sequence[StateRow] = ()
 
 
-@dataclass(frozen=True)
-class Linearization:
+class Linearization(Struct, frozen=True):
     """Drawings for some of the keys with this verdict, which `keys` counts. Without any, see `absence_reason`."""
 
     is_valid: bool

@@ -11,8 +11,9 @@ Two completed operations therefore overlap in the drawing if and only if they ov
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from typing import Final
+
+from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
 
@@ -24,8 +25,7 @@ GAP: Final = 9
 _CALL, _POINT, _RETURN = range(3)  # Events at the same position sort in this order.
 
 
-@dataclass(frozen=True)
-class Bar:
+class Bar(Struct, frozen=True):
     """A formatted operation. `state` is shown at its linearization point; `title` and `facts` form its tooltip.
 
     `role` is `placed` (linearized), `unplaced`, or `stuck` for the operation at which the linearization ends.
@@ -40,8 +40,7 @@ class Bar:
     facts: Mapping[str, str]
 
 
-@dataclass(frozen=True)
-class Box:
+class Box(Struct, frozen=True):
     """The position of a bar. `point` is on its lower edge, or None if the bar is `unplaced`."""
 
     bar: Bar
@@ -51,8 +50,7 @@ class Box:
     point: tuple[int, int] | None
 
 
-@dataclass(frozen=True)
-class Layout:
+class Layout(Struct, frozen=True):
     """`rows` has the client of each row. `boxes` starts with the linearized operations, in linearization order."""
 
     rows: Sequence[str]

@@ -5,9 +5,10 @@ The fault phase ends at `healed_at`, when all faults have ended. An `Effect` is 
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from math import ceil
 from typing import Final
+
+from msgspec import Struct
 
 from splitbrain.histories.history import History
 from splitbrain.nemesis.family import PERMANENT, UNDISTURBING
@@ -22,8 +23,7 @@ MIN_OPERATIONS: Final = 20
 """With fewer operations than this, a single success counts as sufficient availability."""
 
 
-@dataclass(frozen=True)
-class SliceCounts:
+class SliceCounts(Struct, frozen=True):
     """The numbers of invoked and successful operations in each of the `SLICE_COUNT` time slices.
 
     The slices cover the time from the first fault to the end of the fault phase.

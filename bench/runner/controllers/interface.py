@@ -5,8 +5,9 @@ whereas `unit: int` is a fault's id. The implementations are in outage.py, scena
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from typing import Protocol
+
+from msgspec import Struct
 
 from splitbrain.nemesis.fault import Fault, Unit
 
@@ -50,8 +51,7 @@ class FaultController(Protocol):
         """Called when a server has crashed. `ignore_reason` is the fault type that permits the crash, or ""."""
 
 
-@dataclass(frozen=True)
-class Until:
+class Until(Struct, frozen=True):
     """Yielded by a controller to wait until `time`, or until `condition` holds."""
 
     time: int

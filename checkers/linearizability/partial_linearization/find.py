@@ -10,9 +10,11 @@ Reports show this order and its *dead end*: the operation that cannot follow (`s
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cache
 from typing import Any, Final
+
+from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
 
@@ -30,8 +32,7 @@ WINDOW_OPERATIONS: Final = 60
 """Number of operations at the end of an order whose states are recorded, and which may be reordered."""
 
 
-@dataclass(frozen=True)
-class Point:
+class Point(Struct, frozen=True):
     """A linearization point, with the states around it. Only a nondeterministic model has several."""
 
     operation: Operation
@@ -39,8 +40,7 @@ class Point:
     after: tuple[State, ...]
 
 
-@dataclass(frozen=True)
-class Order:
+class Order(Struct, frozen=True):
     """A verified order, with the `points` of its last operations. Without a `dead_end` it is a linearization."""
 
     operations: Sequence[Operation]

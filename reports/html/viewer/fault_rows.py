@@ -4,7 +4,6 @@ An `Effect` is the injector's record of a fault, and a `Span` is the fault's int
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 import msgspec
 
@@ -15,8 +14,7 @@ from ...formatting.fault_spans import Span
 from ...formatting.times import TimeFormat
 
 
-@dataclass(frozen=True)
-class FaultRow:
+class FaultRow(msgspec.Struct, frozen=True):
     """`remark` says how the fault differed from the planned one."""
 
     unit: int | None
