@@ -6,7 +6,6 @@ For example, a run of `kv.py:system` that is opened from a subfolder becomes one
 """
 
 import os
-import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import chdir, contextmanager
 from pathlib import Path
@@ -22,6 +21,7 @@ from splitbrain.reports.model.record import NO_PROMISE
 from ..definition.catalogue import may_load
 from ..definition.paths import rebase_command, rebase_name, rebase_path
 from ..definition.project import ISOLATED, changes_tests
+from ..definition.python_files import prepend_import_path
 from ..definition.test import Test
 from ..definition.user_files import comparable_hashes, module_file
 from ..run import Progress, Recording, RunResult, run
@@ -102,7 +102,7 @@ def in_bundle(directory: Path) -> Iterator[StoredTest]:
         )
     working_directory, manifest = unpack_bundle(stored)
     folders = [os.path.abspath(working_directory / each) for each in manifest.import_path]
-    sys.path[:0] = ["", *folders]
+    prepend_import_path("", *folders)
     with chdir(working_directory):
         recorded = read_recorded(directory, lambda stored: relocated(stored, manifest.relocations))
         if recorded.provenance.python_path:
@@ -172,7 +172,7 @@ def _restore_python_path(recorded: str) -> None:
     folders = recorded.split(os.pathsep)
     if "PYTHONPATH" not in os.environ and all(map(os.path.exists, filter(None, folders))) and any(folders):
         os.environ["PYTHONPATH"] = recorded
-        sys.path[:0] = map(os.path.abspath, folders)
+        prepend_import_path(*map(os.path.abspath, folders))
 
 
 def _name_here(name: str, origin: str, paths: Sequence[str]) -> str:
@@ -192,5 +192,5 @@ def _name_here(name: str, origin: str, paths: Sequence[str]) -> str:
             source = os.path.abspath(os.path.join(origin, path))
             for ending in (f"{os.sep}{stem}.py", f"{os.sep}{stem}{os.sep}__init__.py"):
                 if source.endswith(ending):
-                    sys.path.insert(0, source.removesuffix(ending))
+                    prepend_import_path(source.removesuffix(ending))
     return name

@@ -13,7 +13,6 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
 from ..counterexample.cas_chains import skipped_write
-from ..counterexample.explain import explanations
 from ..formatting.clients import client_names
 from ..formatting.implied_values import observed_value, stored_value
 from ..formatting.text import (
@@ -144,6 +143,8 @@ def _of_crash(crash: Crash) -> Violation:
 
 
 def _with_counterexample(verdict: Verdict, run: Graded) -> Violation:
+    from ..counterexample.explain import explanations  # Valid runs do not need this import.
+
     evidence = verdict.evidence[0]
     (explanation,) = explanations(replace(verdict, evidence=(evidence,)), run.history, run.record.started_at)
     sentence, *lines = explanation.lines()

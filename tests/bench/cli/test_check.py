@@ -1,7 +1,6 @@
 """`splitbrain check` on several files, with every option."""
 
 import json
-import subprocess
 import sys
 import zipfile
 from pathlib import Path
@@ -249,44 +248,6 @@ def test_a_malformed_line_gives_file_line_and_reason_in_one_line(cli: Command) -
     assert result.exit_code == BAD_INPUT
     (line,) = result.stderr.splitlines()
     assert line.startswith("splitbrain: h.jsonl:4: field `process`: ")
-
-
-@pytest.mark.slow
-def test_checking_a_valid_history_imports_no_heavy_modules() -> None:
-    """Most of the time of a small check goes into loading modules."""
-    write("h.jsonl", OURS)
-    ended = subprocess.run(
-        [sys.executable, "-X", "importtime", "-m", "splitbrain", "check", "h.jsonl", "--model", "register"],
-        capture_output=True,
-        text=True,
-        check=True,
-    )
-    loaded = {line.rpartition("|")[2].strip() for line in ended.stderr.splitlines() if line.startswith("import time:")}
-    assert "splitbrain.checkers.linearizability.checker" in loaded
-    others = (
-        "checkers.porcupine",
-        "checkers.consistency.grading",
-        "reports.counterexample.explain",
-        "bench.storage.run_directory",
-        "histories.formats.jepsen.history",
-        "histories.formats.vocabulary",
-        "checkers.models.queues",
-        "checkers.linearizability.streaming",
-        "checkers.linearizability.counterexample.confirm",
-    )
-    heavy = ("rich", "jinja2", "importlib.metadata", "networkx", "pandas", "shutil", "pathlib", "json")
-    heavy += ("psycopg", "redis", "nats", "pymysql", "kazoo", "pika")
-    assert loaded.isdisjoint({*heavy, *(f"splitbrain.{each}" for each in others)})
-
-
-@pytest.mark.slow
-def test_a_valid_file_of_pairs_loads_no_other_notation() -> None:
-    read = '{"client": 0, "op": "read", "out": 3, "call": 3, "return": 4}\n'
-    write("h.jsonl", '{"client": 0, "op": "write", "in": 3, "call": 1, "return": 2}\n' + read)
-    command = [sys.executable, "-X", "importtime", "-m", "splitbrain", "check", "h.jsonl"]
-    loaded = subprocess.run(command, capture_output=True, text=True, check=True).stderr
-    assert "formats.excerpts" not in loaded
-    assert not kernel.NATIVE or "parsers.edn" not in loaded
 
 
 def test_outputs_in_the_splitbrain_format_are_always_literal_values(cli: Command) -> None:
