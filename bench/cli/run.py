@@ -9,6 +9,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
 from splitbrain.support import shell
 from splitbrain.support.garbage_collection import loading_modules
+from splitbrain.support.loading import resolve
 
 from ..definition import catalogue
 from ..definition.test import Test
@@ -106,6 +107,8 @@ def command(
     seed_note = " (chosen at random)" if seed is None else ""
     # Only a series collects coverage and writes JUnit XML, so these options make a series of one seed.
     if seeds == 1 and not until_failure and not requested.coverage and junit is None:
+        with loading_modules():  # A single run always has a report. Loaded here, it costs no garbage collections.
+            resolve("splitbrain.reports.html.run_page:render")
         test = _load_test(requested, system, seed)
         result = run_one(
             test, runs_dir, seed_note, requested.budget, requested.pcap, requested.keep_data, shrink_seconds
