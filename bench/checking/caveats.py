@@ -13,15 +13,13 @@ from splitbrain.checkers.verdict import Verdict, caveats_in
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.setup_codes import UNREAD_SERVERS
-from splitbrain.systems.groups import reports_roles
-from splitbrain.systems.stores.adapter import StoreAdapter
+from splitbrain.systems.groups import is_declared_store, reports_roles
 
 from ..definition.catalogue import bundled
 from .bypassed_faults import bypass_caveats
 from .missed_faults import missed_faults
 from .refused_moves import refused_move_caveats
 from .replica_reads import unread_servers
-from .responses.ambiguities import discarded_acknowledgement_caveat
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import unread_keys
 
@@ -38,7 +36,10 @@ def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ..
             "incomplete-final-reads": unread_keys(run) or _failed_final_requests(run),
             UNREAD_SERVERS: unread_servers(run),
         }
-    texts["discarded-acknowledgement"] = discarded_acknowledgement_caveat(run.finished.summary.exchanges)
+    if exchanges := run.finished.summary.exchanges:
+        from .responses.ambiguities import discarded_acknowledgement_caveat  # Only declared stores need it.
+
+        texts["discarded-acknowledgement"] = discarded_acknowledgement_caveat(exchanges)
     return (
         *(Caveat(code, text) for code, text in texts.items() if text),
         *(Caveat("unverified-writes", text) for text in caveats_in(verdicts)[:1]),
@@ -100,7 +101,7 @@ def _no_failover(run: RunMetrics) -> str:
         return f"no failover was tested: {advice}"
     if _lacks_roles(run) and counts.episodes:  # `episodes` counts the faults that had an effect.
         advice = "define `role` in the adapter (`leads` in a service), or set `failover` to 0 if there is no leader"
-        if isinstance(run.system.database, StoreAdapter):
+        if is_declared_store(run.system.database):
             advice = "pass `status` and `leader` to the client, or `failover=0` to store() if there is no leader"
         return f"no fault targeted a leader: {advice}"
 
