@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from splitbrain.errors import HistoryError, UsageError
 
-from .field_mapping import Options, RawOption, parse
+from .field_mapping import FieldMapping, Options, RawOption, parse
 from .formats.field_names import EXPORTED_COLUMNS
 from .history import History
 from .operation import Operation
@@ -21,7 +21,8 @@ def to_pandas(history: History) -> "pd.DataFrame":
 
     Columns: `index`, `process`, `f`, `key`, `input`, `output`, `outcome`, `call` and `return` (positions in the order
     of events), `invoked` and `completed` (nanoseconds), `node`, `error`. Missing numbers and strings are `pd.NA`;
-    `key`, `input` and `output` hold the values themselves, so None there is null. Imports pandas.
+    `key`, `input` and `output` hold the values themselves, so None there is null. `attrs["coarse"]` is
+    `History.coarse`. Imports pandas.
     """
     import pandas as pd
 
@@ -41,7 +42,9 @@ def to_pandas(history: History) -> "pd.DataFrame":
         "node": pd.Series([op.node for op in operations], dtype="string"),
         "error": pd.Series([op.error for op in operations], dtype="string"),
     }
-    return pd.DataFrame(columns)
+    frame = pd.DataFrame(columns)
+    frame.attrs["coarse"] = history.coarse
+    return frame
 
 
 MAX_EXACT_INTEGER: Final = 2**53
@@ -61,9 +64,6 @@ def from_pandas(frame: "pd.DataFrame", fields: RawOption = "", answers: RawOptio
 
 def from_pandas_with(frame: "pd.DataFrame", options: Options) -> History:
     """The same as `from_pandas`, with parsed options."""
-    from .formats.detect import has_operations
-    from .general_reader import read
-
     duplicates = frame.columns[frame.columns.duplicated()]
     if len(duplicates):
         raise HistoryError(f"the data frame has several columns called {duplicates[0]}: rename or drop all but one")
@@ -71,9 +71,27 @@ def from_pandas_with(frame: "pd.DataFrame", options: Options) -> History:
         return History()
     if any(name is not None for name in frame.index.names):
         frame = frame.reset_index()  # The index may hold keys or clients, for example after a groupby.
-    if {*frame.columns} >= EXPORTED_COLUMNS:
-        rows = frame.astype(object).where(frame.notna(), None).to_dict("records")
-        return History(tuple([_operation(row) for row in rows]))
+    if {*frame.columns} >= EXPORTED_COLUMNS and options.get(("fields", "call"), "call") == "call":
+        return _from_exported(frame.astype(object).where(frame.notna(), None), frame.attrs.get("coarse"), options)
+    return _inferred(frame, options)
+
+
+def _from_exported(frame: "pd.DataFrame", coarse: bool | None, options: Options) -> History:
+    """Invert `to_pandas`. `coarse` is None if the frame has lost its `attrs`, as it does in a CSV file."""
+    from .formats.inference.exported_table import ORDER_OF_TIES, orders_ties
+
+    history = History([_operation(row) for row in frame.to_dict("records")], coarse=bool(coarse))
+    is_order_known = coarse is not None or ("fields", "call") in options
+    if is_order_known or "completed" not in frame or not orders_ties(frame.to_dict("list")):
+        return history
+    ambiguous = history.with_reading(FieldMapping(questions=(ORDER_OF_TIES,), records=len(frame)))
+    return ambiguous.with_reader(lambda choices: _inferred(frame, {**options, **choices}))
+
+
+def _inferred(frame: "pd.DataFrame", options: Options) -> History:
+    from .formats.detect import has_operations
+    from .general_reader import read
+
     # pandas converts integer columns with missing values to floats, so a written 3 would be read as 3.0.
     plain = frame.convert_dtypes()
     for name in plain.select_dtypes("timedelta"):

@@ -21,7 +21,7 @@ from msgspec import Struct
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import HistoryError, UsageError
-from splitbrain.histories.field_mapping import Ambiguity, FieldMapping, Options, command_line
+from splitbrain.histories.field_mapping import MISREAD_VALUES, Ambiguity, FieldMapping, Options, command_line
 from splitbrain.histories.history import History
 from splitbrain.histories.time_limit import OutOfTimeError, time_limit
 
@@ -46,6 +46,8 @@ class Comparison(Struct, frozen=True):
 
     sentence: str
     alternatives: tuple[Alternative, ...] = ()
+    unwritten_number: str = ""
+    """The response in question, if it is a number that may be a value or mean "nothing"."""
 
 
 class InterpretationGrade(Struct, frozen=True):
@@ -120,11 +122,27 @@ def compare_interpretations(
         alternatives = _alternatives_for_extra_fields(search, asked)
     else:
         alternatives = [search.alternative(label, options) for label, options in decisive.ambiguity.choices.items()]
-    doubts = dict.fromkeys(each.doubt for each in asked if each.doubt)  # further choices, which cannot be checked
+    covered = [*asked, *filter(_only_confirms_mapping, default.ambiguities)]
+    doubts = dict.fromkeys(each.doubt for each in covered if each.doubt)  # further choices, which cannot be checked
     alternatives += [Alternative(doubt.label, "unknown", "", str(doubt.advice)) for doubt in doubts]
     subject = f"what {_field_list(asked)} are" if len(asked) > 1 else decisive.ambiguity.subject
     beginning = "There are too many interpretations to check. Specify" if decisive.is_cut_short else "It depends on"
-    return Comparison(f"{beginning} {subject}:", tuple(alternatives))
+    return Comparison(f"{beginning} {subject}:", tuple(alternatives), _unwritten_number(decisive.ambiguity))
+
+
+def _unwritten_number(ambiguity: Ambiguity) -> str:
+    """Return `0` for the choices `--answers read:0=value` and `read:0=null`, and "" for any other question."""
+    for choice in ambiguity.choices.values():
+        for (flag, key), meaning in choice.items():
+            token = key.partition(":")[2]
+            if flag == "answers" and meaning == "null" and token.removeprefix("-").isdecimal():
+                return token
+    return ""
+
+
+def _only_confirms_mapping(ambiguity: Ambiguity) -> bool:
+    """Whether its only choice is to blame the store. That choice joins those of an earlier question."""
+    return ambiguity.doubt == MISREAD_VALUES and len(ambiguity.choices) == 1
 
 
 def _is_about_extra_fields(ambiguity: Ambiguity) -> bool:
@@ -223,6 +241,9 @@ class _InterpretationSearch:
             decisive = self.find_decisive_ambiguity(interpretation)
         except OutOfTimeError:
             return Alternative(label, "unknown", command_line(options))
+        if decisive is not None and _only_confirms_mapping(decisive.ambiguity):
+            ((confirmation, further_options),) = decisive.ambiguity.choices.items()
+            return self.alternative(f"{label}, and {confirmation}", {**options, **further_options})
         command = command_line(interpretation.options_with_defaults(0))  # no defaults; this only drops unused options
         if decisive is not None:
             return Alternative(label, "unknown", command, next_question=decisive.ambiguity.subject)

@@ -20,7 +20,7 @@ from splitbrain.checkers.models.model_inference import may_have_versions
 from splitbrain.checkers.models.operation_names import functions
 from splitbrain.checkers.models.values import canonical, format_model_value, is_default
 from splitbrain.checkers.verdict import Verdict
-from splitbrain.histories.formats.inference.queues import PUT_AND_GET_SUBJECT
+from splitbrain.histories.formats.inference.queues import PUT_AND_GET_SUBJECT, count_signs_of_a_queue
 from splitbrain.histories.history import History
 from splitbrain.histories.initial import as_json
 from splitbrain.histories.jepsen_store import Store
@@ -35,6 +35,8 @@ from .checker_choice import CheckerChoice
 
 _MAX_LISTED_KEYS: Final = 10
 """The maximum number of keys whose initial values are listed in a suggested option."""
+_MIN_SIGNS_OF_A_QUEUE: Final = 3
+"""With fewer stale reads, a store that is also a valid queue is invalid, and gets a note."""
 
 
 class Assumption(Struct, frozen=True):
@@ -121,6 +123,22 @@ def assumption_about_priorities(choice: CheckerChoice, history: History, store: 
     taken = ("a queue" if choice.model.name == "queue" else "a register", _model_option(choice.model.name))
     other = ("a priority queue", spelled("model", "priority-queue"))
     return Assumption(PUT_AND_GET_SUBJECT, taken, other, store, model=by_name("priority-queue"), has_note=False)
+
+
+def assumption_about_keyed_queues(choice: CheckerChoice, history: History, store: Store) -> Assumption | None:
+    """Offer a queue for `put` and `get` with a key, which may be a queue's name, as in `key=jobs`."""
+    if not choice.is_inferred or not choice.model or functions(history) != {"get", "put"}:
+        return None
+    signs = count_signs_of_a_queue(history)
+    if not signs:
+        return None
+    taken = ("a register", _model_option(choice.model.name))
+    other = ("a queue", spelled("model", "queue"))
+    is_likely = signs >= _MIN_SIGNS_OF_A_QUEUE
+    asks_if = ("valid",) if is_likely else ()
+    return Assumption(
+        PUT_AND_GET_SUBJECT, taken, other, store, asks_if=asks_if, model=by_name("queue"), has_note=not is_likely
+    )
 
 
 def _model_option(name: str) -> str:

@@ -12,6 +12,7 @@ ambiguities, and its `answers` the meanings of responses. `history.reread` reads
 
 import os
 from collections.abc import Iterator
+from contextlib import suppress
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
@@ -35,6 +36,7 @@ from splitbrain.errors import (
     NoTimesError,
     OperationError,
     UnsupportedOperationError,
+    UsageError,
 )
 from splitbrain.histories import initial
 from splitbrain.histories.field_mapping import (
@@ -78,7 +80,7 @@ if TYPE_CHECKING:
 
     from splitbrain.reports.model.record import RunRecord
 
-    from .ambiguous_input import Comparison
+    from .ambiguous_input import Alternative, Comparison
 
 
 def check_history(
@@ -173,7 +175,8 @@ class _Check(Struct, frozen=True):
             return
         if comparison is not None and comparison.alternatives:
             result = self.unknown_result(history, history.reading, comparison.sentence)
-            yield replace(result, alternatives=comparison.alternatives)
+            as_initial = self._offer_initial_value(source, comparison.unwritten_number)
+            yield replace(result, alternatives=(*comparison.alternatives, *as_initial))
             return
 
         stages = self._stages(history)
@@ -206,6 +209,17 @@ class _Check(Struct, frozen=True):
             return InterpretationGrade(result.grade, has_model, result.stage.interrupted, result.has_only_writes)
 
         return compare_interpretations(history, decide, self.budget)
+
+    def _offer_initial_value(self, history: History, number: str) -> Iterator["Alternative"]:
+        """Yield the choice that keys start with this number, if that makes the history valid."""
+        if not number or self.options.initial is not None or history.initial is not None:
+            return
+        from .ambiguous_input import Alternative
+
+        other_check = replace(self, options=replace(self.options, initial=number))
+        with suppress(HistoryError, UsageError):  # The model may not allow this initial value.
+            if next(other_check.results(history)).grade == "valid":
+                yield Alternative("the initial value", "valid", str(Advice(f"--initial {number}", f"initial={number}")))
 
     def _ask_about_status_codes(self, history: History, result: CheckResult) -> CheckResult | None:
         """If a file's verdict depends on responses that may be status codes, show the verdict for each meaning."""
@@ -252,6 +266,7 @@ class _Check(Struct, frozen=True):
             return self.unknown_result(result.history, result.field_mapping, f"{reason} ({verdict.reason})"), ()
         from .assumptions import (
             assumption_about_deletes,
+            assumption_about_keyed_queues,
             assumption_about_priorities,
             assumption_about_versions,
             doubtful_assumption,
@@ -262,6 +277,7 @@ class _Check(Struct, frozen=True):
         if assumption is None and options.initial is None:
             assumption = assumption_about_versions(result.choice, result.history, options.store)
             assumption = assumption or assumption_about_priorities(result.choice, history, options.store)
+            assumption = assumption or assumption_about_keyed_queues(result.choice, result.history, options.store)
             assumption = assumption or doubtful_assumption(result.choice, verdict, options.store)
         if assumption is None:
             return None, ()

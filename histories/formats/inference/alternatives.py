@@ -127,9 +127,12 @@ def ask_about_overridden_statuses(builder: MappingBuilder, cells: "Cells") -> No
     """Offer to ignore a field that overrides an explicit outcome. It may describe one attempt, or the server.
 
     So may a status under an unknown name, such as `health=timeout`, which overrides the operation's recorded end.
+    A status inside a write's input, such as `input.status=pending`, may be stored data.
     """
     unnamed = [field for field in cells.fields("outcome") if not candidate_meanings(field).keys() & {"outcome", "type"}]
     overriding: set[tuple[str, tuple[str, ...]]] = {("outcome", (field,)) for field in unnamed}
+    for role in ("outcome", "error", "unknown", "remark"):
+        overriding |= {(role, (field,)) for field in cells.fields(role) if _is_inside_written_value(cells, field)}
     sources = [*_sources(cells)]
     for f, *tokens in {*zip(cells.f, *(source.tokens for source in sources), strict=True)}:
         overriding.update(_overriding_sources(builder, f, sources, tokens))
@@ -142,6 +145,17 @@ def ask_about_overridden_statuses(builder: MappingBuilder, cells: "Cells") -> No
             ignored |= field_option(role, *remaining)
         choices = {"it does": field_option(role, *builder.fields_for(role)), "irrelevant": ignored}
         builder.ask(f"whether `{'+'.join(fields)}` decides the outcome", choices)
+
+
+def _is_inside_written_value(cells: "Cells", field: str) -> bool:
+    """Whether the field is nested in one named like an input or a value, and no read has it."""
+    *outer, _ = field.split(".")
+    meanings = {meaning for name in outer for meaning in candidate_meanings(name)}
+    wraps_record = any(name.startswith(f"{'.'.join(outer)}.") for name in cells.fields("f"))
+    if meanings.isdisjoint(("input", "value")) or "output" in meanings or wraps_record:
+        return False
+    tokens = zip(cells.kinds, cells.in_completions(field), strict=True)
+    return all(token is None for kind, token in tokens if kind in READ_OPS)
 
 
 def _sources(cells: "Cells") -> Iterator[_Source]:

@@ -11,7 +11,6 @@ from typing import Final
 from splitbrain.errors import HistoryError, NoTimesError
 from splitbrain.support.advice import spelled
 
-from ...field_mapping import Options, field_option
 from ..field_names import EXPORTED_COLUMNS, candidate_meanings, fields_suggesting
 from ..mapping.fault_records import fault_rows
 from ..mapping.layout import functions_of
@@ -20,14 +19,10 @@ from ..rows.table import Table, values_at
 from ..vocabulary import UNITS, normalize_name
 from .builder import MappingBuilder
 from .events import SAMPLE_RECORDS, EventSearch
+from .exported_table import map_exported_table
 from .function_field import infer_function_field
 
 _TIMES: Final = frozenset(("time", "call", "return", "duration"))
-_EXPORTED_MEANINGS: Final = {
-    "process": "client",
-    **{column: column for column in ("f", "key", "input", "output", "outcome", "call", "return", "node")},
-    **dict.fromkeys(("index", "invoked", "completed", "error"), "none"),
-}
 _TIME_FORMAT_ADVICE: Final = "write numbers, or dates as in 2024-05-31T12:00:00.5Z"
 
 
@@ -36,7 +31,7 @@ def infer_layout(builder: MappingBuilder, table: Table) -> None:
     if table.source.truncation_error and not table.lines:
         raise table.source.truncation_error
     if table.raw.keys() >= EXPORTED_COLUMNS:
-        builder.options = {**_options_for_exported_table(builder, table), **builder.options}
+        map_exported_table(builder, table)
     apply_field_options(builder, table)
     search = EventSearch(builder, table)
     infer_function_field(builder, search.columns)
@@ -63,19 +58,6 @@ def infer_layout(builder: MappingBuilder, table: Table) -> None:
         _require_valid_times(table, field, rows)
     error = search.missing_field_error("the start and end times", "call=NAME,return=NAME, or for events type=NAME")
     raise NoTimesError(error.reason, error.path)
-
-
-def _options_for_exported_table(builder: MappingBuilder, table: Table) -> Options:
-    """Map the columns of a saved `History.to_pandas()`, except those that the user has mapped.
-
-    The event positions in `call` and `return` give the order, and `outcome` already reflects each error.
-    """
-    mapped = {name if flag == "none" else text.partition(":")[0] for (flag, name), text in builder.options.items()}
-    options = {**field_option("rounded")}
-    for column, meaning in _EXPORTED_MEANINGS.items():
-        if column in table and column not in mapped:
-            options |= field_option("none" if builder.is_user_specified(meaning) else meaning, column)
-    return options
 
 
 def require_readable_times(builder: MappingBuilder, table: Table) -> None:

@@ -29,12 +29,18 @@ def ask_about_misplaced_values(sample: Sample) -> None:
     read = outputs.responses(VALUE_READS)
     if has_stated_outputs(builder) or sample.present_kinds & (COUNTER_OPS | {"add", "append", "put-if", "transfer"}):
         return
-    if len(written) < MIN_WRITES or not read or written & (read | elements(read)) or _has_versions(written | read):
+    if not written or not read or written & read or _has_versions(written | read):
         return
 
     ignored = [sample.field(name) for name in builder.fields_for("none") if ("none", name) not in builder.options]
-    input_parts = _positions(sample, inputs) if types(written) == {tuple} else []
     other_inputs = [field for field in ignored if field.is_exclusive_to(MUTATING_OPS)]
+    # In `put ["x", "int", 5]` and `get → ["int", 5]`, the inputs so far are only type tags.
+    parts_read = elements(read)
+    are_tags = any(len(field.inputs(WRITE_OPS) & parts_read) > len(written) for field in other_inputs)
+    if not are_tags and (len(written) < MIN_WRITES or written & parts_read):
+        return
+
+    input_parts = _positions(sample, inputs) if types(written) == {tuple} else []
     other_outputs = [field for field in ignored if field.is_exclusive_to(VALUE_READS, completions=True)]
     keys = [] if builder.fields_for("key") else [part for part in input_parts if _is_key(part)]
     pairs = product(
@@ -45,6 +51,8 @@ def ask_about_misplaced_values(sample: Sample) -> None:
     if (new_inputs, new_outputs) == (inputs, outputs):
         return
 
+    if inputs.stem.isdecimal() and builder.fields_for("key"):  # With a stated input, no list is searched for the key.
+        keys = [sample.field_for("key")]
     meaning = "output" if builder.fields_for("output") else "value"
     choices = {
         "the store is faulty": field_option(meaning, *builder.fields_for(meaning)),

@@ -5,12 +5,13 @@ put a, get → a, get → a             a register, because a queue returns each
 """
 
 from collections import Counter
+from collections.abc import Sequence
 from typing import Final
 
 from ...column_functions import distinct
 from ...field_mapping import Ambiguity
 from ...history import History
-from ...operation import Value
+from ...operation import Operation, Value
 from ..vocabulary import PUT_AND_GET, normalize_name, operation, parts_of, words
 from .builder import MappingBuilder
 
@@ -45,6 +46,28 @@ def ask_about_queues(builder: MappingBuilder, history: History) -> None:
     builder.ambiguous_names += tuple(builder.names)
 
 
+def count_signs_of_a_queue(history: History) -> int:
+    """Count the first gets that a register cannot explain: they return null after a put, or an overwritten value.
+
+    The count is 0 unless several elements were returned, each only once.
+    """
+    if (_count_removals(history) or 0) < _MIN_REMOVALS:
+        return 0
+    operations = [op for op in _first_operations(history) if op.outcome == "ok"]
+    puts = {(op.key, op.input): op for op in operations if operation(op.f) == "put"}
+
+    def is_stale(get: Operation) -> bool:
+        source = puts.get((get.key, get.output))
+        earlier = [put for put in puts.values() if put.key == get.key and put.precedes(get)]
+        return any(map(source.precedes, earlier)) if source else bool(earlier) and get.output is None
+
+    return sum(is_stale(op) for op in operations if operation(op.f) == "get")
+
+
+def _first_operations(history: History) -> Sequence[Operation]:
+    return history.at(range(min(len(history), _EXAMINED_OPERATIONS)))
+
+
 def _has_queue_methods(builder: MappingBuilder) -> bool:
     if {*map(operation, builder.names)} != {"put", "get"} or any(("f", f) in builder.options for f in builder.names):
         return False
@@ -58,7 +81,7 @@ def _names_a_queue(builder: MappingBuilder) -> bool:
 
 def _count_removals(history: History) -> int | None:
     """Count the elements that the first gets returned. Return None if one was returned more often than it was put."""
-    operations = history.at(range(min(len(history), _EXAMINED_OPERATIONS)))
+    operations = _first_operations(history)
     is_complete = len(operations) == len(history)
     added = Counter(op.input for op in operations if operation(op.f) == "put")
     removed = Counter[Value]()

@@ -97,7 +97,19 @@ def _pairs_of_key_and_value(field: _ValueField) -> Choices:
         return None
     are_pairs = all(type(pair) is tuple and len(pair) == 2 for pair in field.values.inputs())
     are_keyed = are_pairs and any(type(key) is str or value is None for key, value in field.values.inputs(READ_OPS))
-    return [field.as_value, {"key": f"{name}.0", "value": f"{name}.1"}] if are_keyed else None
+    if not are_keyed:
+        return None
+    as_pairs = {"key": f"{name}.0", "value": f"{name}.1"}
+    return [as_pairs, field.as_value] if _are_likely_keyed(field) else [field.as_value, as_pairs]
+
+
+def _are_likely_keyed(field: _ValueField) -> bool:
+    """Whether a read finds a written key empty, as in `["x", null]`, or keys repeat and all pairs read were written."""
+    written = field.values.inputs(WRITE_OPS)
+    keys = {key for key, _ in written}
+    if unwritten := field.values.inputs(READ_OPS) - written:
+        return any(key in keys and not value for key, value in unwritten)
+    return 1 < len(keys) < len(written) and None not in field.values.values_for(READ_OPS)
 
 
 RULES: Final = (

@@ -280,3 +280,99 @@ def test_an_exported_table_keeps_its_operations(tmp_path, stale, expected):
         columns = ["f", "key", "input", "output", "outcome"]
         assert splitbrain.load(path).to_pandas()[columns].equals(frame[columns])
         assert splitbrain.check(path).grade == expected
+
+
+@pytest.mark.parametrize(
+    ("layout", "fields", "expected"),
+    [(paired, "call=invoked,return=completed", "valid"), (events, "call=call,return=return", "invalid")],
+)
+def test_an_exported_table_does_not_guess_the_order_of_ties(check_text, layout, fields, expected):
+    pandas = pytest.importorskip("pandas")
+    calls = [put("a", 11), put("a", 12), get("a", 12), get("a", 13), put("a", 13), get("a", 13)]
+    tied = [record | {name: 5 for name in ("start", "end", "time") if name in record} for record in layout(calls)]
+    history = splitbrain.History.from_records(tied)
+    frame = history.to_pandas()
+    assert splitbrain.check(history).grade == expected
+    assert splitbrain.check(frame[frame.key == "a"]).grade == expected
+
+    for text in (frame.to_csv(), frame.to_json(orient="records")):
+        assert check_text(text).exit_code == 2
+        assert f"--fields {fields}" in check_text(text).stdout
+        assert check_text(text, "--fields", fields).stdout.startswith(expected.upper())
+    saved = pandas.read_csv(io.StringIO(frame.to_csv()))
+    assert splitbrain.check(splitbrain.History.from_pandas(saved)).grade == "unknown"
+    assert splitbrain.check(saved, fields=fields).grade == expected
+
+
+@pytest.mark.parametrize(
+    "part", [{"status": "pending"}, {"status": "rejected"}, {"error": "timeout"}, {"ok": False}], ids=str
+)
+@pytest.mark.parametrize("name", ["id", "value"])
+def test_a_status_in_a_written_object_does_not_excuse_lost_writes(verdict, name, part):
+    def write(key, n):
+        return put(key, {name: n, **part})
+
+    assert verdict(store(write, lambda key, _: get(key, None))) == "invalid"
+    assert verdict(store(write, lambda key, _: get(key, "not found"))) != "valid"
+
+
+@BOTH_STORES
+@pytest.mark.parametrize("name", ["data", "value", "key", "status"])
+def test_objects_that_are_read_back_are_compared_whole(verdict, name, stale, expected):
+    calls = store(lambda k, n: put(k, {name: "a", "id": n}), lambda k, n: get(k, {name: "a", "id": n}), stale=stale)
+    assert verdict(calls) == expected
+
+
+@pytest.mark.parametrize("name", ["data", "blob"])
+def test_a_part_that_differs_may_belong_to_the_message_or_the_object(verdict, name):
+    calls = store(lambda k, n: put(k, {name: n, "id": n + 20}), lambda k, n: get(k, {name: n, "id": n + 40}))
+    assert verdict(calls, answer=f"input=arg.{name},") == "valid"
+    assert verdict(calls, answer="input=arg,") == "invalid"
+
+
+def test_a_key_may_name_a_queue(verdict):
+    puts = [put("jobs", n) for n in range(11, 16)]
+    gets = [get("jobs", n) for n in range(11, 16)]
+    assert verdict([*puts, *gets], answer="--model queue") == "valid"
+    assert verdict([*puts, *gets], answer="--model kv") == "invalid"
+    assert verdict([*puts, *gets[1:]]) == "invalid"
+
+
+def test_one_stale_read_is_a_violation_even_if_a_queue_explains_it(check_text):
+    output = check_text(json_lines(paired([*store(put, get), put("a", 17), put("a", 18), get("a", 17)])))
+    assert output.exit_code == 1
+    assert "--model queue" in output.stdout
+
+
+def test_one_answer_covers_extra_fields_and_unwritten_values(verdict):
+    calls = store(lambda k, n: ({"op": "put", "key": k, "arg": n, "acks": 2}, {}), lambda k, n: get(k, n * 1000))
+    assert verdict(calls, answer="none=acks") == "invalid"
+
+
+@pytest.mark.parametrize("first_reads", [0, 1])
+def test_violations_in_pairs_of_key_and_value_are_found_by_key(check_text, first_reads):
+    def call(op, key, n):
+        return {"op": op, "value": [key, n and f"v{n}"]}, {}
+
+    def blamed_line(calls):
+        return json.loads(check_text(json_lines(paired(calls)), "--json").stdout)["evidence"][0]["line"]
+
+    writes = [call("put", "a", 1), call("put", "a", 2), call("put", "b", 3)]
+    stale = [call("get", "b", None)] * first_reads + [*writes, call("get", "a", 2), call("get", "a", 1)]
+    assert blamed_line(stale) == len(stale)
+    assert blamed_line([*writes, call("get", "a", None), call("get", "a", None)]) == 4
+
+
+@BOTH_STORES
+def test_arguments_and_results_may_have_type_tags(verdict, stale, expected):
+    calls = store(
+        lambda key, n: ({"op": "put", "args": [key, "int", n]}, {}),
+        lambda key, n: ({"op": "get", "args": [key]}, {"result": ["int", n]}),
+        stale=stale,
+    )
+    assert verdict(calls, answer="key=args.0,input=args.2,output=result.1") == expected
+
+
+@pytest.mark.parametrize("initial", [0, -1])
+def test_an_unwritten_number_may_be_the_initial_value(verdict, initial):
+    assert verdict([get("a", initial), *store(put, get)], answer=f"--initial {initial}") == "valid"
