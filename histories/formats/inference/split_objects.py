@@ -7,7 +7,8 @@ If `id` identifies the message, this read is correct. If it belongs to the store
 """
 
 from ...field_mapping import Ambiguity, field_option
-from .sample import Sample
+from ..vocabulary import READ_OPS, WRITE_OPS
+from .sample import Field, Sample
 
 
 def ask_about_split_objects(sample: Sample) -> None:
@@ -18,6 +19,8 @@ def ask_about_split_objects(sample: Sample) -> None:
     written, read = sample.field_for("input", "value").name, sample.field_for("output").name
     source, target = written.rpartition(".")[0], (read or written).rpartition(".")[0]
     if source not in sample.written_objects() or sample.names_in(source) != sample.names_in(target):
+        return
+    if _are_messages(sample, sample.field(source), sample.field(target)):
         return
 
     ignored = [name for name in builder.fields_for("none") if name.startswith((f"{source}.", f"{target}."))]
@@ -37,3 +40,10 @@ def ask_about_split_objects(sample: Sample) -> None:
     is_versioned = bool(builder.fields_for("versionfound"))  # That model checks the version too.
     ambiguity = Ambiguity("what the stored value is", choices, doubt, only_excuses=is_versioned and not ignored)
     builder.ambiguities = {ambiguity.subject: ambiguity, **builder.ambiguities}
+
+
+def _are_messages(sample: Sample, source: Field, target: Field) -> bool:
+    """Whether the maps wrap every operation or have the versions of requests, and most are not read back whole."""
+    has_versions = bool(sample.builder.fields_for("versionfound")) and not source.suggests("value")
+    written, read = source.inputs(WRITE_OPS), target.responses(READ_OPS)
+    return (source is target or has_versions) and len(read & written) <= len(read - written)

@@ -288,7 +288,7 @@ def test_an_exported_table_keeps_its_operations(tmp_path, stale, expected):
 )
 def test_an_exported_table_does_not_guess_the_order_of_ties(check_text, layout, fields, expected):
     pandas = pytest.importorskip("pandas")
-    calls = [put("a", 11), put("a", 12), get("a", 12), get("a", 13), put("a", 13), get("a", 13)]
+    calls = [put("a", 11), put("a", 12), get("a", 13), put("a", 13), get("a", 13), get("a", 13)]
     tied = [record | {name: 5 for name in ("start", "end", "time") if name in record} for record in layout(calls)]
     history = splitbrain.History.from_records(tied)
     frame = history.to_pandas()
