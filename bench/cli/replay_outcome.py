@@ -110,7 +110,7 @@ class Replay:
     @property
     def confirmation(self) -> str | None:
         """The search that can confirm a fix, unless the replay has failed."""
-        if not self.had_failure or self.deciding_run.found_by:
+        if not self.had_failure or self.deciding_run.found_by or self.deciding_run.was_stopped:
             return None
         return search_command(self.original_test)
 
@@ -161,7 +161,7 @@ def _failure_lines(replay: Replay) -> Iterator[Line]:
         case "failure-gone" if assessment:
             yield Line(f"The recorded failure is gone with the changed code{name}.", "good", verdict=True)
             yield from (Line(f"  {text}") for text in _pass_details(assessment))
-        case "diverged" | "inconclusive":
+        case "diverged" | "inconclusive" if replay.result.record.is_complete:
             text = f"The recorded failure{name} did not occur, but this does not show that it is fixed."
             yield Line(text, "unsure", verdict=True)
 

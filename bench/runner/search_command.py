@@ -5,7 +5,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.nemesis.schedule_file import is_schedule_file
-from splitbrain.nemesis.selection import SWARM
+from splitbrain.nemesis.selection import PLANNER, SWARM
+from splitbrain.support import shell
 
 from ..definition.defaults import defaults_of
 from ..definition.recorded_walk import without_walk
@@ -17,11 +18,19 @@ SIZE_FIELDS: Final = ("time", "operations", "clients", "keys", "servers")
 
 def search_command(failed: Test) -> str:
     """Return `run --until-failure` with the test's options. Defaults replace explicit requests and faults."""
-    test = replace(without_walk(failed), plan=None, heal_on_violation=False)
-    if test.requests or test.trace:
+    if failed.trace:  # Only the model checker tries every order of events.
+        return _explore_command(failed)
+    test = replace(without_walk(failed), plan=None, heal_on_violation=False, planner=PLANNER)
+    if test.requests:
         defaults = defaults_of(test.system, test.workload, test.world, test.options)
         sizes = {name: defaults[name] for name in SIZE_FIELDS}
-        test = replace(test, requests=(), trace=(), faults=SWARM, open_ended=True, **sizes)
+        test = replace(test, requests=(), faults=SWARM, open_ended=True, **sizes)
     if test.schedule and not is_schedule_file(test.faults):
         test = replace(test, schedule=(), faults=SWARM)
     return f"{command(test)} --until-failure"
+
+
+def _explore_command(test: Test) -> str:
+    bug = ("--bug", test.bug) if test.bug else ()
+    size = ("--servers", str(test.servers), "--clients", str(test.clients))
+    return shell.join(["splitbrain", "explore", test.system, *bug, "--workload", test.workload, *size])

@@ -19,7 +19,6 @@ from ..definition.test import Test
 from ..investigation import Investigation
 from ..run import RunResult, run
 from ..runner.plan_kind import strategy_name
-from ..runtimes.registry import runtime_kind_for
 from ..search.strategies import STRATEGIES
 from ..secondary_failures import may_lack_requests
 from ..verdict_guard import VerdictGuard
@@ -67,6 +66,8 @@ def assess(result: RunResult, is_guarded: Callable[[Failure], bool] | None = Non
     if problem := _why_untested([result, *passed], lost_trigger):
         reason = f"this test no longer tests anything, because {problem}: {SEARCH_AGAIN}"
         return Assessment("inconclusive", result, reason, passed)
+    if result.grade in UNTESTED_GRADES and any(variant.grade == "valid" for variant in passed):
+        return Assessment("passed", result, variants=passed, lost_trigger=lost_trigger)
     return replace(_by_verdict(result), variants=passed, lost_trigger=lost_trigger)
 
 
@@ -109,7 +110,7 @@ def _with_doubt(variant: RunResult, is_guarded: Callable[[Failure], bool] | None
         return variant
     sentence = (
         f"a variant of this test failed: {variant.record.sentence}; if the requests that shrinking removed "
-        "explain this, remove `kept_for` to run no variants"
+        "explain this, remove `kept_for` from its regression test to run no variants"
     )
     return replace(variant, record=as_unconfirmed(variant.record, PARTIAL_WORKLOAD, sentence, failure.name))
 
@@ -118,7 +119,7 @@ def _why_untested(results: Sequence[RunResult], lost_trigger: str) -> str:
     """Return why a test and its variants tested nothing, or ""."""
     if lost_trigger and not any(effect.place for result in results for effect in result.record.effects):
         return lost_trigger
-    if not any(map(_has_success, results)) and runtime_kind_for(results[0].test).is_expensive:
+    if not any(map(_has_success, results)):
         return "no request succeeds"
     if unserved := unserved_requests(results):
         request = results[0].test.requests[unserved[0]]

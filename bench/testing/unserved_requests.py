@@ -22,12 +22,7 @@ def unserved_requests(results: Sequence[RunResult]) -> list[int]:
     test = results[0].test
     if test.plan or test.trace:  # These fix the timing of the requests.
         return []
-    served = {
-        index
-        for result in results
-        for index, operation in operations_of_requests(result, result.test).items()
-        if was_served(operation)
-    }
+    served = {index for result in results for index in _served_requests(result)}
     return [index for index in range(len(test.requests)) if index not in served]
 
 
@@ -40,6 +35,18 @@ def further_chances(results: Sequence[RunResult], run: Run) -> Iterator[RunResul
     yield longer
     if unserved := unserved_requests([*results, longer]):
         yield run(_after_faults(test, unserved))
+
+
+def _served_requests(result: RunResult) -> Iterator[int]:
+    operations = operations_of_requests(result, result.test)
+    by_any_client = {(op.f, op.key, op.input) for op in result.history.operations if was_served(op)}
+    for index, request in enumerate(result.test.requests):
+        if request.thread is None:
+            is_served = (request.f, request.key, request.input) in by_any_client
+        else:
+            is_served = index in operations and was_served(operations[index])
+        if is_served:
+            yield index
 
 
 def _after_faults(test: Test, unserved: Sequence[int]) -> Test:

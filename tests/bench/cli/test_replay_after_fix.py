@@ -148,6 +148,11 @@ def test_a_request_that_a_slower_fix_leaves_unsent_is_tested():
     assert [operation.output for operation in assessment.variants[-1].history] == [None, 1]
 
 
+def test_a_request_for_any_client_counts_as_served():
+    result = run("primary_backup", seed=1, faults="none", requests=[Request("write", "x", 1)])
+    assert assess(result, lambda failure: True).status == "passed"
+
+
 def test_the_search_for_explicit_requests_has_the_default_size():
     test = Test("primary_backup", fail_on="linearizable", **BLOCKED_WRITE)
     assert search_command(test) == "splitbrain run primary_backup --seed 1 --fail-on linearizable --until-failure"
