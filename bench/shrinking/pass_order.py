@@ -43,7 +43,15 @@ from .keep_interval import (
     requests_before_fault,
 )
 from .many_faults import fault_subsets, unchained_faults, with_one_fault_less
-from .passes import READABILITY_REDUCTIONS, REMOVALS, SIZE_REDUCTIONS, Candidates, Reduction, default_knobs
+from .passes import (
+    READABILITY_REDUCTIONS,
+    REMOVALS,
+    SIZE_REDUCTIONS,
+    Candidates,
+    Reduction,
+    default_knobs,
+    fewer_clients,
+)
 from .pinned_test import pinned_tests
 from .rejections import without_rejections
 from .resets import with_frequent_resets
@@ -69,7 +77,7 @@ HALVING_BUDGET: Final = 15
 MANY_FAULTS_BUDGET: Final = 150
 LAST_ROUND_BUDGET: Final = 65
 TINY_REQUESTS, TINY_FAULTS = 4, 2
-"""A test of this size is not worth the last round, unless it has more clients than requests."""
+"""The last round rarely removes anything from a test of this size, except clients."""
 FEW_FAULTS: Final = 4
 FEW_REQUESTS: Final = 8
 """A test of this size is not worth further passes."""
@@ -237,7 +245,8 @@ def _rare_race(attempts: ShrinkAttempts) -> None:
 def _last_round(attempts: ShrinkAttempts, seeds: int) -> None:
     """Reduce with all seeds. For a few requests without faults, only removals are worth that many attempts."""
     test = attempts.smallest.test
-    if test.clients <= len(test.requests) <= TINY_REQUESTS and len(test.schedule) <= TINY_FAULTS:
+    if len(test.requests) <= TINY_REQUESTS and len(test.schedule) <= TINY_FAULTS:
+        _round((fewer_clients,), seeds)(attempts)
         return
     if _is_large(attempts):  # The earlier rounds may have used up the budget.
         attempts.ensure_budget(LAST_ROUND_BUDGET)
