@@ -51,6 +51,7 @@ from .passes import (
     Reduction,
     default_knobs,
     fewer_clients,
+    fewer_faults,
 )
 from .pinned_test import pinned_tests
 from .rejections import without_rejections
@@ -77,7 +78,7 @@ HALVING_BUDGET: Final = 15
 MANY_FAULTS_BUDGET: Final = 150
 LAST_ROUND_BUDGET: Final = 65
 TINY_REQUESTS, TINY_FAULTS = 4, 2
-"""The last round rarely removes anything from a test of this size, except clients."""
+"""For a test of this size, the last round only tries to remove a fault or a client."""
 FEW_FAULTS: Final = 4
 FEW_REQUESTS: Final = 8
 """A test of this size is not worth further passes."""
@@ -246,7 +247,7 @@ def _last_round(attempts: ShrinkAttempts, seeds: int) -> None:
     """Reduce with all seeds. For a few requests without faults, only removals are worth that many attempts."""
     test = attempts.smallest.test
     if len(test.requests) <= TINY_REQUESTS and len(test.schedule) <= TINY_FAULTS:
-        _round((fewer_clients,), seeds)(attempts)
+        _round((fewer_faults, fewer_clients), seeds)(attempts)
         return
     if _is_large(attempts):  # The earlier rounds may have used up the budget.
         attempts.ensure_budget(LAST_ROUND_BUDGET)
