@@ -69,7 +69,9 @@ def extension(stub: Path) -> Extension:
         sources=[source.relative_to(ROOT).as_posix()],
         depends=sorted(header.relative_to(ROOT).as_posix() for header in headers(source)),
         language="c++",
-        extra_compile_args=["-std=c++17", "-O2", "-g0", "-fvisibility=hidden"],  # -g0 saves a third of the time
+        # -g0 saves a third of the time.
+        extra_compile_args=["-std=c++17", "-O2", "-g0", "-fvisibility=hidden", "-pthread"],
+        extra_link_args=["-pthread"],  # Before glibc 2.34, threads are in a separate library.
         optional=True,
         py_limited_api=True,
     )

@@ -6,13 +6,16 @@ positions in the event order, and `invoked` and `completed` are the times of tho
 
 from array import array
 from collections import Counter
-from collections.abc import Mapping, Set
+from collections.abc import Mapping, Sequence, Set
 from itertools import accumulate, pairwise
+from typing import TypeVar
 
 from ._native import NATIVE as NATIVE
 
 if NATIVE:
     from ._native import _reader
+
+T = TypeVar("T")
 
 LESS, EQUAL, GREATER = range(3)
 
@@ -20,6 +23,11 @@ LESS, EQUAL, GREATER = range(3)
 def distinct(column: "array[int]") -> Set[int]:
     """Return the distinct numbers in a column of type `i`. They must not be negative."""
     return frozenset(_reader.distinct(column) if NATIVE else column)
+
+
+def distinct_values(column: "array[int]", values: Sequence[T]) -> list[T]:
+    """Return `values[number]` for each distinct number in a column of type `i`, in order of first appearance."""
+    return _reader.distinct_values(column, values) if NATIVE else [values[number] for number in dict.fromkeys(column)]
 
 
 def count_pairs(column: "array[int]", small: "array[int]") -> Mapping[tuple[int, int], int]:

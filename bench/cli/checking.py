@@ -25,6 +25,7 @@ from splitbrain.reports.formatting.text import printable, printable_json
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.memory_limit import OUT_OF_MEMORY, memory_reserve
+from splitbrain.support.threads import native_threads
 
 from ..checking.check_history import CheckOptions, CheckResult, check_history
 from ..checking.checker_choice import level_named, model_named
@@ -46,6 +47,7 @@ if TYPE_CHECKING:
 
 
 @rare_collections()
+@native_threads()
 def check_paths(
     paths: Sequence[str],
     budget: Budget | None = None,

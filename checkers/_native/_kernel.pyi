@@ -167,11 +167,18 @@ def decide_registers(
     configurations: Numbers,
     rules: int,
     patience: int,
+    threads: int,
     seconds: float,
     bytes_: int,
     stop: bytearray,
     /,
 ) -> tuple[bytes, ...]: ...
 def decide_strings(
-    columns: tuple[Numbers, ...], values: tuple[object, ...], seconds: float, bytes_: int, stop: bytearray, /
+    columns: tuple[Numbers, ...],
+    values: tuple[object, ...],
+    threads: int,
+    seconds: float,
+    bytes_: int,
+    stop: bytearray,
+    /,
 ) -> tuple[bytes, ...]: ...

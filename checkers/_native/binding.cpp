@@ -8,9 +8,9 @@
 // pending operation, whose outcome is unknown.
 #include "python.hpp"
 
+#include "batches.hpp"
 #include "cells.hpp"
 #include "frontier.hpp"
-#include "keys.hpp"
 #include "rank.hpp"
 #include "reference.hpp"
 #include "registers.hpp"
@@ -108,15 +108,6 @@ private:
 PyObject* to_python(const Decisions& decisions) {
     return Py_BuildValue("NNNNN", bytes_of(decisions.outcomes), bytes_of(decisions.searched),
                          bytes_of(decisions.configurations), bytes_of(decisions.ends), bytes_of(decisions.rows));
-}
-
-// Calls `body(key, begin, size)` for the rows of each key.
-template <class Body>
-void for_each_key(const int32_t* ends, Py_ssize_t keys, Py_ssize_t rows, Body body) {
-    for (int32_t key = 0, begin = 0; key < keys; begin = ends[key++]) {
-        if (ends[key] < begin || ends[key] > rows) throw std::invalid_argument("the rows of a key are out of range");
-        body(key, begin, ends[key] - begin);
-    }
 }
 
 PyObject* to_python(const SearchResult& result) {
@@ -437,10 +428,11 @@ PyObject* decide_registers(PyObject*, PyObject* arguments) {
     RegisterArguments raw{};
     PyObject* columns[4];
     Options options;
+    unsigned threads;
     Budget budget;
-    if (!PyArg_ParseTuple(arguments, "OOOOOOOOOIKdKO", &raw.kind, &raw.expected, &raw.written, &raw.call, &raw.ret,
+    if (!PyArg_ParseTuple(arguments, "OOOOOOOOOIKIdKO", &raw.kind, &raw.expected, &raw.written, &raw.call, &raw.ret,
                           &columns[0], &columns[1], &columns[2], &columns[3], &options.rules, &options.patience,
-                          &budget.seconds, &budget.bytes, &budget.stop))
+                          &threads, &budget.seconds, &budget.bytes, &budget.stop))
         return nullptr;
     return guarded([&] {
         const RegisterBuffers buffers(raw);
@@ -450,13 +442,16 @@ PyObject* decide_registers(PyObject*, PyObject* arguments) {
         const Py_ssize_t keys = column_buffers[1].size<int32_t>();
         const int32_t* values = column_buffers[2].get<int32_t>(columns[2], keys);
         const uint64_t* configurations = column_buffers[3].get<uint64_t>(columns[3], keys);
+        const auto decide_key = [&](KeyRows key, Decisions& batch, Meter& meter) {
+            Options key_options = options;
+            key_options.configurations = configurations[key.index];
+            const Register input = buffers.validated(key.begin, key.size, values[key.index], meter);
+            batch.add(input, rows + key.begin, key_options, meter);
+        };
         Decisions decisions;
         run_with_limits(budget, [&](Meter& meter, WithoutGil&) {
             decisions.rows.reserve(buffers.size());
-            for_each_key(ends, keys, buffers.size(), [&](int32_t key, int32_t begin, int32_t size) {
-                options.configurations = configurations[key];
-                decisions.add(buffers.validated(begin, size, values[key], meter), rows + begin, options, meter);
-            });
+            KeyBatches(ends, checked_size(keys), buffers.size(), decide_key).decide(threads, meter, decisions);
         });
         return to_python(decisions);
     });
@@ -465,9 +460,10 @@ PyObject* decide_registers(PyObject*, PyObject* arguments) {
 // The same for strings with get, put and append. The columns refer to `values` by index.
 PyObject* decide_strings(PyObject*, PyObject* arguments) {
     PyObject *tuple, *values;
+    unsigned threads;
     Budget budget;
-    if (!PyArg_ParseTuple(arguments, "OO!dKO", &tuple, &PyTuple_Type, &values, &budget.seconds, &budget.bytes,
-                          &budget.stop))
+    if (!PyArg_ParseTuple(arguments, "OO!IdKO", &tuple, &PyTuple_Type, &values, &threads, &budget.seconds,
+                          &budget.bytes, &budget.stop))
         return nullptr;
     return guarded([&] {
         PyObject* columns[8];
@@ -480,11 +476,15 @@ PyObject* decide_strings(PyObject*, PyObject* arguments) {
                                            &history.call, &history.ret,   &history.rows};
         for (int i = 1; i < 7; ++i) *targets[i - 1] = column_buffers[i].get<int32_t>(columns[i], size);
         const int32_t* ends = column_buffers[7].get<int32_t>(columns[7]);
+        const int32_t keys = checked_size(column_buffers[7].size<int32_t>());
         history.texts = texts_of(values);
+        const auto decide_key = [&](KeyRows key, Decisions& batch, Meter& meter) {
+            batch.add(history, key.begin, key.size, meter);
+        };
         Decisions decisions;
         run_with_limits(budget, [&](Meter& meter, WithoutGil&) {
-            for_each_key(ends, column_buffers[7].size<int32_t>(), size,
-                         [&](int32_t, int32_t begin, int32_t count) { decisions.add(history, begin, count, meter); });
+            decisions.rows.reserve(size);
+            KeyBatches(ends, keys, checked_size(size), decide_key).decide(threads, meter, decisions);
         });
         return to_python(decisions);
     });

@@ -47,6 +47,15 @@ public:
         record(result, needs_search, history.rows + begin);
     }
 
+    // Appends the decisions for the following keys.
+    void append(const Decisions& next) {
+        const auto offset = static_cast<int32_t>(rows.size());
+        for (const auto column : {&Decisions::rows, &Decisions::outcomes, &Decisions::searched,
+                                  &Decisions::configurations})
+            (this->*column).insert((this->*column).end(), (next.*column).begin(), (next.*column).end());
+        for (const int32_t end : next.ends) ends.push_back(offset + end);
+    }
+
 private:
     // Tries Gibbons & Korach's linear-time check, which needs uniquely written values. Returns whether it applied.
     static bool decide_by_zones(const Register& columns, Meter& meter, SearchResult& result) {

@@ -34,9 +34,15 @@ public:
     }
 
     // Throws if this much memory, in use or about to be allocated, exceeds the limit.
-    void check_memory(uint64_t bytes) const {
-        if (bytes > max_bytes_) throw LimitReached{StopReason::memory};
+    void check_memory(uint64_t bytes) {
+        if (bytes <= max_bytes_) return;
+        has_refused_memory_ = true;
+        throw LimitReached{StopReason::memory};
     }
+
+    StopReason stop_reason() const { return poll_stop_(); }
+    uint64_t max_bytes() const { return max_bytes_; }
+    bool has_refused_memory() const { return has_refused_memory_; }
 
     // Sets the function that reports the current memory use, in bytes.
     void track_memory(std::function<uint64_t()> memory_use) { memory_use_ = std::move(memory_use); }
@@ -47,6 +53,7 @@ private:
     std::function<StopReason()> poll_stop_;
     std::function<uint64_t()> memory_use_;
     uint64_t max_bytes_, steps_ = 0;
+    bool has_refused_memory_ = false;
 };
 
 // Returns `size` copies of `value`. Touching new memory is slow, so the limits are checked after each mebibyte.

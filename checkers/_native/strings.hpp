@@ -30,10 +30,17 @@ struct StringHistory {
         columns.observed.resize(size);
         for (int32_t i = 0, row = begin; i < size; ++i, ++row) {
             meter.poll_limits();
+            // One key's texts are scattered over the memory, so fetch them ahead.
+            constexpr int32_t lookahead = 16;
+            if (i + lookahead < size) {
+                __builtin_prefetch(&texts.at(input[row + lookahead]));
+                __builtin_prefetch(&texts.at(output[row + lookahead]));
+            }
             const std::string_view name = texts.at(f[row]);
             const auto kind = name == "get" ? columns.get : name == "put" ? columns.put : columns.append;
             columns.kind[i] = kind;
             columns.written[i] = texts.at(input[row]);
+            if (kind != columns.get) __builtin_prefetch(columns.written[i].data());
             // Only an ok (0) get, or an ok append with an output, shows the string.
             if (outcome[row] != 0 || kind == columns.put || (kind == columns.append && !output[row])) continue;
             columns.observed[i] = texts.at(output[row]);

@@ -27,6 +27,7 @@ from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.column_functions import distinct, rows_with
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.cores import cores
 from splitbrain.support.garbage_collection import without_collector
 from splitbrain.support.memory_limit import has_memory_limit
 
@@ -217,7 +218,6 @@ def _search_further(
     undecided = [key for key, result in results.items() if result.validity is Validity.UNKNOWN]
     if not undecided or clock.spent():
         return
-    from splitbrain.support.cores import cores
 
     # Only native searches run in parallel. Under a memory limit, starting a thread may fail.
     workers = min(len(undecided), cores()) if kernel.NATIVE and not has_memory_limit() else 1

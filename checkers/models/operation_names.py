@@ -13,7 +13,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
-from splitbrain.histories.column_functions import distinct, group_equal_rows, rows_with, take_rows
+from splitbrain.histories.column_functions import distinct, distinct_values, group_equal_rows, rows_with, take_rows
 from splitbrain.histories.columns import OUTCOMES, Columns
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -42,23 +42,17 @@ def listed_outputs(history: History, f: str) -> list[Value]:
     columns = history.columns
     rows = _rows_of(columns, {f})
     successful = rows_with(take_rows(columns.outcome, rows), {OK})
-    return _distinct_values(columns, take_rows(take_rows(columns.output, rows), successful))
+    return distinct_values(take_rows(take_rows(columns.output, rows), successful), columns.values)
 
 
 def listed_inputs(history: History, names: Set[str]) -> list[Value]:
     """Like `inputs`, but without hashing the values, so the list may have duplicates."""
     columns = history.columns
-    return _distinct_values(columns, take_rows(columns.input, _rows_of(columns, names)))
+    return distinct_values(take_rows(columns.input, _rows_of(columns, names)), columns.values)
 
 
 def _rows_of(columns: Columns, names: Set[str]) -> "array[int]":
     return rows_with(columns.f, {number for number in distinct(columns.f) if columns.values[number] in names})
-
-
-def _distinct_values(columns: Columns, cells: "array[int]") -> list[Value]:
-    values = columns.values
-    # `group_equal_rows` returns (the group of each row, the first row of each group).
-    return [values[number] for number in take_rows(cells, group_equal_rows(cells)[1])]
 
 
 def have_no_input(history: History, names: Set[str]) -> bool:

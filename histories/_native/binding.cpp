@@ -91,12 +91,15 @@ template <class Reader>
 PyObject* read(PyObject*, PyObject* arguments) {
     Py_buffer data{};
     Py_ssize_t begin;
-    if (!PyArg_ParseTuple(arguments, "y*n", &data, &begin)) return nullptr;
+    unsigned threads;
+    if (!PyArg_ParseTuple(arguments, "y*nI", &data, &begin, &threads)) return nullptr;
     PyObject* result = nullptr;
     try {
         Reader reader;
         const Text text{static_cast<const char*>(data.buf), static_cast<size_t>(data.len)};
-        without_gil([&](const auto& check_signals) { reader.read(text, static_cast<size_t>(begin), check_signals); });
+        without_gil([&](const auto& check_signals) {
+            reader.read(text, static_cast<size_t>(begin), {threads, check_signals});
+        });
         result = to_python(reader, text);
     } catch (const PythonError&) {
     } catch (const UnsupportedInput&) {
@@ -162,6 +165,16 @@ PyObject* py_distinct(PyObject*, PyObject* source) {
     return build_list([&](PyObject* list) {
         const Column<int32_t> column(source);
         for_each_distinct(column.data(), column.size(), [&](int32_t number) { append(list, PyLong_FromLong(number)); });
+    });
+}
+
+PyObject* py_distinct_values(PyObject*, PyObject* arguments) {
+    PyObject *source, *values;
+    if (!PyArg_ParseTuple(arguments, "OO", &source, &values)) return nullptr;
+    return build_list([&](PyObject* list) {
+        const Column<int32_t> column(source);
+        for_each_distinct(column.data(), column.size(),
+                          [&](int32_t number) { append(list, PySequence_GetItem(values, number)); });
     });
 }
 
@@ -333,14 +346,15 @@ PyObject* to_python(RecordColumns& columns, Text data, bool is_json) {
                          move_to_bytes(spans), move_to_bytes(types));
 }
 
-// Takes (data, CSV delimiter or "", nanoseconds per unit for each timestamp field, record limit, is_edn).
+// Takes (data, CSV delimiter or "", nanoseconds per unit for each timestamp field, record limit, is_edn, threads).
 PyObject* scan_records(PyObject*, PyObject* arguments) {
     const char *bytes, *delimiter;
     Py_ssize_t size, max_records;
     PyObject* units;
-    int is_edn = false;
-    if (!PyArg_ParseTuple(arguments, "y#sO!n|p", &bytes, &size, &delimiter, &PyDict_Type, &units, &max_records,
-                          &is_edn))
+    int is_edn;
+    unsigned threads;
+    if (!PyArg_ParseTuple(arguments, "y#sO!npI", &bytes, &size, &delimiter, &PyDict_Type, &units, &max_records,
+                          &is_edn, &threads))
         return nullptr;
     return guarded_or_none([&] {
         RecordColumns columns;
@@ -355,7 +369,7 @@ PyObject* scan_records(PyObject*, PyObject* arguments) {
         without_gil([&](const auto& check_signals) {
             if (is_edn) return EdnScanner(data, columns).scan(check_signals);
             *delimiter ? CsvScanner(data, *delimiter, columns).scan(check_signals)
-                       : JsonScanner(data, columns).scan(check_signals);
+                       : scan_json(data, columns, {threads, check_signals});
         });
         return to_python(columns, data, !*delimiter);
     });
@@ -440,6 +454,7 @@ PyMethodDef methods[] = {
     {"grouped", py_sort_by_group, METH_VARARGS, "The rows in the order of their numbers."},
     {"times_rise", py_are_times_monotonic, METH_VARARGS, "Whether times agree with the order of events."},
     {"distinct", py_distinct, METH_O, "The numbers in a column."},
+    {"distinct_values", py_distinct_values, METH_VARARGS, "The values to which a column refers."},
     {"pairs", py_count_pairs, METH_VARARGS, "Count the distinct pairs in two columns."},
     {"first_overlap", py_first_overlap, METH_VARARGS, "The first row that overlaps its process's previous one."},
     {"read_ours", read<SplitbrainReader>, METH_VARARGS, "The columns of a history in our own format."},

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "chunks.hpp"
 #include "time_order.hpp"
 #include "processes.hpp"
 #include "rows.hpp"
@@ -25,49 +26,48 @@ public:
     std::vector<uint8_t> roles;
 
 protected:
-    enum Role : uint8_t { no_role = 0, as_name = 1, as_node = 2, as_error = 4, as_field = 8 };
+    enum Role : uint8_t { as_name = 1, as_node = 2, as_error = 4, as_field = 8 };
 
-    // Returns the text's id, which is 0 for null or a missing field. Also records the role for Python.
-    int32_t intern(Text value, Role role = no_role) {
-        const int32_t number = texts.intern(value);
-        if (role == no_role) return number;
-        if (static_cast<size_t>(number) >= roles.size()) roles.resize(static_cast<size_t>(number) + 1);
-        roles[static_cast<size_t>(number)] |= role;
-        return number;
-    }
+    class FieldParser {
+    protected:
+        // Extracts a line's known fields. Returns the names of the others as indices in `texts`, for Python to examine.
+        template <size_t FieldCount>
+        std::vector<int32_t> read_fields(Text line, const Text (&field_names)[FieldCount], Text (&values)[FieldCount],
+                                         TextList& texts) {
+            static_assert(FieldCount < std::extent_v<decltype(predictions_)>);
+            std::vector<int32_t> unknown_fields;
+            extract_fields(line, field_names, values, texts, predictions_,
+                           [&](Text name) { unknown_fields.push_back(texts.intern(name)); });
+            return unknown_fields;
+        }
 
-    // Extracts a line's known fields. Returns false if it has others, whose names are saved for Python to examine.
-    template <size_t FieldCount>
-    bool read_fields(Text line, const Text (&field_names)[FieldCount], Text (&values)[FieldCount]) {
-        static_assert(FieldCount < std::extent_v<decltype(predictions_)>);
-        bool all_known = true;
-        extract_fields(line, field_names, values, texts, predictions_,
-                       [&](Text name) { intern(name, as_field), all_known = false; });
-        return all_known;
+    private:
+        // For each known field, the field that followed it the last time. That one is tried first.
+        FieldPrediction predictions_[16];
+    };
+
+    // Records a text's role for Python, and returns its id.
+    int32_t used(int32_t id, Role role) {
+        if (static_cast<size_t>(id) >= roles.size()) roles.resize(static_cast<size_t>(id) + 1);
+        roles[static_cast<size_t>(id)] |= role;
+        return id;
     }
 
     void finish() {
         for (int64_t& process : rows.process) process = processes.final_number(process);
     }
-
-private:
-    // For each known field, the field that followed it the last time. That one is tried first.
-    FieldPrediction predictions_[16];
 };
 
 // One line per invocation or completion.
 class EventsReader : public ThirdPartyReader {
 public:
-    void read(Text data, size_t begin, const std::function<void()>& check_signals) {
-        for_each_line(data, begin, /*number=*/1, check_signals, [&](Text line, size_t offset, int64_t number) {
-            Text values[field_count];
-            read_fields(line, field_names, values);
-            if (values[process] == "\"nemesis\"") {
-                other_lines.push_back(static_cast<int64_t>(offset));
-                other_lines.push_back(static_cast<int64_t>(offset + line.size()));
-            } else {
-                read_event(values, number);
-            }
+    void read(Text data, size_t begin, const Threads& threads) {
+        for_each_line<Parser>(data, begin, threads, texts, [&](const Event& event, Line line, const TextIds& ids) {
+            for (const int32_t name : event.unknown_fields) used(ids[name], as_field);
+            if (event.kind == Event::nemesis)
+                other_lines.insert(other_lines.end(), {line.begin, line.end});
+            else
+                add_event(event, line.number, ids);
         });
         finish();
     }
@@ -77,22 +77,60 @@ private:
     static constexpr Text field_names[field_count] = {"process", "type", "t",     "f",    "key",
                                                       "value",   "node", "error", "index"};
 
-    void read_event(const Text (&values)[field_count], int64_t line) {
-        const int64_t client = parse_integer(values[process]), timestamp = parse_integer(values[time]);
+    struct Event {
+        enum Kind : uint8_t { nemesis, connect_error, invocation, completion } kind;
+        Outcome outcome;
+        int32_t f, key, value, node, error;  // indices in the chunk's texts
+        int64_t client, time;
+        std::optional<int64_t> index;
+        std::vector<int32_t> unknown_fields;
+    };
+
+    struct Parser : FieldParser {
+        using Result = Event;
+
+        Event parse(Text line, TextList& texts) {
+            Text values[field_count];
+            Event event{};
+            event.unknown_fields = read_fields(line, field_names, values, texts);
+            event.kind = kind_of(values);
+            if (event.kind == Event::nemesis) return event;
+            event.client = parse_integer(values[process]);
+            event.time = parse_integer(values[time]);
+            event.f = texts.intern(values[f]);
+            event.key = texts.intern(values[key]);
+            event.value = texts.intern(values[value]);
+            event.node = texts.intern(values[node]);
+            event.error = texts.intern(values[error]);
+            if (event.kind == Event::connect_error) return event;
+            if (!values[index].empty()) event.index = parse_integer(values[index]);
+            if (event.kind == Event::completion) event.outcome = outcome_of(values[type]);
+            return event;
+        }
+    };
+
+    static Event::Kind kind_of(const Text (&values)[field_count]) {
+        if (values[process] == "\"nemesis\"") return Event::nemesis;
+        if (values[type] == "\"connect-error\"") return Event::connect_error;
+        return values[type] == "\"invoke\"" ? Event::invocation : Event::completion;
+    }
+
+    void add_event(const Event& event, int64_t line, const TextIds& ids) {
+        const int64_t client = event.client, timestamp = event.time;
         processes.register_client(client);
-        const int32_t f_id = intern(values[f], as_name), key_id = intern(values[key]), value_id = intern(values[value]);
-        const int32_t node_id = intern(values[node], as_node), error_id = intern(values[error], as_error);
+        const int32_t f_id = used(ids[event.f], as_name), key_id = ids[event.key], value_id = ids[event.value];
+        const int32_t node_id = used(ids[event.node], as_node), error_id = used(ids[event.error], as_error);
         // A failed connection attempt is not an operation, so it is only counted.
-        if (values[type] == "\"connect-error\"") {
+        if (event.kind == Event::connect_error) {
             ++connect_errors;
             return;
         }
-        const int64_t event_index = values[index].empty() ? last_index_ + 1 : parse_integer(values[index]);
+        const int64_t event_index = event.index ? *event.index : last_index_ + 1;
         require(timestamp >= last_time_ && event_index > last_index_);  // Out-of-order events are sorted in Python.
         last_time_ = timestamp;
         last_index_ = event_index;
         std::vector<int64_t>& pending = pending_[client];
-        if (values[type] == "\"invoke\"") {
+        if (event.kind == Event::invocation) {
             require(f_id != 0 && pending.size() < max_pending);
             pending.push_back(rows.size());
             rows.invoke(processes.acquire(client, line), timestamp, f_id, key_id, value_id, node_id);
@@ -100,10 +138,9 @@ private:
         }
         const auto completed = find_invocation(pending, f_id, key_id);
         const auto row = static_cast<size_t>(*completed);
-        const Outcome outcome = outcome_of(values[type]);
-        rows.complete(*completed, timestamp, outcome, outcome == ok ? value_id : 0, error_id);
+        rows.complete(*completed, timestamp, event.outcome, event.outcome == ok ? value_id : 0, error_id);
         // After an unknown outcome the operation may still be running, so its process number is never reused.
-        if (outcome == info)
+        if (event.outcome == info)
             processes.retire(client);
         else
             processes.release(client, rows.process[row]);
@@ -132,17 +169,19 @@ private:
 // One line per operation, with its call and return time.
 class PairedReader : public ThirdPartyReader {
 public:
-    void read(Text data, size_t begin, const std::function<void()>& check_signals) {
+    void read(Text data, size_t begin, const Threads& threads) {
         constexpr size_t short_line_bytes = 80;  // to estimate the number of lines
         records_.reserve(data.size() / short_line_bytes);
-        for_each_line(data, begin, /*number=*/1, check_signals,
-                      [&](Text line, size_t, int64_t number) { read_row(line, number); });
+        for_each_line<Parser>(data, begin, threads, texts, [&](const ParsedRow& parsed, Line line, const TextIds& ids) {
+            for (const int32_t name : parsed.unknown_fields) used(ids[name], as_field);
+            add_record(parsed.record, line.number, ids);
+        });
         rows.reserve(records_.size());
-        const TimeOrder order(records_);  // all calls and returns, sorted by time
+        const TimeOrder order(records_, threads);  // all calls and returns, sorted by time
         is_order_ambiguous = order.is_order_ambiguous;
         int64_t done = 0;
         for (const TimedEvent& event : order.events) {
-            if (++done % signal_check_interval == 0) check_signals();
+            if (++done % signal_check_interval == 0) threads.poll();
             add_event(event);
         }
         records_ = std::vector<Record>();
@@ -151,28 +190,48 @@ public:
 
 private:
     enum Field { client, op, call, ret, key, in, out, node, field_count };
+    static constexpr Text field_names[field_count] = {"client", "op", "call", "return", "key", "in", "out", "node"};
 
     struct Record {
         int64_t client, call, ret, line;
         int32_t operation, f, key, input, output, node;
     };
 
-    void read_row(Text line, int64_t number) {
-        static constexpr Text field_names[field_count] = {"client", "op", "call", "return", "key", "in", "out", "node"};
-        Text values[field_count];
-        // Without a return time, an unknown field may hold the duration.
-        require(read_fields(line, field_names, values) || !values[ret].empty());
-        Record row{};
-        row.client = parse_integer(values[client]);
-        row.call = parse_integer(values[call]);
-        row.line = number;
-        row.ret = return_time(values[ret], row.call);
-        require(!values[op].empty() && (row.ret == no_time || row.ret >= row.call) && records_.size() < max_rows);
-        row.f = intern(values[op], as_name);
-        row.key = intern(values[key]);
-        row.node = intern(values[node], as_node);
-        row.input = intern(values[in]);
-        row.output = intern(values[out]);
+    struct ParsedRow {
+        Record record;  // with indices in the chunk's texts instead of ids
+        std::vector<int32_t> unknown_fields;
+    };
+
+    struct Parser : FieldParser {
+        using Result = ParsedRow;
+
+        ParsedRow parse(Text line, TextList& texts) {
+            Text values[field_count];
+            std::vector<int32_t> unknown_fields = read_fields(line, field_names, values, texts);
+            // Without a return time, an unknown field may hold the duration.
+            require(unknown_fields.empty() || !values[ret].empty());
+            Record row{};
+            row.client = parse_integer(values[client]);
+            row.call = parse_integer(values[call]);
+            row.ret = return_time(values[ret], row.call);
+            require(!values[op].empty() && (row.ret == no_time || row.ret >= row.call));
+            row.f = texts.intern(values[op]);
+            row.key = texts.intern(values[key]);
+            row.node = texts.intern(values[node]);
+            row.input = texts.intern(values[in]);
+            row.output = texts.intern(values[out]);
+            return {row, std::move(unknown_fields)};
+        }
+    };
+
+    void add_record(Record row, int64_t line, const TextIds& ids) {
+        require(records_.size() < max_rows);
+        row.line = line;
+        row.f = used(ids[row.f], as_name);
+        row.key = ids[row.key];
+        row.node = used(ids[row.node], as_node);
+        row.input = ids[row.input];
+        row.output = ids[row.output];
         processes.register_client(row.client);
         records_.push_back(row);
     }

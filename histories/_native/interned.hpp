@@ -2,10 +2,11 @@
 // For unsupported input `require` throws, and Python reads the file instead.
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
-#include "scan.hpp"
+#include "hashed_text.hpp"
 
 namespace splitbrain {
 
@@ -14,13 +15,28 @@ public:
     InternTable() : slots_(1 << 12) { add("null"); }
 
     // Returns the text's id, which is 0 for `null` and for an empty text. The text must outlive this object.
-    int32_t intern(Text text) {
-        if (text.empty() || text == "null") return 0;
-        if (int32_t* const entry = integer_entry(text)) {
+    int32_t intern(Text text) { return is_null_text(text) ? 0 : intern(HashedText(text)); }
+
+    // Interns the texts in order. A large table does not fit into the cache, so its slots are fetched ahead.
+    TextIds intern_all(const TextList& list) {
+        constexpr size_t lookahead = 24;
+        const std::vector<HashedText>& entries = list.entries;
+        TextIds ids(entries.size() + 1);
+        for (size_t i = 0; i < entries.size(); ++i) {
+            if (i + lookahead < entries.size())
+                __builtin_prefetch(&slots_[slot_of(entries[i + lookahead], no_id).home_index(slots_.size())]);
+            ids[i + 1] = intern(entries[i]);
+        }
+        return ids;
+    }
+
+    int32_t intern(const HashedText& hashed) {
+        const Text text = hashed.text;
+        if (int32_t* const entry = integer_entry(hashed.integer)) {
             if (*entry == no_id) *entry = add(text);
             return *entry;
         }
-        const Slot wanted = slot_of(text, static_cast<int32_t>(texts_.size()));
+        const Slot wanted = slot_of(hashed, static_cast<int32_t>(texts_.size()));
         size_t at = wanted.home_index(slots_.size());
         for (int probes = 0; slots_[at].id != no_id; at = (at + 1) & (slots_.size() - 1)) {
             require(++probes < max_probes);
@@ -45,7 +61,8 @@ public:
             joined += joined.empty() ? '[' : ',';
             joined += text;
         }
-        return joined += ']';
+        joined += ']';
+        return joined;
     }
 
     size_t size() const { return texts_.size(); }
@@ -61,13 +78,8 @@ private:
 
     // Most values are integers, often consecutive, so their ids are stored in cache-friendly pages. Returns the
     // integer's entry, or null for other texts and for integers without a page.
-    int32_t* integer_entry(Text text) {
-        if (text.size() > max_integer_digits || (text[0] == '0' && text.size() > 1)) return nullptr;
-        uint64_t value = 0;
-        for (const char digit : text) {
-            if (digit < '0' || digit > '9') return nullptr;
-            value = 10 * value + static_cast<uint64_t>(digit - '0');
-        }
+    int32_t* integer_entry(uint64_t value) {
+        if (value == HashedText::no_integer) return nullptr;
         // A direct-mapped table: the first page to claim a slot keeps it.
         Page& page = pages_[value / page_size % page_slots];
         if (page.index == Page::none) {
@@ -87,7 +99,6 @@ private:
 
     static constexpr size_t page_size = 2048, page_slots = 4096;
     static constexpr size_t base_page_limit = 256, texts_per_extra_page = 256;
-    static constexpr size_t max_integer_digits = 18;  // These always fit into 64 bits.
     static constexpr int32_t no_id = -1;
     static constexpr size_t max_texts = size_t{1} << 30;
     // The probe limit. Only deliberately colliding texts reach it.
@@ -99,37 +110,13 @@ private:
         uint64_t bytes = 0;
         int32_t size = 0, id = no_id;
 
-        size_t home_index(size_t slots) const { return mix(static_cast<uint64_t>(size), bytes) & (slots - 1); }
+        size_t home_index(size_t slots) const {
+            return HashedText::mix(static_cast<uint64_t>(size), bytes) & (slots - 1);
+        }
     };
 
-    static Slot slot_of(Text text, int32_t id) {
-        if (text.size() <= 8) return {pack(text.data(), text.size()), static_cast<int32_t>(text.size()), id};
-        uint64_t hash = text.size();
-        const char* at = text.data();
-        size_t left = text.size();
-        for (; left > 8; at += 8, left -= 8) hash = mix(hash, pack(at, 8));
-        return {mix(hash, pack(at, left)), 9, id};
-    }
-
-    // Packs one to eight bytes without loss, from the start and the end, which may overlap.
-    static uint64_t pack(const char* at, size_t size) {
-        if (size >= 4) return load_four_bytes(at) | load_four_bytes(at + size - 4) << 32;
-        const auto byte = [at](size_t i) { return uint64_t{static_cast<uint8_t>(at[i])}; };
-        return byte(0) | byte(size / 2) << 8 | byte(size - 1) << 16;
-    }
-
-    static uint64_t load_four_bytes(const char* at) {
-        uint32_t word;
-        std::memcpy(&word, at, sizeof word);
-        return word;
-    }
-
-    // The table index uses the low bits, but consecutive numbers differ in their last digits, which are in the high
-    // bytes. These are therefore folded down before and after the multiplication.
-    static uint64_t mix(uint64_t hash, uint64_t word) {
-        hash = hash * 0x9e3779b97f4a7c15 ^ word;
-        hash = (hash ^ hash >> 32) * 0xff51afd7ed558ccd;
-        return hash ^ hash >> 32;
+    static Slot slot_of(const HashedText& hashed, int32_t id) {
+        return {hashed.bytes, static_cast<int32_t>(std::min<size_t>(hashed.text.size(), 9)), id};
     }
 
     void grow() {
@@ -196,7 +183,7 @@ struct FieldPrediction {
 // Like the overload above, but calls `on_unknown` with the quoted name of each unknown field. Its value is interned
 // unless it is a plain string, so that Python validates it as JSON.
 template <size_t FieldCount, class OnUnknown>
-void extract_fields(Text line, const Text (&names)[FieldCount], Text (&values)[FieldCount], InternTable& texts,
+void extract_fields(Text line, const Text (&names)[FieldCount], Text (&values)[FieldCount], TextList& texts,
                     FieldPrediction* predictions, OnUnknown on_unknown) {
     size_t next = 0;
     Text name, value;

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "chunks.hpp"
 #include "edn.hpp"
 #include "processes.hpp"
 #include "rows.hpp"
@@ -48,30 +49,16 @@ public:
             for (const int64_t each : {static_cast<int64_t>(number), begin, begin + static_cast<int64_t>(text.size())})
                 unconverted.push_back(each);
         }
-        return joined += ']';
+        joined += ']';
+        return joined;
     }
 
-    void read(Text data, size_t begin, const std::function<void()>& check_signals) {
-        FormReader forms(data, begin);
-        // The operations may be wrapped in one vector or list.
-        char closing = forms.peek() == '[' ? ']' : forms.peek() == '(' ? ')' : '\0';
-        if (closing) forms.advance();
-        lines_counted_to_ = data.data() + begin;
-        for (size_t previous_end = forms.offset(); forms.peek() && forms.peek() != closing;
-             previous_end = forms.offset()) {
-            if (is_json) require(is_separator(data.substr(previous_end, forms.offset() - previous_end), closing));
-            require(data.substr(forms.offset(), 2) != "#:");  // A namespace would rename the keys.
-            if (forms.peek() == '#') forms.skip_tag();
-            require(forms.peek() == '{');
-            read_op(data, forms);
-            if (++position_ % signal_check_interval == 0) check_signals();
-        }
-        if (closing) {
-            require(forms.peek() == closing);
-            forms.advance();
-            forms.peek();  // Skip trailing whitespace.
-        }
-        require(forms.offset() == data.size() && rows.size() > 0);
+    void read(Text data, size_t begin, const Threads& threads) {
+        if (is_json && FormReader(data, begin).peek() == '{')
+            read_json_lines(data, begin, threads);
+        else
+            read_forms(data, begin, threads.poll);
+        require(rows.size() > 0);
         // Jepsen's threads race to log, so times in EDN may go back by up to 1% of the history's duration.
         require(max_time_regression_ <= (is_json ? 0 : (latest_ - earliest_) / 100));
         for (int64_t& number : rows.process) number = processes.final_number(number);
@@ -85,64 +72,101 @@ private:
     static constexpr Text field_names[field_count] = {"process", "type", "f",    "value",  "time",    "index",
                                                       "error",   "key",  "node", "output", "outcome", "what"};
 
-    // Whether this is a valid separator between JSON operations: one comma in a list, and otherwise a newline.
-    bool is_separator(Text between, char closing) const {
-        const auto commas = std::count(between.begin(), between.end(), ',');
-        if (closing) return commas == (position_ > 0);  // None precedes the first operation.
-        return commas == 0 && (position_ == 0 || between.find('\n') != Text::npos);
-    }
+    struct Fields {
+        Text values[field_count];
+        std::vector<std::pair<Text, Text>> extras;  // the name and content of each unrecognized field
 
-    void read_op(Text data, FormReader& forms) {
-        const size_t begin = forms.offset();
-        Text values[field_count], extra_names[max_extra_fields];
-        size_t extra_count = 0;
-        for_each_field(forms, [&](Text name, Text content) {
-            const auto found =
-                static_cast<size_t>(std::find(field_names, field_names + field_count, name) - field_names);
+        void add(Text name, Text content) {
+            const auto found = std::find(field_names, field_names + field_count, name) - field_names;
             if (found < field_count) {
                 require(values[found].empty());
                 values[found] = content;
                 return;
             }
-            require(extra_count < max_extra_fields);
-            require(std::find(extra_names, extra_names + extra_count, name) == extra_names + extra_count);
-            extra_names[extra_count++] = name;
-            // Intern any nontrivial value, so that Python validates it.
-            scratch_.clear();
-            if (content.size() > max_trivial_length || !EdnToJson::append(content, scratch_)) intern(content);
-        });
-        if (!values[process].empty() && bare_name(values[process]) == "nemesis") {
-            for (const auto each : {begin, forms.offset(), static_cast<size_t>(position_)})
-                other_lines.push_back(static_cast<int64_t>(each));
-            return;
+            require(extras.size() < max_extra_fields);
+            for (const auto& extra : extras) require(extra.first != name);
+            extras.emplace_back(name, content);
         }
-        for (size_t i = 0; i < extra_count; ++i) {
-            if (std::find(unknown_fields.begin(), unknown_fields.end(), extra_names[i]) != unknown_fields.end())
-                continue;
-            // The names are passed to Python as one string, separated by spaces.
-            require(unknown_fields.size() < max_unknown_fields && is_unescaped_ascii(extra_names[i]) &&
-                    extra_names[i].find(' ') == Text::npos);
-            unknown_fields.push_back(extra_names[i]);
-        }
-        line_ += std::count(lines_counted_to_, data.data() + begin, '\n');
-        lines_counted_to_ = data.data() + begin;
-        read_event(values);
+    };
+
+    struct LineParser {
+        using Result = Fields;
+        static Fields parse(Text line, TextList&) { return json_fields(line); }
+    };
+
+    static Fields json_fields(Text object) {
+        Fields fields;
+        Text name, content;
+        for (FieldReader reader(object); reader.next(name, content);) fields.add(name, content);
+        return fields;
     }
 
-    // Calls `body(name, value)` for each field, the name without its colon or quotes.
-    template <class Body>
-    static void for_each_field(FormReader& forms, Body body) {
-        if (is_json) {
-            Text name, content;
-            for (FieldReader fields(forms.read_form()); fields.next(name, content);) body(name, content);
-            return;
-        }
+    static Fields edn_fields(FormReader& forms) {
+        Fields fields;
         for (forms.advance(); forms.peek() != '}';) {
             const Text name = forms.read_form(), content = forms.read_form();
             require(name[0] == ':' && name.size() > 1);
-            body(name.substr(1), content);
+            fields.add(name.substr(1), content);
         }
         forms.advance();
+        return fields;
+    }
+
+    void read_json_lines(Text data, size_t begin, const Threads& threads) {
+        for_each_line<LineParser>(data, begin, threads, texts, [&](const Fields& fields, Line line, const TextIds&) {
+            read_op(fields, line);
+            ++position_;
+        });
+    }
+
+    // Reads EDN or a JSON list on one thread, because an operation may span several lines.
+    void read_forms(Text data, size_t begin, const std::function<void()>& check_signals) {
+        FormReader forms(data, begin);
+        // The operations may be wrapped in one vector or list.
+        char closing = forms.peek() == '[' ? ']' : forms.peek() == '(' ? ')' : '\0';
+        require(closing || !is_json);
+        if (closing) forms.advance();
+        Line line{static_cast<int64_t>(begin), static_cast<int64_t>(forms.offset()), 1};  // of the last operation
+        while (forms.peek() && forms.peek() != closing) {
+            // In JSON, one comma precedes each operation but the first.
+            if (is_json)
+                require(std::count(data.data() + line.end, data.data() + forms.offset(), ',') == (position_ > 0));
+            require(data.substr(forms.offset(), 2) != "#:");  // A namespace would rename the keys.
+            if (forms.peek() == '#') forms.skip_tag();
+            require(forms.peek() == '{');
+            line.number += std::count(data.data() + line.begin, data.data() + forms.offset(), '\n');
+            line.begin = static_cast<int64_t>(forms.offset());
+            const Fields fields = is_json ? json_fields(forms.read_form()) : edn_fields(forms);
+            line.end = static_cast<int64_t>(forms.offset());
+            read_op(fields, line);
+            if (++position_ % signal_check_interval == 0) check_signals();
+        }
+        if (closing) {
+            require(forms.peek() == closing);
+            forms.advance();
+            forms.peek();  // Skip trailing whitespace.
+        }
+        require(forms.offset() == data.size());
+    }
+
+    void read_op(const Fields& fields, Line line) {
+        for (const auto& [name, content] : fields.extras) {
+            // Intern any nontrivial value, so that Python validates it.
+            scratch_.clear();
+            if (content.size() > max_trivial_length || !EdnToJson::append(content, scratch_)) intern(content);
+        }
+        if (!fields.values[process].empty() && bare_name(fields.values[process]) == "nemesis") {
+            other_lines.insert(other_lines.end(), {line.begin, line.end, position_});
+            return;
+        }
+        for (const auto& [name, content] : fields.extras) {
+            if (std::find(unknown_fields.begin(), unknown_fields.end(), name) != unknown_fields.end()) continue;
+            // The names are passed to Python as one string, separated by spaces.
+            require(unknown_fields.size() < max_unknown_fields && is_unescaped_ascii(name) &&
+                    name.find(' ') == Text::npos);
+            unknown_fields.push_back(name);
+        }
+        read_event(fields.values, line.number);
     }
 
     // Strips a keyword's colon or a string's quotes.
@@ -161,7 +185,7 @@ private:
         return text[0] == '"' || (!is_json && (text[0] == ':' || FormReader::is_letter(text[0])));
     }
 
-    void read_event(const Text (&values)[field_count]) {
+    void read_event(const Text (&values)[field_count], int64_t line) {
         require(values[what].empty() && !values[type].empty());  // Only nemesis events have `what`.
         require(is_json || values[type][0] == ':');
         require(!is_json || (values[output].empty() && values[outcome].empty()));
@@ -176,10 +200,10 @@ private:
             // The client abandoned its previous operation, so it continues under a new process number.
             if (pending->second >= 0) processes.retire(client);
             pending->second = rows.size();
-            rows.invoke(processes.acquire(client, line_), timestamp, f_id, key_id, intern(values[value]),
+            rows.invoke(processes.acquire(client, line), timestamp, f_id, key_id, intern(values[value]),
                         intern(values[node]));
             has_output_field.push_back(0);
-            invocation_lines.push_back(static_cast<int32_t>(line_));
+            invocation_lines.push_back(static_cast<int32_t>(line));
             completion_lines.push_back(0);
             intern(values[error]);
             return;
@@ -194,7 +218,7 @@ private:
         const bool has_error = !values[error].empty() && values[error] != (is_json ? "null" : "nil");
         const bool value_is_error = result != ok && !has_error && !values[value].empty() && values[value][0] == ':';
         const int32_t value_id = intern(values[value]), error_id = intern(values[value_is_error ? value : error]);
-        completion_lines[row] = static_cast<int32_t>(line_);
+        completion_lines[row] = static_cast<int32_t>(line);
         has_output_field[row] = !values[output].empty();
         int32_t output_id = result == ok ? value_id : 0;
         if (has_output_field[row]) output_id = intern(values[output]);
@@ -240,9 +264,8 @@ private:
     // The operation that each process has open, or -1.
     std::unordered_map<int64_t, int64_t> pending_;
     bool has_indices_ = false;
-    int64_t position_ = 0, line_ = 1, last_index_ = INT64_MIN, earliest_ = INT64_MAX, latest_ = INT64_MIN,
+    int64_t position_ = 0, last_index_ = INT64_MIN, earliest_ = INT64_MAX, latest_ = INT64_MIN,
             max_time_regression_ = 0;
-    const char* lines_counted_to_ = nullptr;
     std::string scratch_;
 };
 

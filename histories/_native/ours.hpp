@@ -2,6 +2,7 @@
 // process numbers must be small. Otherwise `require` throws, and Python reads the file instead.
 #pragma once
 
+#include "chunks.hpp"
 #include "rows.hpp"
 
 namespace splitbrain {
@@ -13,41 +14,67 @@ public:
     // The start and end offsets of the lines that are neither invocations nor completions.
     std::vector<int64_t> other_lines;
 
-    void read(Text data, size_t begin, const std::function<void()>& check_signals) {
-        for_each_line(data, begin, /*number=*/1, check_signals, [&](Text line, size_t offset, int64_t) {
-            if (read_event(line)) return;
-            other_lines.push_back(static_cast<int64_t>(offset));
-            other_lines.push_back(static_cast<int64_t>(offset + line.size()));
-        });
+    void read(Text data, size_t begin, const Threads& threads) {
+        const auto add_line = [&](const std::optional<Event>& event, Line line, const TextIds& ids) {
+            if (event)
+                add_event(*event, ids);
+            else
+                other_lines.insert(other_lines.end(), {line.begin, line.end});
+        };
+        for_each_line<Parser>(data, begin, threads, texts, add_line);
     }
 
 private:
     enum Field { type, operation, process, time, f, key, input, node, output, error, field_count };
+    static constexpr Text field_names[field_count] = {"type", "operation", "process", "time",   "f",
+                                                      "key",  "input",     "node",    "output", "error"};
 
-    // False if the line holds a field that no invocation and no completion has.
-    bool read_event(Text line) {
-        static constexpr Text field_names[field_count] = {"type", "operation", "process", "time",   "f",
-                                                          "key",  "input",     "node",    "output", "error"};
-        Text values[field_count];  // raw JSON, so strings keep their quotes; empty for a missing field
-        if (!extract_fields(line, field_names, values)) return false;
-        const int64_t operation_id = parse_integer(values[operation]), process_id = parse_integer(values[process]),
-                      timestamp = parse_integer(values[time]);
-        if (values[type] == "\"invoke\"") {
-            require(operation_id == rows.size());
-            require(!values[f].empty() && values[output].empty() && values[error].empty());
-            uint8_t& busy = busy_flag(process_id);
-            require(!busy);
-            busy = 1;
-            rows.invoke(process_id, timestamp, texts.intern(values[f]), texts.intern(values[key]),
-                        texts.intern(values[input]), texts.intern(values[node]));
-        } else {
-            const Outcome outcome = outcome_of(values[type]);
-            require(values[f].empty() && values[key].empty() && values[input].empty() && values[node].empty());
-            rows.complete(operation_id, timestamp, outcome, texts.intern(values[output]), texts.intern(values[error]));
-            require(rows.process[static_cast<size_t>(operation_id)] == process_id);
-            if (outcome != info) busy_flag(process_id) = 0;  // After an unknown outcome, the process must not continue.
+    struct Event {
+        int64_t operation, process, time;
+        int32_t f, key, input, node, output, error;  // indices in the chunk's texts
+        bool is_invocation;
+        Outcome outcome;
+    };
+
+    struct Parser {
+        // Empty if the line holds a field that no invocation and no completion has.
+        using Result = std::optional<Event>;
+
+        static Result parse(Text line, TextList& texts) {
+            Text values[field_count];  // raw JSON, so strings keep their quotes; empty for a missing field
+            if (!extract_fields(line, field_names, values)) return std::nullopt;
+            Event event{};
+            event.operation = parse_integer(values[operation]);
+            event.process = parse_integer(values[process]);
+            event.time = parse_integer(values[time]);
+            event.is_invocation = values[type] == "\"invoke\"";
+            if (event.is_invocation) {
+                require(!values[f].empty() && values[output].empty() && values[error].empty());
+                event.f = texts.intern(values[f]);
+                event.key = texts.intern(values[key]);
+                event.input = texts.intern(values[input]);
+                event.node = texts.intern(values[node]);
+            } else {
+                require(values[f].empty() && values[key].empty() && values[input].empty() && values[node].empty());
+                event.outcome = outcome_of(values[type]);
+                event.output = texts.intern(values[output]);
+                event.error = texts.intern(values[error]);
+            }
+            return event;
         }
-        return true;
+    };
+
+    void add_event(const Event& event, const TextIds& ids) {
+        uint8_t& busy = busy_flag(event.process);
+        if (event.is_invocation) {
+            require(event.operation == rows.size() && !busy);
+            busy = 1;
+            rows.invoke(event.process, event.time, ids[event.f], ids[event.key], ids[event.input], ids[event.node]);
+        } else {
+            rows.complete(event.operation, event.time, event.outcome, ids[event.output], ids[event.error]);
+            require(rows.process[static_cast<size_t>(event.operation)] == event.process);
+            if (event.outcome != info) busy = 0;  // After an unknown outcome, the process must not continue.
+        }
     }
 
     uint8_t& busy_flag(int64_t process) {

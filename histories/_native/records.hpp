@@ -6,12 +6,15 @@
 #include <array>
 #include <map>
 
+#include "chunks.hpp"
 #include "timestamps.hpp"
 
 namespace splitbrain {
 
 // The cells of all records. A cell is a number that identifies a field's text.
-class RecordColumns {
+// `Texts` is an `InternTable` for a whole file, and a `TextList` for a chunk.
+template <class Texts>
+class BasicRecordColumns {
 public:
     // Cells with a fixed number. The text with id n is the cell `null + n`, and the text "null" has id 0.
     static constexpr int32_t absent = 0, object = 1, null = 2;
@@ -24,19 +27,20 @@ public:
         int64_t unit = 0;            // nanoseconds per unit for a timestamp field, and otherwise 0
         std::vector<int32_t> cells;  // for timestamps, their types
         std::vector<int64_t> times;
+        std::string name;  // the last part of a JSON path, which distinguishes {"a.b": 1} from {"a": {"b": 1}}
     };
 
     std::map<std::string, int64_t> units;  // the unit of each timestamp field, by path
-    size_t max_records = 0;
+    size_t max_records = SIZE_MAX;
     std::vector<Field> fields;
     std::vector<int64_t> offsets;  // where each record begins, and where the last one ends
     std::vector<int32_t> lines;
-    InternTable texts;
+    Texts texts;
 
-    size_t add_field(const std::string& path) {
+    size_t add_field(const std::string& path, const std::string& name = "") {
         const auto has_path = [&](const Field& field) { return field.path == path; };
         require(fields.size() < max_fields && std::none_of(fields.begin(), fields.end(), has_path));
-        fields.push_back({path, units.count(path) ? units[path] : 0, {}, {}});
+        fields.push_back({path, units.count(path) ? units[path] : 0, {}, {}, name});
         return fields.size() - 1;
     }
 
@@ -71,7 +75,29 @@ public:
 
     bool is_full() const { return lines.size() == max_records; }
 
+    // Appends the records of a finished chunk, which follows `offset` bytes and `line_count` lines of the file.
+    void append(const BasicRecordColumns<TextList>& chunk, size_t offset, int64_t line_count, size_t file_size) {
+        const TextIds ids = texts.intern_all(chunk.texts);
+        for (const auto& source : chunk.fields) {
+            Field& field = find_or_add_field(source.path, source.name);
+            pad(field, lines.size());
+            field.times.insert(field.times.end(), source.times.begin(), source.times.end());
+            auto cell = field.cells.insert(field.cells.end(), source.cells.begin(), source.cells.end());
+            if (field.unit) continue;
+            for (; cell != field.cells.end(); ++cell)
+                if (*cell >= null) *cell = null + ids[*cell - null];
+        }
+        for (size_t i = 0; i < chunk.lines.size(); ++i)
+            add_record(offset + static_cast<size_t>(chunk.offsets[i]), line_count + chunk.lines[i], file_size);
+    }
+
 private:
+    Field& find_or_add_field(const std::string& path, const std::string& name) {
+        for (Field& field : fields)
+            if (field.path == path && field.name == name) return field;
+        return fields[add_field(path, name)];
+    }
+
     Field& next_cell_of(size_t index) {
         Field& field = fields[index];
         require(field.cells.size() < lines.size());  // Otherwise the record has this field twice.
@@ -96,9 +122,12 @@ private:
     }
 };
 
+using RecordColumns = BasicRecordColumns<InternTable>;
+
+template <class Columns>
 class JsonScanner {
 public:
-    JsonScanner(Text data, RecordColumns& columns)
+    JsonScanner(Text data, Columns& columns)
         : begin_(data.data()), cursor_(begin_), end_(begin_ + data.size()), columns_(columns) {}
 
     void scan(const std::function<void()>& check_signals) {
@@ -120,6 +149,8 @@ public:
             if (columns_.lines.size() % signal_check_interval == 0) check_signals();
         }
     }
+
+    int64_t newlines() const { return line_ - 1; }
 
 private:
     // Node 0 is the record, and node n is the field n - 1. Most records have their fields in the same order, so
@@ -171,7 +202,7 @@ private:
             if (nodes_[node].parent == parent && nodes_[node].quoted_name == quoted) return node;
         const std::string name(quoted.substr(1, quoted.size() - 2));
         require(name.find('\\') == name.npos);
-        columns_.add_field(parent ? columns_.fields[parent - 1].path + "." + name : name);
+        columns_.add_field(parent ? columns_.fields[parent - 1].path + "." + name : name, name);
         nodes_.push_back({quoted, parent});
         return nodes_.size() - 1;
     }
@@ -220,9 +251,45 @@ private:
 
     const char *begin_, *cursor_, *end_;
     int64_t line_ = 1;
-    RecordColumns& columns_;
+    Columns& columns_;
     std::vector<Node> nodes_{1};
 };
+
+// The records in a chunk of JSON Lines.
+struct ScannedChunk {
+    Text text;
+    BasicRecordColumns<TextList> columns;
+    int64_t newlines;
+
+    ScannedChunk(Text chunk, const std::map<std::string, int64_t>& units) : text(chunk) {
+        const size_t first = text.find_first_not_of(" \t\r\n");
+        if (first == Text::npos) {
+            newlines = std::count(text.begin(), text.end(), '\n');
+            return;
+        }
+        require(text[first] == '{');
+        columns.units = units;
+        JsonScanner scanner(text, columns);
+        scanner.scan([] {});
+        newlines = scanner.newlines();
+    }
+};
+
+// Scans a whole file of JSON Lines in chunks, and an array or a limited number of records in one piece.
+inline void scan_json(Text data, RecordColumns& columns, const Threads& threads) {
+    const size_t first = data.find_first_not_of(" \t\r\n");
+    require(first != Text::npos);
+    if (data[first] == '[' || columns.max_records != SIZE_MAX) return JsonScanner(data, columns).scan(threads.poll);
+
+    const std::vector<Text> chunks = chunks_of(data);
+    const auto scan = [&chunks, units = columns.units](Task task) { return ScannedChunk(chunks[task.index], units); };
+    int64_t line_count = 0;
+    run_in_order(chunks.size(), threads, scan, [&](const ScannedChunk& chunk) {
+        columns.append(chunk.columns, static_cast<size_t>(chunk.text.data() - data.data()), line_count, data.size());
+        line_count += chunk.newlines;
+    });
+    columns.finish(data.rfind('}') + 1);
+}
 
 // A table whose first line is the header, and whose rows are one line each.
 class CsvScanner {

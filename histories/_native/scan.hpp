@@ -20,21 +20,6 @@ inline void require(bool is_supported) {
 // The number of lines or records between two checks for Ctrl-C.
 constexpr int signal_check_interval = 20000;
 
-// Calls `body(line, offset, line_number)` for each non-blank line, starting at the offset `begin` with line `number`.
-// Calls `check_signals` periodically.
-template <class Body>
-void for_each_line(Text data, size_t begin, int64_t number, const std::function<void()>& check_signals, Body body) {
-    for (; begin < data.size(); ++number) {
-        size_t end = data.find('\n', begin);
-        if (end == Text::npos) end = data.size();
-        const Text line = data.substr(begin, end - begin);
-        // Most lines begin with a brace, which saves the search for a non-blank character.
-        if (data[begin] == '{' || line.find_first_not_of(" \t\r") != Text::npos) body(line, begin, number);
-        begin = end + 1;
-        if (number % signal_check_interval == 0) check_signals();
-    }
-}
-
 // Loads eight bytes in little-endian order.
 inline uint64_t load_eight_bytes(const char* at) {
     uint64_t bytes;

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <unordered_map>
 
+#include "../../splitbrain/support/ordered_tasks.hpp"
 #include "rows.hpp"
 
 namespace splitbrain {
@@ -29,13 +30,14 @@ public:
     std::vector<TimedEvent> events;
     bool is_order_ambiguous = false;  // Several clients returned and called again at one time.
 
-    explicit TimeOrder(const Operations& operations) : operations_(operations) {
+    explicit TimeOrder(const Operations& operations, const Threads& threads = {1, [] {}}) : operations_(operations) {
         events.reserve(2 * operations_.size());
-        for (size_t i = 0; i < operations_.size(); ++i) {
-            events.push_back({operations_[i].call, false, static_cast<int32_t>(i)});
-            if (operations_[i].ret != no_time) events.push_back({operations_[i].ret, true, static_cast<int32_t>(i)});
-        }
-        sort(events);
+        // Sorting blocks in parallel usually leaves only the events at their borders out of order.
+        const size_t blocks = (operations_.size() + rows_per_block - 1) / rows_per_block;
+        run_in_order(
+            blocks, threads, [&](Task task) { return presorted_block(task.index * rows_per_block); },
+            [&](const std::vector<TimedEvent>& block) { events.insert(events.end(), block.begin(), block.end()); });
+        if (!try_insertion_sort(events)) std::sort(events.begin(), events.end());
         for (auto tied = events.begin(), next = tied; tied != events.end(); tied = next) {
             while (next != events.end() && next->time == tied->time) ++next;
             if (next - tied > 1) break_ties(tied, next);
@@ -43,18 +45,34 @@ public:
     }
 
 private:
+    static constexpr size_t rows_per_block = 4000;
+
+    std::vector<TimedEvent> presorted_block(size_t begin) const {
+        const size_t end = std::min(begin + rows_per_block, operations_.size());
+        std::vector<TimedEvent> block(2 * (end - begin));
+        size_t size = 0;
+        for (size_t i = begin; i < end; ++i) {
+            block[size++] = {operations_[i].call, false, static_cast<int32_t>(i)};
+            if (operations_[i].ret != no_time) block[size++] = {operations_[i].ret, true, static_cast<int32_t>(i)};
+        }
+        block.resize(size);
+        try_insertion_sort(block);
+        return block;
+    }
+
     // Most files are ordered by call or by return, so the events are nearly sorted, and insertion sort is fastest.
-    static void sort(std::vector<TimedEvent>& events) {
+    // Gives up and returns false if they turn out to be far from sorted.
+    static bool try_insertion_sort(std::vector<TimedEvent>& events) {
         size_t moves = 0;
         for (size_t next = 1; next < events.size(); ++next) {
             const TimedEvent event = events[next];
             size_t at = next;
             for (; at && event < events[at - 1]; --at) events[at] = events[at - 1];
             events[at] = event;
-            // Fall back if the input turns out to be far from sorted.
             constexpr size_t max_average_moves = 64;
-            if ((moves += next - at) > max_average_moves * next) return std::sort(events.begin(), events.end());
+            if ((moves += next - at) > max_average_moves * next) return false;
         }
+        return true;
     }
 
     // Orders events with equal times. Calls precede returns, so that touching operations are concurrent, but each

@@ -4,11 +4,10 @@ import os
 from collections.abc import Iterator
 from contextlib import suppress
 from math import ceil
-from pathlib import Path
 from typing import Final
 
-MEMBERSHIPS: Final = Path("/proc/self/cgroup")
-CGROUPS: Final = Path("/sys/fs/cgroup")
+MEMBERSHIPS: Final = "/proc/self/cgroup"
+CGROUPS: Final = "/sys/fs/cgroup"
 
 
 def cores() -> int:
@@ -21,22 +20,27 @@ def _quotas() -> Iterator[float]:
     """The CPU quotas that limit this process, in cores. `docker run --cpus 1.5` gives 1.5."""
     for group in _groups():
         with suppress(OSError, ValueError):  # The group has no such files, or its quota is "max".
-            if (group / "cpu.max").exists():
-                quota, period = (group / "cpu.max").read_bytes().split()
+            if os.path.exists(f"{group}/cpu.max"):
+                quota, period = _read(f"{group}/cpu.max").split()
             else:  # version 1 of cgroups, in which -1 means no quota
-                quota, period = (group / "cpu.cfs_quota_us").read_bytes(), (group / "cpu.cfs_period_us").read_bytes()
+                quota, period = _read(f"{group}/cpu.cfs_quota_us"), _read(f"{group}/cpu.cfs_period_us")
             if int(quota) > 0:
                 yield int(quota) / int(period)
 
 
-def _groups() -> Iterator[Path]:
+def _groups() -> Iterator[str]:
     """The folders of the process's cgroup and of all groups above it. A container sees its own group as the root."""
     try:
-        lines = os.fsdecode(MEMBERSHIPS.read_bytes()).splitlines()
+        lines = _read(MEMBERSHIPS).splitlines()
     except OSError:
         return
     for line in lines:  # such as "0::/user.slice", or "4:cpu,cpuacct:/docker/1f3a" in version 1
         controllers, _, path = line.partition(":")[2].partition(":")
         if not controllers or "cpu" in controllers.split(","):
-            own = Path(path.lstrip("/"))
-            yield from (CGROUPS / controllers / group for group in (own, *own.parents))
+            names = [name for name in path.split("/") if name]
+            yield from (os.path.join(CGROUPS, controllers, *names[:depth]) for depth in range(len(names) + 1))
+
+
+def _read(path: str) -> str:
+    with open(path, "rb") as file:  # Importing pathlib would slow down the start of `splitbrain check`.
+        return os.fsdecode(file.read())

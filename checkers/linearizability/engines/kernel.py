@@ -23,6 +23,7 @@ from splitbrain.histories.column_functions import take_rows
 from splitbrain.histories.columns import Columns
 from splitbrain.histories.operation import Operation
 from splitbrain.support import native
+from splitbrain.support.threads import checker_threads
 
 from ...models.model import Model
 from .cells import CellColumns, cell_columns
@@ -253,6 +254,7 @@ def decide_registers(
             *per_register,
             ALL_RULES,
             STALL_CONFIGURATIONS,
+            checker_threads(len(rows)),
             *_limit_arguments(limits),
         )
     )
@@ -265,7 +267,8 @@ def decide_strings(history: Columns, rows: "array[int]", ends: "array[int]", lim
     """
     columns = history.outcome, history.f, history.input, history.output, history.call, history.return_
     arrays = *(take_rows(column, rows) for column in columns), rows, ends
-    return _decisions(*_kernel.decide_strings(arrays, tuple(history.values), *_limit_arguments(limits)))
+    threads = checker_threads(len(rows))
+    return _decisions(*_kernel.decide_strings(arrays, tuple(history.values), threads, *_limit_arguments(limits)))
 
 
 def _decisions(*raw: bytes) -> Iterator[Decision]:

@@ -22,7 +22,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from ...column_functions import distinct, filter_rows, group_equal_rows, rows_with, scatter, take_rows
+from ...column_functions import distinct, distinct_values, filter_rows, group_equal_rows, rows_with, scatter, take_rows
 from ...columns import NEVER, OUTCOMES, Columns
 from ...field_mapping import ALL, COUNT, ECHO, MEANINGS, FieldMapping
 from ...history import History
@@ -65,10 +65,7 @@ class ResponseViews:
 
     def distinct(self, cells: "array[int]") -> set[Any]:
         """The values in the cells. Of equal ones, such as 1 and true, the first counts."""
-        return {
-            # For many cells, remove duplicates in bulk first.
-            *map(self.values.__getitem__, take_rows(cells, group_equal_rows(cells)[1]) if len(cells) > 100 else cells)
-        }
+        return {*distinct_values(cells, self.values)}
 
     @cached_property
     def written(self) -> Set[Any]:
@@ -109,7 +106,8 @@ class ResponseViews:
             return first_rows[-1] < len(written)  # No cell first appears among the reads.
 
         # With appends, each text must start like a written piece. Only three characters are compared.
-        texts = [values[number] for number in take_rows(read_outputs, group_equal_rows(read_outputs)[1]) if number]
+        texts = distinct_values(array("i", [0]) + read_outputs, values)
+        del texts[0]  # null
         if not {*map(type, texts)} <= {str}:
             return False
         prefixes = {text[:3] for text in texts} - {""}

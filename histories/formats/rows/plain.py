@@ -12,6 +12,7 @@ from typing import Any, Final
 import msgspec
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.threads import reader_threads
 
 from ..._native import NATIVE as NATIVE
 from ...column_functions import distinct
@@ -33,7 +34,7 @@ _SHALLOW: Final[Any] = list[_SCALAR | tuple[_SCALAR | tuple[_ROWS, ...], ...]]
 
 def read(format: str, data: bytes, begin: int = 0) -> Any:
     """The native reader's result for the bytes from `begin` on. It is empty if the file is not plain."""
-    return getattr(_reader, f"read_{format}")(data, begin) if NATIVE else ()
+    return getattr(_reader, f"read_{format}")(data, begin, reader_threads(len(data))) if NATIVE else ()
 
 
 def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:

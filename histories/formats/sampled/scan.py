@@ -16,6 +16,8 @@ from enum import IntEnum
 from functools import cached_property
 from typing import Any, Final
 
+from splitbrain.support.threads import reader_threads
+
 from ..._native import _reader
 from ...column_functions import group_equal_rows, rows_with, scatter, take_rows
 from ...value import to_value
@@ -79,7 +81,9 @@ class Scan:
     def __init__(self, data: bytes, delimiter: str, units: Mapping[str, int], max_records: int = -1) -> None:
         """`units` maps each timestamp field to its nanoseconds per unit."""
         self.is_edn = is_edn(data)
-        scanned = _reader.scan_records(data, delimiter, dict(units), max_records, self.is_edn)
+        scanned = _reader.scan_records(
+            data, delimiter, dict(units), max_records, self.is_edn, reader_threads(len(data))
+        )
         if scanned is None:
             raise NeedsGeneralReaderError("a malformed record, or unusual syntax")
         fields, offsets, lines, spans, types = scanned
