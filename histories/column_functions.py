@@ -25,9 +25,18 @@ def distinct(column: "array[int]") -> Set[int]:
     return frozenset(_reader.distinct(column) if NATIVE else column)
 
 
-def distinct_values(column: "array[int]", values: Sequence[T]) -> list[T]:
-    """Return `values[number]` for each distinct number in a column of type `i`, in order of first appearance."""
-    return _reader.distinct_values(column, values) if NATIVE else [values[number] for number in dict.fromkeys(column)]
+def distinct_values(column: "array[int]", values: Sequence[T], prefix_length: int = 0) -> list[T]:
+    """Return `values[number]` for each distinct number in a column of type `i`, in order of first appearance.
+
+    With a `prefix_length`, keep only the first string with each prefix: for 1, "ab" also stands for "a" and "ac".
+    """
+    if NATIVE:
+        return _reader.distinct_values(column, values, prefix_length)
+    kept: dict[int | str, T] = {}
+    for number in dict.fromkeys(column):
+        value = values[number]
+        kept.setdefault(value[:prefix_length] if prefix_length and type(value) is str else number, value)
+    return [*kept.values()]
 
 
 def count_pairs(column: "array[int]", small: "array[int]") -> Mapping[tuple[int, int], int]:

@@ -59,8 +59,10 @@ def _adapted(model: Model, history: History, missing_values: tuple[Value, ...]) 
     The choices are a register if there are no appends, the string model if all values are strings, and `store`.
     """
     history = renamed(history, {other: own for own, other in NAMES.items()})
-    outputs = listed_outputs(history, "get")
-    written = listed_inputs(history, {"put", "append"})
+    # Only the types and the missing values matter. One more character tells those apart from all other strings.
+    prefix_length = 1 + max(len(each) if isinstance(each, str) else 0 for each in missing_values)
+    outputs = listed_outputs(history, "get", prefix_length)
+    written = listed_inputs(history, {"put", "append"}, prefix_length)
     absent_values = [each for each in missing_values if each in outputs]
     appends = "append" in functions(history)
     if not appends and len(absent_values) <= 1:

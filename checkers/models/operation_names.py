@@ -37,18 +37,18 @@ def inputs(history: History, names: Set[str]) -> frozenset[Value]:
     return frozenset(listed_inputs(history, names))
 
 
-def listed_outputs(history: History, f: str) -> list[Value]:
-    """Like `outputs_of`, but without hashing the values, so the list may have duplicates."""
+def listed_outputs(history: History, f: str, prefix_length: int = 0) -> list[Value]:
+    """Like `outputs_of`, but without hashing the values, so the list may have duplicates. See `distinct_values`."""
     columns = history.columns
     rows = _rows_of(columns, {f})
     successful = rows_with(take_rows(columns.outcome, rows), {OK})
-    return distinct_values(take_rows(take_rows(columns.output, rows), successful), columns.values)
+    return distinct_values(take_rows(take_rows(columns.output, rows), successful), columns.values, prefix_length)
 
 
-def listed_inputs(history: History, names: Set[str]) -> list[Value]:
-    """Like `inputs`, but without hashing the values, so the list may have duplicates."""
+def listed_inputs(history: History, names: Set[str], prefix_length: int = 0) -> list[Value]:
+    """Like `inputs`, but without hashing the values, so the list may have duplicates. See `distinct_values`."""
     columns = history.columns
-    return distinct_values(take_rows(columns.input, _rows_of(columns, names)), columns.values)
+    return distinct_values(take_rows(columns.input, _rows_of(columns, names)), columns.values, prefix_length)
 
 
 def _rows_of(columns: Columns, names: Set[str]) -> "array[int]":

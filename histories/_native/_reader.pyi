@@ -4,9 +4,9 @@ from typing import TypeVar
 
 _T = TypeVar("_T")
 
-# The columns as bytes, in the field order of histories.columns.Columns; the offsets of other lines (type `q`); and the
+# The columns as arrays, in the field order of histories.columns.Columns; the offsets of other lines (type `q`); and the
 # values as one JSON list.
-Columns = tuple[bytes, ...]
+Columns = tuple[array[int] | bytes, ...]
 # The number of operations that were moved to new processes, and the line and process of the first.
 Split = tuple[int, int, int]
 # Of type `q`: each fresh process, and the recorder's process that it continues.
@@ -19,7 +19,7 @@ Jepsen = tuple[Columns, Split, Split, bytes, bytes, str, int, Continued, tuple[b
 
 # For column_functions.py, which documents the type code of each array.
 def distinct(column: array[int], /) -> Sequence[int]: ...
-def distinct_values(column: array[int], values: Sequence[_T], /) -> list[_T]: ...
+def distinct_values(column: array[int], values: Sequence[_T], prefix_length: int, /) -> list[_T]: ...
 def pairs(column: array[int], small: array[int], /) -> Sequence[tuple[tuple[int, int], int]]: ...
 def first_overlap(process: array[int], call: array[int], return_: array[int], /) -> int: ...
 

@@ -5,6 +5,7 @@
 
 #include <exception>
 #include <new>
+#include <unordered_set>
 #include <vector>
 
 #include "edn_records.hpp"
@@ -44,14 +45,40 @@ PyObject* move_to_bytes(std::vector<Element>& column) {
     return bytes_of(std::exchange(column, {}));
 }
 
+// The same as an `array.array`, which saves Python a second copy.
+template <class Element>
+Ref move_to_array(std::vector<Element>& column) {
+    std::vector<Element> elements = std::exchange(column, {});
+    const char* type_code = sizeof(Element) == 8 ? "q" : sizeof(Element) == 4 ? "i" : "B";
+    Ref array(PyObject_CallMethod(Ref(PyImport_ImportModule("array")), "array", "s", type_code));
+    if (elements.empty()) return array;
+    const auto size = static_cast<Py_ssize_t>(elements.size() * sizeof(Element));
+    Ref view(PyMemoryView_FromMemory(reinterpret_cast<char*>(elements.data()), size, PyBUF_READ));
+    const Ref none(PyObject_CallMethod(array, "frombytes", "N", view.release()));
+    return array;
+}
+
 // The columns refer to the list `values_json` by index. `other_lines` locates the lines that Python parses itself, such
 // as nemesis events.
 PyObject* columns_of(Rows& rows, const std::string& values_json, const std::vector<int64_t>& other_lines) {
-    return Py_BuildValue("NNNNNNNNNNNNNy#", move_to_bytes(rows.process), move_to_bytes(rows.f), move_to_bytes(rows.key),
-                         move_to_bytes(rows.input), move_to_bytes(rows.output), move_to_bytes(rows.outcome),
-                         move_to_bytes(rows.call), move_to_bytes(rows.ret), move_to_bytes(rows.invoked),
-                         move_to_bytes(rows.completed), move_to_bytes(rows.node), move_to_bytes(rows.error),
-                         bytes_of(other_lines), values_json.data(), static_cast<Py_ssize_t>(values_json.size()));
+    Ref items[] = {move_to_array(rows.process),
+                   move_to_array(rows.f),
+                   move_to_array(rows.key),
+                   move_to_array(rows.input),
+                   move_to_array(rows.output),
+                   move_to_array(rows.outcome),
+                   move_to_array(rows.call),
+                   move_to_array(rows.ret),
+                   move_to_array(rows.invoked),
+                   move_to_array(rows.completed),
+                   move_to_array(rows.node),
+                   move_to_array(rows.error),
+                   Ref(bytes_of(other_lines)),
+                   Ref(PyBytes_FromStringAndSize(values_json.data(), static_cast<Py_ssize_t>(values_json.size())))};
+    Ref tuple(PyTuple_New(std::size(items)));
+    Py_ssize_t index = 0;
+    for (Ref& item : items) PyTuple_SetItem(tuple, index++, item.release());
+    return tuple.release();
 }
 
 // Returns (count, first line, first client) for operations that were moved to new processes.
@@ -67,7 +94,7 @@ PyObject* to_python(SplitbrainReader& reader, Text) {
 
 // `roles` tells for each value whether it was used as an operation name, a node, an error or a field name.
 PyObject* to_python(ThirdPartyReader& reader, Text) {
-    return Py_BuildValue("NNNNLiN", columns_of(reader.rows, reader.texts.json_list(), reader.other_lines),
+    return Py_BuildValue("NNNNLiN", columns_of(reader.rows, reader.values_json, reader.other_lines),
                          bytes_of(reader.roles), summary_of(reader.processes.after_unknown),
                          summary_of(reader.processes.while_pending), static_cast<long long>(reader.connect_errors),
                          int{reader.is_order_ambiguous}, bytes_of(reader.processes.fresh_process_owners()));
@@ -168,13 +195,39 @@ PyObject* py_distinct(PyObject*, PyObject* source) {
     });
 }
 
+// The distinct prefixes of some Python strings.
+class Prefixes {
+public:
+    explicit Prefixes(Py_ssize_t length) : length_(length) {}
+
+    // Adds the string's prefix, and returns whether it is new.
+    bool add(PyObject* string) {
+        const Py_ssize_t length = std::min(length_, PyUnicode_GetLength(string));
+        previous_.swap(current_);
+        current_.resize(static_cast<size_t>(length));
+        for (Py_ssize_t i = 0; i < length; ++i) current_[static_cast<size_t>(i)] = PyUnicode_ReadChar(string, i);
+        if (!seen_.empty() && current_ == previous_) return false;  // the usual case, which needs no hash
+        return seen_.emplace(current_.begin(), current_.end()).second;
+    }
+
+private:
+    const Py_ssize_t length_;
+    std::vector<char32_t> current_, previous_;
+    std::unordered_set<std::u32string> seen_;
+};
+
 PyObject* py_distinct_values(PyObject*, PyObject* arguments) {
     PyObject *source, *values;
-    if (!PyArg_ParseTuple(arguments, "OO", &source, &values)) return nullptr;
+    Py_ssize_t prefix_length;
+    if (!PyArg_ParseTuple(arguments, "OOn", &source, &values, &prefix_length)) return nullptr;
     return build_list([&](PyObject* list) {
         const Column<int32_t> column(source);
-        for_each_distinct(column.data(), column.size(),
-                          [&](int32_t number) { append(list, PySequence_GetItem(values, number)); });
+        Prefixes prefixes(prefix_length);
+        for_each_distinct(column.data(), column.size(), [&](int32_t number) {
+            Ref value(PySequence_GetItem(values, number));
+            const bool has_prefix = prefix_length > 0 && PyUnicode_CheckExact(static_cast<PyObject*>(value));
+            if (!has_prefix || prefixes.add(value)) append(list, value.release());
+        });
     });
 }
 

@@ -14,9 +14,9 @@ namespace splitbrain {
 // The result of both readers. Outputs are interpreted later, in Python.
 class ThirdPartyReader {
 public:
-    InternTable texts;
+    std::string values_json;  // the list of distinct values, to which the rows refer by index
     Rows rows;
-    // Gives each operation an idle process of its client, or a fresh one. The numbers are provisional until `finish`.
+    // Gives each operation an idle process of its client, or a fresh one. The numbers are provisional until the end.
     ProcessNumbering processes;
     std::vector<int64_t> other_lines;  // the start and end offset of each nemesis line
     int64_t connect_errors = 0;
@@ -26,6 +26,8 @@ public:
     std::vector<uint8_t> roles;
 
 protected:
+    InternTable texts;
+
     enum Role : uint8_t { as_name = 1, as_node = 2, as_error = 4, as_field = 8 };
 
     class FieldParser {
@@ -53,7 +55,9 @@ protected:
         return id;
     }
 
-    void finish() {
+    void finish_texts() { values_json = std::exchange(texts, {}).json_list(); }
+
+    void finish_processes() {
         for (int64_t& process : rows.process) process = processes.final_number(process);
     }
 };
@@ -69,7 +73,8 @@ public:
             else
                 add_event(event, line.number, ids);
         });
-        finish();
+        finish_processes();
+        finish_texts();
     }
 
 private:
@@ -176,16 +181,11 @@ public:
             for (const int32_t name : parsed.unknown_fields) used(ids[name], as_field);
             add_record(parsed.record, line.number, ids);
         });
-        rows.reserve(records_.size());
         const TimeOrder order(records_, threads);  // all calls and returns, sorted by time
         is_order_ambiguous = order.is_order_ambiguous;
-        int64_t done = 0;
-        for (const TimedEvent& event : order.events) {
-            if (++done % signal_check_interval == 0) threads.poll();
-            add_event(event);
-        }
+        run_all(threads, {[&] { copy_fields(order.events); }, [&] { number_events(order.events); },
+                          [&] { finish_texts(); }});
         records_ = std::vector<Record>();
-        finish();
     }
 
 private:
@@ -193,8 +193,8 @@ private:
     static constexpr Text field_names[field_count] = {"client", "op", "call", "return", "key", "in", "out", "node"};
 
     struct Record {
-        int64_t client, call, ret, line;
-        int32_t operation, f, key, input, output, node;
+        int64_t client, call, ret;
+        int32_t line, f, key, input, output, node;
     };
 
     struct ParsedRow {
@@ -225,8 +225,8 @@ private:
     };
 
     void add_record(Record row, int64_t line, const TextIds& ids) {
-        require(records_.size() < max_rows);
-        row.line = line;
+        require(line < max_rows);
+        row.line = static_cast<int32_t>(line);
         row.f = used(ids[row.f], as_name);
         row.key = ids[row.key];
         row.node = used(ids[row.node], as_node);
@@ -242,16 +242,53 @@ private:
         return end == -1 || end == INT64_MAX || (end == 0 && call > 0) ? no_time : end;
     }
 
-    void add_event(const TimedEvent& event) {
-        Record& row = records_[static_cast<size_t>(event.row)];
-        if (event.is_return) {
-            rows.complete(row.operation, row.ret, ok, row.output, /*error_id=*/0);
-            processes.release(row.client, rows.process[static_cast<size_t>(row.operation)]);
-            return;
+    // Fills all columns except those of `number_events`, in the order of the calls.
+    void copy_fields(const std::vector<TimedEvent>& events) {
+        const size_t size = records_.size();
+        for (auto* column : {&rows.f, &rows.key, &rows.input, &rows.output, &rows.node, &rows.error})
+            column->resize(size);
+        rows.invoked.resize(size);
+        rows.completed.resize(size);
+        rows.outcome.resize(size);
+        size_t row = 0;
+        for (const TimedEvent& event : events) {
+            if (event.is_return) continue;
+            const Record& record = records_[static_cast<size_t>(event.row)];
+            const bool has_returned = record.ret != no_time;
+            rows.f[row] = record.f;
+            rows.key[row] = record.key;
+            rows.input[row] = record.input;
+            rows.output[row] = has_returned ? record.output : 0;
+            rows.node[row] = record.node;
+            rows.invoked[row] = record.call;
+            rows.completed[row] = record.ret;
+            rows.outcome[row] = has_returned ? ok : info;
+            ++row;
         }
-        row.operation = static_cast<int32_t>(rows.size());
-        rows.invoke(processes.acquire(row.client, row.line), row.call, row.f, row.key, row.input, row.node);
-        if (row.ret == no_time) processes.retire(row.client);  // Its outcome is unknown.
+    }
+
+    // Fills the columns `call`, `ret` and `process`.
+    void number_events(const std::vector<TimedEvent>& events) {
+        rows.call.resize(records_.size());
+        rows.ret.resize(records_.size(), never);
+        rows.process.resize(records_.size());
+        std::vector<uint32_t> row_of_record(records_.size());
+        uint32_t next_row = 0;
+        int32_t position = 0;
+        for (const TimedEvent& event : events) {
+            const Record& record = records_[static_cast<size_t>(event.row)];
+            uint32_t& row = row_of_record[static_cast<size_t>(event.row)];
+            if (event.is_return) {
+                rows.ret[row] = position++;
+                processes.release(record.client, rows.process[row]);
+            } else {
+                row = next_row++;
+                rows.call[row] = position++;
+                rows.process[row] = processes.acquire(record.client, record.line);
+                if (record.ret == no_time) processes.retire(record.client);  // Its outcome is unknown.
+            }
+        }
+        finish_processes();
     }
 
     std::vector<Record> records_;

@@ -15,12 +15,13 @@ namespace splitbrain {
 template <class Visit>
 void for_each_distinct(const int32_t* column, size_t size, Visit visit) {
     std::vector<uint8_t> seen;
-    for (size_t row = 0; row < size; ++row) {
-        const auto number = static_cast<size_t>(column[row]);
+    const auto is_new = [&](size_t number) { return number >= seen.size() || !seen[number]; };
+    const int32_t* const end = column + size;
+    for (const int32_t* cell = column; (cell = std::find_if(cell, end, is_new)) != end; ++cell) {
+        const auto number = static_cast<size_t>(*cell);
         if (number >= seen.size()) seen.resize(2 * number + 64);  // Grow geometrically.
-        if (seen[number]) continue;
         seen[number] = true;
-        visit(column[row]);
+        visit(*cell);
     }
 }
 

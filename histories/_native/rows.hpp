@@ -36,11 +36,6 @@ public:
 
     int64_t size() const { return static_cast<int64_t>(process.size()); }
 
-    void reserve(size_t rows) {
-        for (auto* column : {&process, &invoked, &completed}) column->reserve(rows);
-        for (auto* column : {&f, &key, &input, &output, &node, &error, &call, &ret}) column->reserve(rows);
-    }
-
     void invoke(int64_t process_id, int64_t time, int32_t f_id, int32_t key_id, int32_t input_id, int32_t node_id) {
         require(size() < max_rows);
         process.push_back(process_id);

@@ -132,4 +132,14 @@ void run_in_order(size_t count, const Threads& threads, Produce produce, Consume
     }
 }
 
+// Runs jobs that write to separate data.
+inline void run_all(const Threads& threads, const std::vector<std::function<void()>>& jobs) {
+    struct Done {};
+    const auto run = [&](Task task) {
+        jobs[task.index]();
+        return Done{};
+    };
+    run_in_order(jobs.size(), threads, run, [](Done) {});
+}
+
 }  // namespace splitbrain

@@ -34,6 +34,20 @@ def test_native_and_python_counts_of_values_and_pairs_agree() -> None:
         assert sum(times for _, times in found) == size  # type: ignore[attr-defined]
 
 
+@pytest.mark.parametrize(
+    ("prefix_length", "expected"),
+    [
+        (0, ["ab", None, "", "a", "\ud800é", "abc", 1, True, "ac", "\0"]),
+        (1, ["ab", None, "", "\ud800é", 1, True, "\0"]),
+        (2, ["ab", None, "", "a", "\ud800é", 1, True, "ac", "\0"]),
+    ],
+)
+def test_distinct_values_keep_the_first_string_of_each_prefix(prefix_length: int, expected: list[object]) -> None:
+    values = [None, "ab", "", "a", "\ud800é", "abc", 1, True, "ac", "\0", "unused"]
+    column = array("i", [1, *range(10), 6, 0])
+    assert native_and_python_result(lambda: column_functions.distinct_values(column, values, prefix_length)) == expected
+
+
 @native
 def test_processes_that_overlap() -> None:
     choose = Random(2)

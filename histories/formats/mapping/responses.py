@@ -106,7 +106,7 @@ class ResponseViews:
             return first_rows[-1] < len(written)  # No cell first appears among the reads.
 
         # With appends, each text must start like a written piece. Only three characters are compared.
-        texts = distinct_values(array("i", [0]) + read_outputs, values)
+        texts = distinct_values(array("i", [0]) + read_outputs, values, prefix_length=3)
         del texts[0]  # null
         if not {*map(type, texts)} <= {str}:
             return False

@@ -51,11 +51,11 @@ def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
     return None
 
 
-def to_columns(raw: Sequence[bytes]) -> Columns:
+def to_columns(raw: Sequence[Any]) -> Columns:
     """Build `Columns` from the native reader's raw arrays. Raises one of `NOT_PLAIN`."""
-    # `raw` has the columns in the field order of `Columns` (the letters are their array type codes), then the byte
-    # ranges of the other lines, and then all values as a JSON list.
-    fields: list[Any] = [*map(array, "qiiiiBiiqqii", raw), decoded_values(raw[-1])]
+    # `raw` has the columns in the field order of `Columns`, then the byte ranges of the other lines, and then all
+    # values as a JSON list.
+    fields: list[Any] = [*raw[:-2], decoded_values(raw[-1])]
     return Columns(*fields)
 
 
