@@ -36,7 +36,7 @@ class OrderedTasks {
 public:
     OrderedTasks(size_t count, const Threads& threads, std::function<Result(Task)> produce)
         : count_(count), threads_(threads), produce_(std::move(produce)),
-          results_(results_per_thread * std::max<size_t>(threads.count, 1)) {}
+          results_(threads.count > 1 ? results_per_thread * threads.count : 1) {}
 
     ~OrderedTasks() {
         Lock lock(mutex_);
@@ -54,11 +54,14 @@ public:
         }
     }
 
-    // Returns the next result in order. Until it is ready, the calling thread runs tasks too.
-    Result next_result() {
+    // Returns a task's result, which stays valid until the next one is requested. Indices must count up from 0.
+    // Until the result is ready, the calling thread runs tasks too.
+    const Result& result_of(size_t index) {
         Lock lock(mutex_);
-        std::optional<Result>& result = results_[consumed_ % results_.size()];
-        while (!result) {
+        consumed_ = index;
+        has_room_.notify_one();
+        const Slot& slot = results_[index % results_.size()];
+        while (!slot.result || slot.index != index) {
             if (error_) std::rethrow_exception(error_);
             if (can_start_task()) {
                 run_task(lock, /*is_on_calling_thread=*/true);
@@ -68,13 +71,17 @@ public:
                 lock.lock();
             }
         }
-        ++consumed_;
-        has_room_.notify_one();
-        return *std::exchange(result, std::nullopt);
+        return *slot.result;
     }
 
 private:
     using Lock = std::unique_lock<std::mutex>;
+
+    // A result is freed only when another replaces it. Otherwise the heap shrinks and grows, which costs page faults.
+    struct Slot {
+        size_t index = 0;
+        std::optional<Result> result;
+    };
 
     static constexpr size_t results_per_thread = 8;  // bounds the memory of results that await their turn
     static constexpr std::chrono::milliseconds poll_interval{10};
@@ -86,7 +93,7 @@ private:
         lock.unlock();
         Result result = produce_({index, is_on_calling_thread, is_cancelled_});
         lock.lock();
-        results_[index % results_.size()] = std::move(result);
+        results_[index % results_.size()] = {index, std::move(result)};
         has_result_.notify_one();
     }
 
@@ -114,7 +121,7 @@ private:
 
     std::mutex mutex_;  // guards the members below
     std::condition_variable has_result_, has_room_;
-    std::vector<std::optional<Result>> results_;  // a ring buffer
+    std::vector<Slot> results_;  // a ring buffer
     size_t started_ = 0, consumed_ = 0;
     std::exception_ptr error_;
 };
@@ -126,9 +133,9 @@ void run_in_order(size_t count, const Threads& threads, Produce produce, Consume
     constexpr size_t tasks_per_poll = 32;
     OrderedTasks<std::invoke_result_t<Produce, Task>> tasks(count, threads, produce);
     tasks.start_workers();
-    for (size_t done = 1; done <= count; ++done) {
-        consume(tasks.next_result());
-        if (done % tasks_per_poll == 0) threads.poll();
+    for (size_t index = 0; index < count; ++index) {
+        consume(tasks.result_of(index));
+        if ((index + 1) % tasks_per_poll == 0) threads.poll();
     }
 }
 
