@@ -8,7 +8,7 @@ from array import array
 from collections import Counter
 from collections.abc import Mapping, Sequence, Set
 from itertools import accumulate, pairwise
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from ._native import NATIVE as NATIVE
 
@@ -34,7 +34,7 @@ def distinct_values(column: "array[int]", values: Sequence[T], prefix_length: in
         return _reader.distinct_values(column, values, prefix_length)
     kept: dict[int | str, T] = {}
     for number in dict.fromkeys(column):
-        value = values[number]
+        value: Any = values[number]
         kept.setdefault(value[:prefix_length] if prefix_length and type(value) is str else number, value)
     return [*kept.values()]
 
