@@ -12,6 +12,7 @@ from typing import Any, Final
 import msgspec
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.threads import reader_threads
 
 from ..._native import NATIVE as NATIVE
 from ...column_functions import distinct
@@ -33,7 +34,7 @@ _SHALLOW: Final[Any] = list[_SCALAR | tuple[_SCALAR | tuple[_ROWS, ...], ...]]
 
 def read(format: str, data: bytes, begin: int = 0) -> Any:
     """The native reader's result for the bytes from `begin` on. It is empty if the file is not plain."""
-    return getattr(_reader, f"read_{format}")(data, begin) if NATIVE else ()
+    return getattr(_reader, f"read_{format}")(data, begin, reader_threads(len(data))) if NATIVE else ()
 
 
 def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
@@ -50,11 +51,11 @@ def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
     return None
 
 
-def to_columns(raw: Sequence[bytes]) -> Columns:
+def to_columns(raw: Sequence[Any]) -> Columns:
     """Build `Columns` from the native reader's raw arrays. Raises one of `NOT_PLAIN`."""
-    # `raw` has the columns in the field order of `Columns` (the letters are their array type codes), then the byte
-    # ranges of the other lines, and then all values as a JSON list.
-    fields: list[Any] = [*map(array, "qiiiiBiiqqii", raw), decoded_values(raw[-1])]
+    # `raw` has the columns in the field order of `Columns`, then the byte ranges of the other lines, and then all
+    # values as a JSON list.
+    fields: list[Any] = [*raw[:-2], decoded_values(raw[-1])]
     return Columns(*fields)
 
 
