@@ -4,11 +4,14 @@ A history's columns hold *numbers*, which index `columns.values`. Equal values m
 """
 
 import re
-from collections.abc import Collection, Iterable, Mapping, Set
-from itertools import compress, count
+from array import array
+from collections.abc import Collection, Iterable, Mapping, Sequence, Set
+from itertools import compress, count, repeat
+from operator import eq
 from typing import Final
 
-from .column_functions import count_pairs, distinct, filter_rows, rows_with
+from .column_functions import count_pairs, distinct, filter_rows, group_equal_rows, rows_with, take_rows
+from .columns import Columns
 from .history import History
 from .operation import Operation, Value
 
@@ -28,23 +31,47 @@ def sizes(history: History) -> Mapping[Value, int]:
 
 def on_keys(history: History, keys: Collection[Value]) -> Mapping[Value, list[Operation]]:
     """Return the operations on each of these keys, in order of first use."""
-    numbers = _key_numbers(history, keys)
     by_key: dict[Value, list[Operation]] = {}
-    for operation in history.at(rows_with(history.columns.key, numbers)):
+    for operation in at_rows(history, rows_on(history, keys)):
         by_key.setdefault(operation.key, []).append(operation)
     return by_key
 
 
+def on_key(history: History, key: Value) -> tuple[Operation, ...]:
+    return at_rows(history, rows_on(history, [key]))
+
+
+def rows_on(history: History, keys: Iterable[Value]) -> "array[int]":
+    """Return the positions of the operations on these keys."""
+    columns = history.columns
+    return rows_with(columns.key, _numbers_of({*keys}, columns.key, columns))
+
+
+def at_rows(history: History, rows: Sequence[int]) -> tuple[Operation, ...]:
+    """Like `history.at`. For most of a history, it creates all operations, because the history caches only these."""
+    if 2 * len(rows) > len(history):
+        return tuple(map(history.operations.__getitem__, rows))
+    return history.at(rows)
+
+
+def one_per_client(history: History) -> tuple[Operation, ...]:
+    """Return the first operation of each distinct process and node."""
+    columns = history.outline
+    halves = array("i", array("q", columns.process).tobytes())  # Grouping needs columns of 32 bits.
+    _, first_rows = group_equal_rows(halves[::2], halves[1::2], columns.node)
+    return history.at(first_rows)
+
+
 def with_input(history: History, value: Value) -> tuple[Operation, ...]:
-    """Return the operations, on any key, whose input is the value or a list that contains it."""
-    inputs = {number: history.columns.values[number] for number in distinct(history.columns.input)}
-    numbers = {number for number, it in inputs.items() if it == value or (isinstance(it, tuple) and value in it)}
-    return history.at(rows_with(history.columns.input, numbers))
-
-
-def _key_numbers(history: History, keys: Iterable[Value]) -> Set[int]:
-    key_set = {*keys}
-    return {number for number in distinct(history.columns.key) if history.columns.values[number] in key_set}
+    """Return the operations, on any key, whose input is the value or a compare-and-set's pair that contains it."""
+    columns = history.columns
+    numbers = {*compress(count(), map(eq, columns.values, repeat(value)))}
+    cas_rows = rows_with(columns.f, _numbers_of({"cas"}, columns.f, columns))
+    for number in distinct(take_rows(columns.input, cas_rows)):
+        pair = columns.values[number]
+        if isinstance(pair, tuple) and value in pair:
+            numbers.add(number)
+    return history.at(rows_with(columns.input, numbers))
 
 
 def concerning(
@@ -62,17 +89,32 @@ def concerning(
         return value in targets or str(value) in targets or (isinstance(value, tuple) and any(map(concerns, value)))
 
     columns = history.columns
-    # With only integers, strings and null in the history, a set lookup replaces the slower `concerns`.
+    key_rows = rows_on(history, [key])
+    numbers, candidates = _values_in(columns, key_rows)
+    # With only integers, strings and null, a set lookup replaces the slower `concerns`.
     simple = targets | {
         int(target) for target in targets if type(target) is str and re.fullmatch(r"-?[0-9]{1,99}", target)
     }
-    are_simple = {*map(type, columns.values)} <= {int, str, type(None)}
-    matching = {*compress(count(), map(simple.__contains__ if are_simple else concerns, columns.values))}
+    are_simple = {*map(type, candidates)} <= {int, str, type(None)}
+    matching = {*compress(numbers, map(simple.__contains__ if are_simple else concerns, candidates))}
     # A read's null input and a write's null output only mean that the field is unused.
     nulls = {number for number in matching if columns.values[number] is None}
-    reads = {number for number in distinct(columns.f) if columns.values[number] in READS}
-    read_rows = rows_with(columns.f, reads)
-    other_rows = rows_with(columns.f, distinct(columns.f) - reads)
+    reads = _numbers_of(READS, columns.f, columns)
+    read_rows = filter_rows(key_rows, columns.f, reads)
+    other_rows = filter_rows(key_rows, columns.f, distinct(columns.f) - reads)
     rows = filter_rows(read_rows, columns.output, matching) + filter_rows(read_rows, columns.input, matching - nulls)
     rows += filter_rows(other_rows, columns.input, matching) + filter_rows(other_rows, columns.output, matching - nulls)
-    return history.at(sorted({*filter_rows(rows, columns.key, _key_numbers(history, (key,))), *extra_indices}))
+    return history.at(sorted({*rows, *extra_indices}))
+
+
+def _values_in(columns: Columns, rows: "array[int]") -> tuple[Sequence[int], Sequence[Value]]:
+    """Return numbers and their values, including all inputs and outputs of these rows."""
+    if 2 * len(rows) > len(columns.values):  # Selecting would take longer than it saves.
+        return range(len(columns.values)), columns.values
+    numbers = [*{*take_rows(columns.input, rows), *take_rows(columns.output, rows)}]
+    return numbers, [columns.values[number] for number in numbers]
+
+
+def _numbers_of(values: Set[Value], column: "array[int]", columns: Columns) -> Set[int]:
+    """Return the numbers that stand for these values in a column."""
+    return {number for number in distinct(column) if columns.values[number] in values}

@@ -14,6 +14,7 @@ from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.field_mapping import FieldMapping, command_line
+from splitbrain.histories.selection import one_per_client
 from splitbrain.reports.formatting.clients import client_names, names_in_file, with_client_names
 from splitbrain.reports.formatting.labels import verdict_label, verdict_name
 from splitbrain.reports.formatting.text import pluralize, printable
@@ -153,7 +154,7 @@ def _weaker_guarantees(checked: CheckResult) -> Sequence[str]:
     lines = format_guarantees(checked.stage.graded)
     if not any("process " in line for line in lines):
         return lines
-    names = client_names(checked.history.operations, checked.history.labels)
+    names = client_names(one_per_client(checked.history), checked.history.labels)
     return [with_client_names(line, names) for line in lines]
 
 

@@ -12,7 +12,7 @@ import msgspec
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
-from splitbrain.histories.selection import on_keys
+from splitbrain.histories.selection import on_key, rows_on
 from splitbrain.histories.value import to_value
 
 from ..checker import Budget, stages
@@ -33,6 +33,9 @@ MAX_INITIAL_VALUES: Final = 4
 RECHECK_TIMEOUT_SECONDS: Final = 0.1
 """The time limit, in seconds, for rechecking a counterexample under another model."""
 
+MAX_KEY_SHARE: Final = 0.05
+"""A key with a larger share of the operations takes longer to check as objects than all keys take as columns."""
+
 WEAKER_MODELS: Final = {
     "mutex": ("mutex:anybody", "reentrant-mutex"),
     "queue": ("unordered-queue",),
@@ -51,6 +54,7 @@ def find_accepting_model(history: History, model: Model, verdict: Verdict, budge
     if model.name.partition(":")[0] == "kv" and _is_after_a_write(history, verdict.evidence[0]):
         return None
     seconds = CHECK_TIMEOUT_SECONDS if budget.seconds is None else min(CHECK_TIMEOUT_SECONDS, budget.seconds)
+    budget = replace(budget, seconds=seconds)
     # A model's hints decide which operations a counterexample may omit. The alternatives of a register (a model with
     # `access`) or a bank have the same hints, so rechecking the counterexample can rule them out cheaply.
     same_hints = model.access is not None or model.name.partition(":")[0] == "bank"
@@ -58,16 +62,28 @@ def find_accepting_model(history: History, model: Model, verdict: Verdict, budge
         other = by_name(name)
         if same_hints and any(each.is_proof and _is_invalid_under(each, other) for each in verdict.evidence):
             continue
+        if _rejects_key(other, history, verdict.evidence[0].key, budget):
+            continue
         models = (other, *_with_true_deletes(other, history))
-        if all(_accepts(each, history, replace(budget, seconds=seconds)) for each in models):
+        if all(_validity(each, history, budget) is Validity.VALID for each in models):
             return name
     return None
 
 
-def _accepts(model: Model, history: History, budget: Budget) -> bool:
-    """Return whether the history is linearizable under the model, without computing a counterexample."""
+def _rejects_key(model: Model, history: History, key: Value, budget: Budget) -> bool:
+    """Return whether one key rules out a model with independent keys, which saves checking the others."""
+    if model.name.partition(":")[0] not in SINGLE_VALUE_MODELS:
+        return False
+    rows = rows_on(history, [key])
+    if not 0 < len(rows) <= MAX_KEY_SHARE * len(history):
+        return False
+    return _validity(model, history.with_operations(history.at(rows)), budget) is Validity.INVALID
+
+
+def _validity(model: Model, history: History, budget: Budget) -> Validity:
+    """Check the history under the model, without computing a counterexample."""
     adapted = model.adapt(model, history)
-    return next(stages(linearizable(adapted.model), adapted.history, budget)).validity is Validity.VALID
+    return next(stages(linearizable(adapted.model), adapted.history, budget)).validity
 
 
 def _with_true_deletes(model: Model, history: History) -> Iterator[Model]:
@@ -86,7 +102,7 @@ def _is_after_a_write(history: History, evidence: Evidence) -> bool:
     """Return whether the key was written before the counterexample began, so that its initial value is irrelevant."""
     if "delete" in functions(history):
         return False
-    earlier = on_keys(history, [evidence.key]).get(evidence.key, ())
+    earlier = on_key(history, evidence.key)
     first = min(evidence.operations, key=lambda operation: operation.call)
     return any(each.f in ("put", "write") and each.outcome == "ok" and each.precedes(first) for each in earlier)
 

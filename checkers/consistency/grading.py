@@ -12,11 +12,11 @@ from typing import Final, cast
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
-from splitbrain.histories.selection import on_keys, sizes
 from splitbrain.support.garbage_collection import without_collector
 
 from ..checker import Budget
 from ..models.model import ANY, Model
+from ..models.partitions import object_sizes, on_objects
 from ..orders.sequential_orders import guess, is_sequential
 from ..orders.version_graph import VersionGraph, version_graph
 from ..orders.versions import Versions, versions
@@ -139,17 +139,12 @@ def _select_keys(
     model: Model, history: History, suspects: Collection[Value] | None
 ) -> tuple[Mapping[Value, Sequence[Operation]], int]:
     """Return the operations of each key to check, and the number of suspect keys that exceed the limit."""
-    objects: dict[Value, list[Operation]] = {}
-    if model.partition is not Model.partition:  # The model defines its own objects, instead of one per key.
-        for operation in history.operations:
-            objects.setdefault(model.partition(operation), []).append(operation)
-    counts = {key: len(operations) for key, operations in objects.items()} or sizes(history)
+    counts = object_sizes(model, history)
     counts = {key: size for key, size in counts.items() if suspects is None or key in suspects}
     selected_keys = [
         key for key, so_far in zip(counts, accumulate(counts.values()), strict=True) if so_far <= MAX_OPERATIONS
     ]
-    by_key = {key: objects[key] for key in selected_keys} if objects else on_keys(history, selected_keys)
-    return by_key, len(counts) - len(selected_keys)
+    return on_objects(model, history, selected_keys), len(counts) - len(selected_keys)
 
 
 def _check_sequential(

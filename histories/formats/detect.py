@@ -178,3 +178,8 @@ def first_object(data: bytes) -> dict[str, Any]:
 def is_edn(data: bytes) -> bool:
     """Return whether the data starts with an EDN map. JSON never has `{:`, and a Ruby hash has `=>`."""
     return re.match(rb"(?:[\s,\[(]|;[^\n]*\n|\#[\w.]+)*+\{[\s,]*:(?!\w+\s*=>)", data) is not None
+
+
+def contains_any(text: bytes, *words: bytes) -> bool:
+    """Return whether the text has one of the words. Most are ruled out by a byte, which is much faster to search."""
+    return any(all(byte in text for byte in word) and word in text for word in words)

@@ -3,6 +3,8 @@
 import re
 from typing import Final
 
+from .detect import contains_any
+
 _INDEX: Final = rb'(:index |"index":) *(\d{1,18})\b'
 _INVOCATION: Final = rb':type :invoke|"type": ?"invoke"'
 _SEARCHED_BYTES: Final = 1 << 16
@@ -14,7 +16,7 @@ def missing_events_warning(data: bytes) -> str:
     The verdict stands, because the complete history of one key has such gaps too.
     """
     head = data[:_SEARCHED_BYTES]
-    invocation = re.search(_INVOCATION, head)
+    invocation = re.search(_INVOCATION, head) if contains_any(head, b"invoke") else None
     if not invocation or not re.search(_INDEX, head[: head.find(b"}", invocation.end())]):
         return ""
     last_line = data[-_SEARCHED_BYTES:].rstrip(b"]) \t\r\n").rpartition(b"\n")[2]

@@ -13,7 +13,7 @@ from .. import general_reader
 from ..columns import OUTCOMES, Columns
 from ..event import NemesisEvent
 from ..field_mapping import FieldMapping, Options
-from ..formats.detect import Spellings, first_object, is_edn
+from ..formats.detect import Spellings, contains_any, first_object, is_edn
 from ..formats.framing import frame_of
 from ..history import ColumnarHistory, History
 from ..labels import Labels
@@ -36,7 +36,7 @@ def read(name: str, data: bytes, options: Options, spellings: Spellings | None =
         if (history := read_statements(name, data, options)) is not None:
             return history
     # Jepsen's G2 test, whose values look like `[3 [nil 7]]`.
-    if b":insert" in begin and re.search(rb":value\s+\[\d+,?\s+\[(?:nil,?\s+\d+|\d+,?\s+nil)]]", begin):
+    if contains_any(begin, b":insert") and re.search(rb":value\s+\[\d+,?\s+\[(?:nil,?\s+\d+|\d+,?\s+nil)]]", begin):
         from .adya_inserts import as_transactions
 
         return as_transactions(general_reader.read(name, data, None, options))
@@ -57,7 +57,8 @@ def reader_of_sessions(name: str, begin: bytes) -> Callable[[str, bytes], Histor
         from .dbcop_files import read_binary
 
         return lambda path, _: read_binary(path)  # Reread the file, because the loader has decoded the bytes as text.
-    if begin.startswith(b"{") and b'"committed"' not in begin:  # the patterns below take a millisecond to compile
+    # The patterns below take a millisecond to compile.
+    if begin.startswith(b"{") and not contains_any(begin, b'"committed"'):
         return None
     # Plume's `w(1,2,0,0)`, or AWDIT's `w 1 2`.
     if re.match(rb"[-=\s]*[rw](\(\d+(, ?-?\d+){3}\)| \d+ \d+)[ \t]*(\r?\n|\Z)", begin):
@@ -75,15 +76,17 @@ def reader_of_sessions(name: str, begin: bytes) -> Callable[[str, bytes], Histor
 def _may_have_statements(begin: bytes) -> bool:
     """Return whether third-party text contains SQL, or a word for a transaction boundary or id."""
     # An operation named `txn` is a whole transaction, so it must not count as the word `tx`.
-    text = begin.lower().replace(b":f :txn", b"").replace(b'"f":"txn"', b"").replace(b'"f": "txn"', b"")
+    text = begin.lower()
+    if contains_any(text, b"txn"):
+        text = text.replace(b":f :txn", b"").replace(b'"f":"txn"', b"").replace(b'"f": "txn"', b"")
     words = (b"begin", b"commit", b"rollback", b"abort", b"tx", b"trx", b"xid", b"xact", b"transaction")
     sql = (b"select ", b"insert into", b"update ", b"delete from")
-    return any(map(text.__contains__, words + sql)) and not text.startswith(b'{"format":"splitbrain"')
+    return contains_any(text, *words, *sql) and not text.startswith(b'{"format":"splitbrain"')
 
 
 def _may_have_transactions(begin: bytes) -> bool:
     words = (b"append", b"txn", b'"ops"', b'"writes"', b'"Writes"', b'"write_set"', b'"writeSet"', b'"WriteSet"')
-    if not any(map(begin.__contains__, words)) and not _has_steps(begin):
+    if not contains_any(begin, *words) and not _has_steps(begin):
         return False
     first = first_object(begin)
     # Key-value stores also have appends, outside transactions.
@@ -124,7 +127,7 @@ def _read_natively(name: str, data: bytes) -> History | None:
 def _has_steps(begin: bytes) -> bool:
     """Whether a text may have steps of transactions in it."""
     # This is faster than compiling the pattern.
-    if not any(map(begin.__contains__, (b"[[", b"[{", b"[ ", b"[\t", b"[\r", b"[\n"))):
+    if not contains_any(begin, b"[[", b"[{", b"[ ", b"[\t", b"[\r", b"[\n"):
         return False
     return re.search(rb'\[\s*(\[\s*[":]+[rwRW]|\{\s*")', begin) is not None
 

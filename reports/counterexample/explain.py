@@ -26,7 +26,7 @@ from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.labels import Labels
 from splitbrain.histories.operation import Operation
-from splitbrain.histories.selection import concerning
+from splitbrain.histories.selection import concerning, on_key
 
 from ..formatting.clients import client_names, with_client_names
 from ..formatting.fault_spans import Span, active, describe_series, describe_span, spans
@@ -215,7 +215,7 @@ def _scope(evidence: Evidence, history: History) -> Sequence[Operation]:
         values = {value for op in evidence.operations for value in (op.input, op.output)}
         values |= {text.strip('"') for text in evidence.answers}  # They are JSON texts, so strings have quotes.
         return concerning(history, evidence.key, values, [op.index for op in evidence.operations])
-    return history.by_key().get(evidence.key) or history.operations
+    return on_key(history, evidence.key) or history.operations
 
 
 def _from_checker_sentences(evidence: Evidence, faults: Sequence[Span] | None, clock: TimeFormat) -> Explanation:

@@ -7,8 +7,7 @@ from typing import Final, TypeVar
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.nemesis.display import format_fault_detail
-from splitbrain.nemesis.effects import coverage_name
-from splitbrain.nemesis.fault import NO_TARGET, REJECTING_SUFFIX, Effect
+from splitbrain.nemesis.fault import NO_TARGET, Effect
 
 from .labels import fault_name
 from .text import sanitize_text, truncate_text
@@ -66,12 +65,6 @@ def active(faults: Iterable[S], first: int, last: int) -> tuple[S, ...]:
     """Return the faults that had targets and were active at some time from `first` to `last`, inclusive."""
     hits = (fault for fault in faults if not fault.detail.startswith(NO_TARGET))
     return tuple(fault for fault in hits if fault.start <= last and (fault.stop is None or fault.stop >= first))
-
-
-def fault_label(effect: Effect) -> str:
-    """Name a fault in a list without targets, as in `kill` or `partition (rejecting)`."""
-    name = fault_name(coverage_name(effect))
-    return name + REJECTING_SUFFIX if effect.detail.endswith(REJECTING_SUFFIX) else name
 
 
 def describe_span(fault: Span, clock: TimeFormat) -> str:

@@ -4,10 +4,11 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
-from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.effects import coverage_name
+from splitbrain.nemesis.fault import REJECTING_SUFFIX, Effect
 
 from ..events.schema import Field
-from ..formatting.fault_spans import fault_label
+from ..formatting.labels import fault_name
 from ..terminal.event_table import milliseconds
 
 MAX_LISTED: Final = 8
@@ -22,3 +23,9 @@ def faults_field(effects: Iterable[Effect], origin: int, label: str = "Required 
     if len(names) > MAX_LISTED:
         return Field(label, f"{len(in_order)} in total, ending with {', '.join(names[-MAX_LISTED // 2 :])}")
     return Field(label, ", ".join(names) or "none")
+
+
+def fault_label(effect: Effect) -> str:
+    """Name a fault in a list without targets, as in `kill` or `partition (rejecting)`."""
+    name = fault_name(coverage_name(effect))
+    return name + REJECTING_SUFFIX if effect.detail.endswith(REJECTING_SUFFIX) else name

@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.formatting.fault_spans import fault_label
 from splitbrain.reports.formatting.labels import group_name, status_name, verdict_label, verdict_name
 from splitbrain.reports.formatting.text import pluralize as number_of
 from splitbrain.reports.formatting.text import sanitize_text
@@ -20,6 +19,7 @@ from splitbrain.reports.model.assertions import Share, shares_sentence
 from splitbrain.reports.model.run_counts import RunCounts
 from splitbrain.reports.terminal.line import Line, Tone
 from splitbrain.reports.terminal.verbose import TONES
+from splitbrain.reports.trace.fault_fields import fault_label
 
 from ...exit_codes import INVALID
 from ...runner.replay_command import replay_command

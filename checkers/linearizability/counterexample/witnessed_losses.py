@@ -19,6 +19,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from ...models.model import ANY, UNNAMED, Model
+from ...models.partitions import on_objects
 from ...models.stale_or_lost import LOST, MAYBE_STALE
 from ...models.step_kinds import kind_of
 from ...models.values import canonical
@@ -30,7 +31,7 @@ from ..remaining_budget import Deadline
 from .find import from_named_conflict
 
 MAX_OPERATIONS: Final = 200_000
-"""In a larger history, creating the `Operation` objects for this search would take longer than the check."""
+"""In a larger history, creating the `Operation` objects for this search can take longer than the check."""
 MAX_ATTEMPTS: Final = 3  # Suspected losses to verify per key.
 
 
@@ -68,11 +69,7 @@ def _search(model: Model, history: History, keys: Collection[Value], clock: Dead
         losses = _losses_in_register
     else:
         return None
-    objects: dict[Value, list[Operation]] = {key: [] for key in keys}
-    for operation in history.operations:
-        # Operations on other keys are discarded.
-        objects.get(model.partition(operation), []).append(operation)
-    for operations in objects.values():
+    for operations in on_objects(model, history, keys).values():
         for witnesses in islice(losses(model, operations, clock), MAX_ATTEMPTS):
             if evidence := evidence_of_loss(model, operations, witnesses, clock):
                 return evidence
