@@ -11,12 +11,29 @@ from operator import eq
 from typing import Final
 
 from .column_functions import count_pairs, distinct, filter_rows, group_equal_rows, rows_with, take_rows
-from .columns import Columns
+from .columns import OUTCOMES, Columns
 from .history import History
 from .operation import Operation, Value
 
 READS: Final = frozenset({"read", "get"})
 """Operations whose relevant value is the output. For all others, it is the input."""
+
+
+def indexes_of(history: History) -> Sequence[int]:
+    """Return the `index` of the operation in each row."""
+    return range(len(history)) if history.is_whole else [operation.index for operation in history]
+
+
+def rows_of_indexes(history: History, indexes: Iterable[int | None]) -> list[int]:
+    """Return the ascending positions of the operations with these indexes, as far as the history has them."""
+    wanted = {index for index in indexes if index is not None}
+    if history.is_whole:
+        return sorted(index for index in wanted if 0 <= index < len(history))
+    return [row for row, operation in enumerate(history) if operation.index in wanted]
+
+
+def with_indexes(history: History, indexes: Iterable[int | None]) -> tuple[Operation, ...]:
+    return history.at(rows_of_indexes(history, indexes))
 
 
 def sizes(history: History) -> Mapping[Value, int]:
@@ -60,6 +77,18 @@ def one_per_client(history: History) -> tuple[Operation, ...]:
     halves = array("i", array("q", columns.process).tobytes())  # Grouping needs columns of 32 bits.
     _, first_rows = group_equal_rows(halves[::2], halves[1::2], columns.node)
     return history.at(first_rows)
+
+
+def functions_with_results(history: History) -> set[str]:
+    """Return the functions of which a successful call returned something other than null."""
+    columns = history.columns
+    successes = rows_with(columns.outcome, {OUTCOMES.index("ok")})
+    functions = set()
+    for f in distinct(take_rows(columns.f, successes)):
+        outputs = take_rows(columns.output, filter_rows(successes, columns.f, {f}))
+        if any(columns.values[number] is not None for number in filter(None, outputs)):  # The number 0 is null.
+            functions.add(str(columns.values[f]))
+    return functions
 
 
 def with_input(history: History, value: Value) -> tuple[Operation, ...]:

@@ -26,7 +26,7 @@ from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.labels import Labels
 from splitbrain.histories.operation import Operation
-from splitbrain.histories.selection import concerning, on_key
+from splitbrain.histories.selection import concerning, on_key, with_indexes
 
 from ..formatting.clients import client_names, with_client_names
 from ..formatting.fault_spans import Span, active, describe_series, describe_span, spans
@@ -166,7 +166,7 @@ def named_rows(verdict: Verdict, history: History, origin: int | None = None) ->
     if verdict.validity is not Validity.INVALID or verdict.evidence:
         return ()
     numbers = {int(number) for listing in _NUMBERED.findall(verdict.reason) for number in listing.split(", ") if number}
-    operations = [op for op in history if op.index in numbers][:MAX_ROWS] if numbers else []
+    operations = with_indexes(history, numbers)[:MAX_ROWS]
     times = {time for op in operations for time in (op.invoked, op.completed) if time is not None}
     clock = format_of(history, origin).distinguishing(times)
     names = client_names(operations, history.labels)

@@ -8,13 +8,15 @@ The *culprit* is the operation whose response is reported as wrong. `info` is an
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
-from itertools import count
+from itertools import chain, count, pairwise
 from math import ceil, floor, log10
 from typing import Final, TypeVar
 
 from splitbrain.histories.operation import Operation
+from splitbrain.histories.selection import rows_of_indexes
+from splitbrain.histories.timings import Timings
 
 from ..formatting.fault_spans import active, spans
 from ..formatting.text import duration
@@ -83,33 +85,34 @@ class Charts:
     unit: int | None
 
 
-def charts(run: CheckedRun, axis: Axis, exact: Container[int]) -> Charts:
+def charts(run: CheckedRun, axis: Axis, exact: Iterable[int]) -> Charts:
     """Lay out the plots of a run. `exact` has the indexes of the operations whose times must not be rounded."""
-    operations = run.history.operations
-    intervals = Intervals.for_operations(axis.first, axis.last, len(operations))
-    scale = LatencyScale.of(operations)
-    is_sparse = len(operations) <= MAX_SPARSE_POINTS
+    timings = run.timings
+    exact_rows = {*rows_of_indexes(run.history, exact)}
+    intervals = Intervals.for_operations(axis.first, axis.last, len(run.history))
+    scale = LatencyScale.of(timings)
+    is_sparse = len(run.history) <= MAX_SPARSE_POINTS
 
-    def plots(name: str, group: Sequence[Operation], points: Mapping[str, str]) -> OperationPlots:
+    def plots(name: str, groups: Sequence[Timings], points: Mapping[str, str]) -> OperationPlots:
         lines = {
             f"quantile q{fraction * 100:.0f}": _steps(latencies, scale.y)
-            for fraction, latencies in quantiles(group, intervals).items()
+            for fraction, latencies in quantiles(groups, intervals).items()
         }
         ring = None
-        if run.culprit is not None and any(operation is run.culprit for operation in group):
+        if run.culprit is not None and any(group.f == run.culprit.f for group in groups):
             ring = _x(intervals, run.culprit.invoked), scale.y(_latency(run.culprit))
         latency = Plot(scale.height, scale.labels, {**lines, **points} if is_sparse else {**points, **lines}, ring)
-        return OperationPlots(name, len(group), latency, _rate_plot(group, intervals))
+        return OperationPlots(name, sum(map(len, groups)), latency, _rate_plot(groups, intervals))
 
     kinds = [
-        plots(name, group, _points(group, intervals, scale, exact)) for name, group in _by_type(operations).items()
+        plots(name, groups, _points(groups, intervals, scale, exact_rows)) for name, groups in _by_type(timings).items()
     ]
-    outcomes = {operation.outcome for operation in operations}
+    outcomes = {group.outcome for group in timings}
     empty_paths = {f"points {outcome}": "" for outcome in DRAWING_ORDER if outcome in outcomes}
     return Charts(
         ticks={_x(intervals, time): axis.clock.at(time) for time in axis.ticks()},
         shades=_fault_ranges(run, intervals),
-        combined=plots("All operations", operations, empty_paths) if len(kinds) > 1 else None,
+        combined=plots("All operations", timings, empty_paths) if len(kinds) > 1 else None,
         kinds=kinds,
         is_sparse=is_sparse,
         violation=None if run.violated_at is None else _x(intervals, run.violated_at),
@@ -131,12 +134,14 @@ class LatencyScale:
     has_zero: bool
 
     @classmethod
-    def of(cls, operations: Sequence[Operation]) -> "LatencyScale":
-        latencies = [_latency(op) for op in operations]
+    def of(cls, timings: Sequence[Timings]) -> "LatencyScale":
+        latencies = [*chain.from_iterable(group.latencies for group in timings)]
+        positive = [latency for latency in latencies if latency > 0]
         # Without any, show the scale from 1 ms.
-        positive = [latency for latency in latencies if latency] or [1_000_000]
-        low = floor(log10(min(positive)))
-        return cls(low, max(low + 1, ceil(log10(max(positive)))), None in latencies, 0 in latencies)
+        low = floor(log10(min(positive, default=1_000_000)))
+        high = ceil(log10(max(positive, default=1_000_000)))
+        has_endless = not all(group.is_completed for group in timings)
+        return cls(low, max(low + 1, high), has_endless, has_zero=len(positive) < len(latencies))
 
     @property
     def height(self) -> int:
@@ -154,38 +159,48 @@ class LatencyScale:
         return labels
 
     def y(self, latency: int | None) -> int:
-        if latency is None:
-            return 0
-        if latency == 0:
-            return self.height
-        from_top = (self.high - log10(latency)) / (self.high - self.low)
-        return EXTRA_ROW * self.has_endless + round(from_top * LATENCY_HEIGHT)
+        return 0 if latency is None else self.ys([latency])[0]
+
+    def ys(self, latencies: Iterable[int]) -> list[int]:
+        top, bottom = EXTRA_ROW * self.has_endless, self.height
+        high, decades = self.high, self.high - self.low
+        return [
+            top + round((high - log10(latency)) / decades * LATENCY_HEIGHT) if latency > 0 else bottom
+            for latency in latencies
+        ]
 
 
-def _by_type(operations: Sequence[Operation]) -> Mapping[str, list[Operation]]:
+def _by_type(timings: Sequence[Timings]) -> Mapping[str, list[Timings]]:
     """Return the operations of each plot, the most common type first."""
-    by_f: defaultdict[str, list[Operation]] = defaultdict(list)
-    for operation in operations:
-        by_f[operation.f].append(operation)
-    commonest_first = {f: by_f[f] for f in sorted(by_f, key=lambda f: (-len(by_f[f]), f))}
+    by_f: defaultdict[str, list[Timings]] = defaultdict(list)
+    for group in timings:
+        by_f[group.f].append(group)
+    commonest_first = {f: by_f[f] for f in sorted(by_f, key=lambda f: (-sum(map(len, by_f[f])), f))}
     return _at_most(MAX_KINDS, commonest_first)
 
 
 def _points(
-    operations: Sequence[Operation], intervals: Intervals, scale: LatencyScale, exact: Container[int]
+    timings: Sequence[Timings], intervals: Intervals, scale: LatencyScale, exact_rows: Set[int]
 ) -> dict[str, str]:
     """Return the SVG path of each outcome, by CSS class."""
-    points: defaultdict[str, set[tuple[float, int]]] = defaultdict(set)
-    for number, column in enumerate(replace(intervals, number=ROUNDED_COLUMNS).by_invocation(operations)):
-        middle = round((number + 0.5) * SPAN / ROUNDED_COLUMNS)
-        for op in column:
-            x = _x(intervals, op.invoked) if op.index in exact else middle
-            points[op.outcome].add((x, scale.y(_latency(op))))
+    points: dict[str, defaultdict[float, set[int]]] = {}
+    for group in timings:
+        ys_at = points.setdefault(group.outcome, defaultdict(set))
+        ys = scale.ys(group.latencies) if group.is_completed else [scale.y(None)] * len(group)
+        for number, column in enumerate(replace(intervals, number=ROUNDED_COLUMNS).slices(group.invoked)):
+            if column.start == column.stop:
+                continue
+            middle = round((number + 0.5) * SPAN / ROUNDED_COLUMNS)
+            if exact_rows.isdisjoint(group.rows[column]):
+                ys_at[middle].update(ys[column])
+                continue
+            for row, invoked, y in zip(group.rows[column], group.invoked[column], ys[column], strict=True):
+                ys_at[_x(intervals, invoked) if row in exact_rows else middle].add(y)
     return {f"points {outcome}": _dots(points[outcome]) for outcome in DRAWING_ORDER if outcome in points}
 
 
-def _rate_plot(operations: Sequence[Operation], intervals: Intervals) -> Plot:
-    per_second = rates(operations, intervals)
+def _rate_plot(timings: Sequence[Timings], intervals: Intervals) -> Plot:
+    per_second = rates(timings, intervals)
     highest = max(map(max, per_second.values()))
     round_numbers = (digit * 10.0**power for power in count(floor(log10(highest))) for digit in (1, 2, 3, 4, 6, 8))
     top = next(number for number in round_numbers if number >= highest)
@@ -201,25 +216,30 @@ def _rate_plot(operations: Sequence[Operation], intervals: Intervals) -> Plot:
     return Plot(RATE_HEIGHT, {0: label, RATE_HEIGHT: "0/s"}, paths)
 
 
-def _dots(points: Iterable[tuple[float, int]]) -> str:
+def _dots(ys_at: Mapping[float, Set[int]]) -> str:
     """Return an SVG path of strokes whose caps form the dots. Dots that overlap vertically become one stroke.
 
-    The points (7, 10), (7, 12) and (7, 40) give `M7 10v2m0 28v0`.
+    The points `{7: {10, 12, 40}}` give `M7 10v2m0 28v0`.
     """
-    strokes: defaultdict[float, list[list[int]]] = defaultdict(list)  # For each x, [top, bottom] pairs.
-    for x, y in sorted(points):
-        if not strokes[x] or y > strokes[x][-1][1] + 3:
-            strokes[x].append([y, y])
-        strokes[x][-1][1] = y
     path: list[str] = []
     pen_x, pen_y = 0.0, 0
-    for x, column in strokes.items():
-        for top, bottom in column:
+    for x in sorted(ys_at):
+        for top, bottom in _strokes(sorted(ys_at[x])):
             is_absolute = len(path) % ABSOLUTE_MOVE_EVERY == 0
             move = f"M{x} {top}" if is_absolute else f"m{round(x - pen_x, 4):.7g} {top - pen_y}"
             path.append(f"{move}v{bottom - top}")
             pen_x, pen_y = x, bottom
     return "".join(path)
+
+
+def _strokes(ys: Sequence[int]) -> Iterator[tuple[int, int]]:
+    """Yield the top and bottom of each run of overlapping dots."""
+    top = ys[0]
+    for y, following in pairwise(ys):
+        if following > y + 3:
+            yield top, y
+            top = following
+    yield top, ys[-1]
 
 
 def _steps(values: Sequence[T | None], y: Callable[[T], int]) -> str:

@@ -12,7 +12,6 @@ This module turns that into text, such as `expected 2, got 1`, and order_layout.
 truthy if it is valid.
 """
 
-from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import zip_longest
@@ -32,11 +31,13 @@ from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.linearizability.ties import overlap_ties, resolve_ties
 from splitbrain.checkers.models import values
 from splitbrain.checkers.models.model import Model, State
+from splitbrain.checkers.models.partitions import object_sizes, on_objects
 from splitbrain.checkers.models.values import same
 from splitbrain.checkers.ties import first_processes
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.histories.selection import one_per_client
 
 from ..counterexample.stuck_point import elided
 from ..formatting.clients import client_names, with_client_names
@@ -113,13 +114,12 @@ def _linearization(run: CheckedRun, history: History, model: Model, verdict: Ver
     # For an invalid one, `overlap_ties` below makes them concurrent, and `predecessors` keeps each client's order.
     if history.coarse and verdict:
         history, _ = resolve_ties(model, history, deadline.left())
-    by_key: defaultdict[Value, list[Operation]] = defaultdict(list)
-    for op in history.operations:
-        if op.f in model.functions:
-            by_key[model.partition(op)].append(op)
+    supported = history
+    if any(f not in model.functions for f, _ in history.counts):
+        supported = history.filter(lambda operation: operation.f in model.functions)
 
-    # Draw the busiest keys of a valid history, or else the invalid keys.
-    keys = sorted(by_key, key=lambda key: -len(by_key[key])) if verdict else _invalid_keys(run, verdict)
+    keys = _busiest_keys(model, supported) if verdict else _invalid_keys(run, verdict)
+    by_key = on_objects(model, supported, keys[:MAX_KEYS])
 
     # By the culprit's index, the partial linearization that the checker has already found.
     known_orders = {proof.culprit: proof.stuck.partial if proof.stuck else () for proof in verdict.evidence}
@@ -139,6 +139,11 @@ def _linearization(run: CheckedRun, history: History, model: Model, verdict: Ver
     return Linearization(bool(verdict), drawings, len(keys))
 
 
+def _busiest_keys(model: Model, history: History) -> list[Value]:
+    sizes = object_sizes(model, history)
+    return sorted(sizes, key=lambda key: -sizes[key])
+
+
 def _invalid_keys(run: CheckedRun, verdict: Verdict) -> list[Value]:
     """Return the invalid keys. The key in the page title is first, and keys without a counterexample are last."""
     reported_culprit = run.violation and run.violation.operation
@@ -154,7 +159,7 @@ class _DrawingBuilder:
     def __init__(self, run: CheckedRun, history: History, model: Model) -> None:
         self._model = model
         self._has_result = run.has_result
-        self._names = client_names(history.operations, run.history.labels)
+        self._names = client_names(one_per_client(history), run.history.labels)
         self._clock = format_of(run.history, run.record.started_at)
         self._servers: Mapping[int, str] = run.servers.asked if run.servers else {}
 

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Final
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
+from splitbrain.histories.timings import timings_of
 from splitbrain.support.installation import install_command
 from splitbrain.support.units import MILLISECOND, SECOND
 
@@ -72,7 +73,7 @@ def _points(axes: "Axes", history: History, origin: int) -> None:
 
 def _quantiles(axes: "Axes", history: History, origin: int) -> None:
     intervals = Intervals.for_operations(*history.span, len(history))
-    for fraction, series in quantiles(history.operations, intervals).items():
+    for fraction, series in quantiles(timings_of(history), intervals).items():
         if any(series):
             width = (intervals.last - intervals.first) / len(series)
             edges = [(intervals.first - origin + number * width) / SECOND for number in range(len(series) + 1)]

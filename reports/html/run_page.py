@@ -85,13 +85,13 @@ def render_check(
     """
     names = names_in_file(history.labels)
     verdicts = [replace(verdict, reason=with_client_names(verdict.reason, names)) for verdict in verdicts]
-    first, last = history.span if history.operations else (0, 0)
+    first, last = history.span if len(history) else (0, 0)
     grade, reason = graded
     # The page needs a run record, so build one without commands or fault effects.
     record = RunRecord(
         grade=grade,
         sentence=with_client_names(reason, names),
-        facts=(("history", label), ("operations", f"{len(history.operations):,}"), *facts),
+        facts=(("history", label), ("operations", f"{len(history):,}"), *facts),
         command="",
         again="",
         healed_at=next((event.time for event in history.nemesis if event.what == "heal"), None),

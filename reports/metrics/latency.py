@@ -5,12 +5,11 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
-from itertools import pairwise
+from itertools import chain, pairwise
 from math import ceil
-from operator import attrgetter
 from typing import Final
 
-from splitbrain.histories.operation import Operation
+from splitbrain.histories.timings import Timings
 from splitbrain.support.units import SECOND
 
 OUTCOMES: Final = ("ok", "fail", "info")  # `info` means that the outcome is unknown, as after a timeout.
@@ -52,11 +51,6 @@ class Intervals:
     def width(self) -> float:
         return (self.last - self.first) / self.number
 
-    def by_invocation(self, operations: Iterable[Operation]) -> list[list[Operation]]:
-        """Return the operations that were invoked in each interval."""
-        ordered = sorted(operations, key=attrgetter("invoked"))
-        return [ordered[part] for part in self.slices([operation.invoked for operation in ordered])]
-
     def slices(self, times: Sequence[int]) -> list[slice]:
         """Return each interval's part of the sorted `times`. Times outside the range go to the first or last one."""
         length = self.last - self.first
@@ -65,11 +59,11 @@ class Intervals:
         return [slice(begin, end) for begin, end in pairwise(edges)]
 
 
-def counts(operations: Iterable[Operation]) -> tuple[LatencyStats, ...]:
+def counts(timings: Iterable[Timings]) -> tuple[LatencyStats, ...]:
     """Return a row for each operation type and outcome, sorted by type, then in the order ok, fail, info."""
-    groups: defaultdict[tuple[str, str], list[Operation]] = defaultdict(list)
-    for operation in operations:
-        groups[operation.f, operation.outcome].append(operation)
+    groups: defaultdict[tuple[str, str], list[Timings]] = defaultdict(list)
+    for group in timings:
+        groups[group.f, group.outcome].append(group)
     rows = sorted(groups, key=lambda kind: (kind[0], OUTCOMES.index(kind[1])))
     return tuple(_count(f, outcome, groups[f, outcome]) for f, outcome in rows)
 
@@ -86,7 +80,7 @@ def quantile(ordered: Sequence[int], fraction: float) -> int | None:
     return ordered[ceil(fraction * len(ordered)) - 1]
 
 
-def quantiles(operations: Sequence[Operation], intervals: Intervals) -> dict[float, list[int | None]]:
+def quantiles(timings: Sequence[Timings], intervals: Intervals) -> dict[float, list[int | None]]:
     """Return the latency quantiles of the operations invoked in each interval. A short history has none.
 
     A quantile gets fewer and longer intervals if it needs them, so that an average one has twice its `MIN_SAMPLES`.
@@ -95,43 +89,40 @@ def quantiles(operations: Sequence[Operation], intervals: Intervals) -> dict[flo
 
     @cache
     def samples(number: int) -> list[list[int]]:
-        return [_sorted_latencies(part) for part in replace(intervals, number=number).by_invocation(operations)]
+        bins: list[list[int]] = [[] for _ in range(number)]
+        for group in timings:
+            for index, part in enumerate(replace(intervals, number=number).slices(group.invoked)):
+                bins[index] += group.latencies[part]
+        return [*map(sorted, bins)]
 
     series = {}
     for fraction, min_samples in MIN_SAMPLES.items():
-        number = min(intervals.number, len(operations) // (2 * min_samples))
+        number = min(intervals.number, sum(map(len, timings)) // (2 * min_samples))
         if number < MIN_STEPS:
             continue
         series[fraction] = [quantile(latencies, fraction) for latencies in samples(number)]
     return series
 
 
-def rates(operations: Iterable[Operation], intervals: Intervals) -> dict[str, list[float]]:
+def rates(timings: Iterable[Timings], intervals: Intervals) -> dict[str, list[float]]:
     """For each outcome that occurred, return the completions per second in each interval.
 
     An operation without a completion counts at its invocation.
     """
-    ended: defaultdict[str, list[int]] = defaultdict(list)
-    for operation in operations:
-        ended[operation.outcome].append(operation.invoked if operation.completed is None else operation.completed)
+    ended: defaultdict[str, list[int]] = defaultdict(lambda: [0] * intervals.number)
+    for group in timings:
+        for index, part in enumerate(intervals.slices(group.ends)):
+            ended[group.outcome][index] += part.stop - part.start
     seconds = intervals.width / SECOND
-    return {
-        outcome: [(part.stop - part.start) / seconds for part in intervals.slices(sorted(ended[outcome]))]
-        for outcome in OUTCOMES
-        if outcome in ended
-    }
+    return {outcome: [count / seconds for count in ended[outcome]] for outcome in OUTCOMES if outcome in ended}
 
 
-def _sorted_latencies(operations: Iterable[Operation]) -> list[int]:
-    return sorted([op.completed - op.invoked for op in operations if op.completed is not None])
-
-
-def _count(f: str, outcome: str, operations: Sequence[Operation]) -> LatencyStats:
-    ordered = [] if outcome == "info" else _sorted_latencies(operations)
+def _count(f: str, outcome: str, timings: Sequence[Timings]) -> LatencyStats:
+    ordered = [] if outcome == "info" else sorted(chain.from_iterable(group.latencies for group in timings))
     return LatencyStats(
         f=f,
         outcome=outcome,
-        count=len(operations),
+        count=sum(map(len, timings)),
         median=quantile(ordered, 0.5),
         p95=quantile(ordered, 0.95),
         p99=quantile(ordered, 0.99),

@@ -1,14 +1,17 @@
 """A checked run, with all the data that the terminal and the HTML report need."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
+from splitbrain.histories.selection import functions_with_results, one_per_client, with_indexes
+from splitbrain.histories.timings import Timings, timings_of
 
 from ..events.schema import Trace
+from ..formatting.clients import client_names
 from ..formatting.text import pluralize
 from .failure import failure_of
 from .record import Finding, RunRecord, Size
@@ -33,7 +36,16 @@ class CheckedRun:
         """The operation with the invalid response, if the violation has one."""
         if self.violation is None or self.violation.operation is None:
             return None
-        return next((op for op in self.history.operations if op.index == self.violation.operation), None)
+        return next(iter(with_indexes(self.history, [self.violation.operation])), None)
+
+    @cached_property
+    def clients(self) -> Mapping[int, str]:
+        """The client name of each process."""
+        return client_names(one_per_client(self.history), self.history.labels)
+
+    @cached_property
+    def timings(self) -> Sequence[Timings]:
+        return timings_of(self.history)
 
     def has_result(self, operation: Operation) -> bool:
         """Return whether operations of this type return a value, so that a missing output is shown as null."""
@@ -41,7 +53,7 @@ class CheckedRun:
 
     @cached_property
     def _functions_with_results(self) -> set[str]:
-        functions = {op.f for op in self.history.operations if op.outcome == "ok" and op.output is not None}
+        functions = functions_with_results(self.history)
         # The culprit may be the only read, and have returned null. Its `allowed` results show that it has a result.
         if self.culprit is not None and self.violation is not None and self.violation.allowed:
             functions.add(self.culprit.f)

@@ -13,7 +13,7 @@ from ..formatting.text import format_value
 
 
 def missed_write(evidence: Evidence, operations: Iterable[Operation]) -> Operation | None:
-    """Return an acknowledged write that the culprit should have observed, from all `operations` of the history.
+    """Return an acknowledged write that the culprit should have observed, from all `operations` on its key.
 
     After `write 1`, `write 9` and `read → null`, it is the write of 9, even if the counterexample needs only that of 1.
     After `append a`, `append b` and `get → b`, it is the first append.

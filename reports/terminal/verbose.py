@@ -249,9 +249,11 @@ def _liveness(record: "RunRecord") -> Iterator[Line]:
 
 
 def _operations(history: History) -> Iterator[Line]:
+    from splitbrain.histories.timings import timings_of
+
     from ..metrics.latency import counts, filled_columns
 
-    stats = counts(history.operations)
+    stats = counts(timings_of(history))
     columns = filled_columns(stats, median="median", p99="p99", longest="max")
     rows = [("operations", "", "count", *columns.values())]
     for row in stats:

@@ -12,6 +12,7 @@ from typing import Final
 
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.histories.selection import on_key, with_indexes
 from splitbrain.nemesis.family import WITHHOLDING
 
 from ..events.values import encode, words_in
@@ -67,21 +68,22 @@ def expected_writes(run: CheckedRun) -> tuple[Operation, ...]:
     culprit = run.culprit
     if culprit is None or run.violation is None:
         return ()
-    contradicted = [op for op in run.history.operations if op.index == run.violation.contradicts]
+    contradicted = with_indexes(run.history, [run.violation.contradicts])
     writes = [op for op in contradicted if written(op) is not None] or list(_writers(run, [*contradicted]))
-    base = expected_base(culprit, run.violation.allowed, run.history.operations)
+    same_key = on_key(run.history, culprit.key)
+    base = expected_base(culprit, run.violation.allowed, same_key)
     if base is not None and base not in writes:
         writes.append(base)
     missing = set(run.violation.allowed) - {format_value(written(op)) for op in writes}
-    for other in reversed(run.history.operations):
-        is_candidate = other.key == culprit.key and other.invoked <= (culprit.completed or 0)
+    for other in reversed(same_key):
+        is_candidate = other.invoked <= (culprit.completed or 0)
         if not is_candidate or refused(other) or written(other) is None:
             continue
         value_text = format_value(written(other))
         if value_text in missing:
             missing.remove(value_text)
             writes.append(other)
-    return tuple(op for op in writes if op is not culprit)[:MAX_EXPECTED_WRITES]
+    return tuple(op for op in writes if op.index != culprit.index)[:MAX_EXPECTED_WRITES]
 
 
 def _of_failure(run: CheckedRun) -> Focus:
@@ -142,8 +144,8 @@ def _writers(run: CheckedRun, reads: list[Operation | None]) -> Iterator[Operati
         if isinstance(read.output, tuple) and read.key is None:  # A set has the elements of many writes.
             continue
         result = words_in(encode(read.output))
-        for other in reversed(run.history.operations):
-            is_candidate = other.key == read.key and other.invoked <= (read.completed or 0)
+        for other in reversed(on_key(run.history, read.key)):
+            is_candidate = other.invoked <= (read.completed or 0)
             if is_candidate and written(other) is not None and words_in(encode(written(other))) <= result:
                 yield other
                 break

@@ -8,12 +8,15 @@ import msgspec
 from msgspec.structs import replace
 
 from splitbrain.checkers.verdict import Evidence
+from splitbrain.histories.column_functions import filter_rows
+from splitbrain.histories.columns import OUTCOMES
+from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
+from splitbrain.histories.selection import rows_of_indexes, rows_on
 
 from ...events.row_context import RowContext
 from ...events.rows import Row, rows_of
 from ...events.schema import Event, Trace
-from ...formatting.clients import client_names
 from ...formatting.text import error_of, keyed_request, truncate_text
 from ...formatting.times import format_of
 from ...model.checked_run import CheckedRun
@@ -76,22 +79,21 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
     start = min(times)
     end = max(times)
 
-    all_operations = history.operations
-    window = _window(run, [operation.invoked for operation in all_operations], MAX_OPERATIONS)
+    invoked = history.outline.invoked
+    window = _window(run, invoked, MAX_OPERATIONS)
     counterexample_indices = (
         [operation.index for operation in counterexample.operations[-MAX_OPERATIONS:]] if counterexample else []
     )
     culprit = run.violation.operation if run.violation else None
-    unresolved = _unresolved(all_operations[: window.start], counterexample)
-    included = {
-        culprit,
-        *counterexample_indices,
-        *(operation.index for operation in (*unresolved, *all_operations[window])),
+    included_rows = {
+        *rows_of_indexes(history, [culprit, *counterexample_indices]),
+        *_unresolved(history, window.start, counterexample),
+        *range(len(history))[window],
     }
-    operations = _operation_rows(run, [operation for operation in all_operations if operation.index in included])
+    operations = _operation_rows(run, history.at(sorted(included_rows)))
     times += (time for row in operations for time in (row.start, row.end) if time is not None)
     # The time axis takes its ticks from the labelled times, and needs some outside of the window too.
-    times += (operation.invoked for operation in all_operations[:: 1 + len(all_operations) // AXIS_LABELS])
+    times += invoked[:: 1 + len(history) // AXIS_LABELS]
 
     context = RowContext.of(trace)
     opening = starting_event(Index(trace))
@@ -105,8 +107,8 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
         time_labels=None if clock.is_in_seconds else [(time, clock.at(time)) for time in sorted(set(times))],
         operations=operations,
         operations_span=(
-            all_operations[window.start].invoked if window.start else start,
-            all_operations[window.stop].invoked if window.stop < len(all_operations) else end,
+            invoked[window.start] if window.start else start,
+            invoked[window.stop] if window.stop < len(history) else end,
         ),
         counterexample=counterexample_indices,
         culprit=culprit,
@@ -136,19 +138,19 @@ def _window(run: CheckedRun, times: Sequence[int], limit: int) -> slice:
     return slice(first, first + limit)
 
 
-def _unresolved(earlier: Sequence[Operation], counterexample: Evidence | None) -> list[Operation]:
-    """Return earlier operations on the counterexample's keys that got no response, so they may still take effect."""
+def _unresolved(history: History, before: int, counterexample: Evidence | None) -> list[int]:
+    """Return the earlier rows on the counterexample's keys that got no response, so they may still take effect."""
     keys = {operation.key for operation in counterexample.operations} if counterexample else set()
-    return [op for op in earlier if op.outcome == "info" and op.key in keys][-MAX_UNRESOLVED:]
+    rows = filter_rows(rows_on(history, keys), history.outline.outcome, {OUTCOMES.index("info")})
+    return [row for row in rows if row < before][-MAX_UNRESOLVED:]
 
 
 def _operation_rows(run: CheckedRun, operations: Sequence[Operation]) -> list[OperationRow]:
-    clients = client_names(run.history.operations, run.history.labels)
     servers = run.servers.asked if run.servers else {}  # The contacted server, by operation index.
     return [
         OperationRow(
             index=operation.index,
-            client=clients[operation.process],
+            client=run.clients[operation.process],
             server=servers.get(operation.index, ""),
             request=keyed_request(operation),
             response=response_text(run, operation),

@@ -10,10 +10,10 @@ from markupsafe import Markup
 from splitbrain.checkers.checker import Checker
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.history import History
+from splitbrain.histories.selection import at_rows, rows_on
 
 from ...counterexample.explain import Explanation, explanations
 from ...events.schema import Field, Trace
-from ...formatting.clients import client_names
 from ...formatting.fault_spans import spans
 from ...formatting.times import TimeFormat, format_of, has_durations
 from ...metrics.crash_points import location_label
@@ -116,13 +116,13 @@ class RunView:
         first = min((op.invoked for op in operations), default=0)
         last = max((op.completed or op.invoked for op in operations), default=0)
         keys = {op.key for op in operations}
-        begun = (op for op in self.run.history.operations if op.key in keys and op.invoked <= last)
-        concurrent = [op for op in begun if (op.completed or op.invoked) >= first]
         history = self.run.history
+        begun = (op for op in at_rows(history, rows_on(history, keys)) if op.invoked <= last)
+        concurrent = [op for op in begun if (op.completed or op.invoked) >= first]
         return timeline(
             replace(self.axis, first=first, last=last),
             concurrent,
-            client_names(history.operations, history.labels),
+            self.run.clients,
             spans(history.nemesis, self.run.record.effects),
             self.run.servers,
             self.counterexample,
@@ -153,7 +153,7 @@ class RunView:
 
     @cached_property
     def latencies(self) -> Sequence[LatencyStats]:
-        return counts(self.run.history.operations)
+        return counts(self.run.timings)
 
     @property
     def latency_columns(self) -> dict[str, str]:

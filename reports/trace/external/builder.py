@@ -14,7 +14,6 @@ from splitbrain.histories.event import NemesisEvent
 from ...events.effects import file_text
 from ...events.rows import message_text, row_of
 from ...events.schema import FORMAT, Event, Field, KeyEventReason, Message, Node, Send, Trace, Window
-from ...formatting.clients import client_names
 from ...formatting.text import NO_CONNECTION, encodable, printable, truncate_text
 from ...model.record import Crash, Finding
 from ...model.server_record import Entry, LogLine, RoleSpan
@@ -62,7 +61,7 @@ class TraceBuilder:
     def __init__(self, observed: ExternalTimeline, highlights: Highlights) -> None:
         self._observed = observed
         self._highlights = highlights
-        self._clients = client_names(observed.run.history.operations, observed.run.history.labels)
+        self._clients = observed.run.clients
         self._keys = key_events(observed, highlights.selected)
         key_ids = [id for ref in self._keys for id in observed.timeline.ids_of(ref)]
         focus = highlights.focus or (observed.failed_at if observed.failure else 0)
@@ -130,7 +129,7 @@ class TraceBuilder:
         observed, offsets = self._observed, self._highlights.offsets
         match subject := ref.subject:
             case int():  # The index of an operation.
-                operation = observed.operations[subject]
+                operation = observed.operation(subject)
                 client = self._clients[operation.process]
                 server = observed.server_of(operation)
                 if ref.stage == "invoke":
@@ -194,7 +193,7 @@ class TraceBuilder:
                 sent = ref.subject if ref.stage == "send" else self._observed.network.immediate_response(ref.subject)
                 effect = refs.delivery(sent) if sent else None
             elif isinstance(ref.subject, int):
-                effect = refs.outcome(self._observed.operations[ref.subject])
+                effect = refs.outcome(self._observed.operation(ref.subject))
             if effect is not None and effect != ref and effect in self._ids:
                 yield self._ids[effect], id
 

@@ -19,6 +19,7 @@ from typing import Final
 from splitbrain.checkers.linearizability.counterexample.other_keys import ANOTHER_KEY, write_to_another_key
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
+from splitbrain.histories.selection import on_key, with_indexes
 from splitbrain.nemesis.family import BLOCKING, KILLS, OPERATIONS
 
 from ...events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, KeyEventReason
@@ -88,7 +89,7 @@ def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Co
             operation.outcome == "ok",
         )
 
-    recorded = (op for op in observed.operations.values() if op.index in indexes)
+    recorded = with_indexes(observed.run.history, indexes)
     operations = sorted(recorded, key=importance)[-MAX_OPERATIONS:]  # The culprit comes last.
     if not operations:
         return
@@ -124,11 +125,11 @@ def _pending_during_stalls(observed: ExternalTimeline, culprit: Operation) -> Se
 
     For example, a read that fills a cache too late returns a valid result, so no counterexample contains it.
     """
-    on_key = [op for op in observed.operations.values() if op.key == culprit.key]
     for stall in observed.faults:
         if stall.family == "stall" and stall.is_localized and stall.stop and stall.start <= observed.failed_at:
             halfway = (stall.start + stall.stop) // 2
-            pending = [op for op in on_key if op.invoked <= stall.start and (op.completed or 0) > halfway]
+            same_key = on_key(observed.run.history, culprit.key)
+            pending = [op for op in same_key if op.invoked <= stall.start and (op.completed or 0) > halfway]
             for operation in pending[-1:]:
                 reason = KeyEventReason("pending while the thread was suspended", IMPORTANT)
                 yield from ((refs.invocation(operation), reason), (refs.outcome(operation), reason))
@@ -248,7 +249,7 @@ def _invocations(observed: ExternalTimeline, selected: dict[Ref, KeyEventReason]
     """Select the invocations of the selected operations. They rank higher if another key event is concurrent."""
     for ref, ranked in selected.items():
         if ref.stage == "complete" and isinstance(ref.subject, int):
-            invocation = refs.invocation(observed.operations[ref.subject])
+            invocation = refs.invocation(observed.operation(ref.subject))
             is_concurrent = any(invocation.time < other.time < ref.time for other in selected)
             reason = "counterexample" if ref == observed.failure_ref else ranked.reason
             yield invocation, KeyEventReason(reason, max(RELEVANT, ranked.rank) if is_concurrent else CONTEXT)

@@ -10,6 +10,7 @@ from functools import cached_property
 from typing import Final
 
 from splitbrain.histories.operation import Operation
+from splitbrain.histories.selection import on_key, with_indexes
 
 from ...formatting.operation_values import mentions, written
 from ...model.checked_run import CheckedRun
@@ -61,6 +62,11 @@ class ExternalTimeline:
     @cached_property
     def operations(self) -> dict[int, Operation]:
         return {operation.index: operation for operation in self.run.history.operations}
+
+    def operation(self, index: int) -> Operation:
+        """Look up one operation, without creating all `operations` of a long history file."""
+        history = self.run.history
+        return history.at([index])[0] if history.is_whole else self.operations[index]
 
     @cached_property
     def logs(self) -> list[LogLine]:
@@ -125,12 +131,12 @@ class ExternalTimeline:
     def contradicted(self) -> Operation | None:
         """The operation of the counterexample that the invalid result contradicts."""
         index = self.run.violation.contradicts if self.run.violation else None
-        return None if index is None else self.operations.get(index)
+        return next(iter(with_indexes(self.run.history, [index])), None)
 
     @cached_property
     def duplicated_write(self) -> Operation | None:
         culprit = self.run.culprit
-        return None if culprit is None else duplicated_write(culprit, self.operations.values())
+        return None if culprit is None else duplicated_write(culprit, on_key(self.run.history, culprit.key))
 
     @cached_property
     def missed_write(self) -> Operation | None:
@@ -138,7 +144,7 @@ class ExternalTimeline:
         culprit, evidence = self.run.culprit, self.failure.evidence if self.failure else None
         if culprit is None or evidence is None or self.duplicated_write:
             return None
-        write = missed_write(evidence, self.operations.values()) or self.contradicted
+        write = missed_write(evidence, on_key(self.run.history, evidence.key)) or self.contradicted
         if write is None or not is_acknowledged_write(write) or not write.precedes(culprit):
             return None
         return None if mentions(culprit.output, written(write)) else write
@@ -162,7 +168,7 @@ class ExternalTimeline:
 
     @cached_property
     def timeline(self) -> EventOrder:
-        return EventOrder(self.run.history.operations, self._other_events())
+        return EventOrder(self.run.history, self._other_events())
 
     def _other_events(self) -> Iterator[Ref]:
         history, record = self.run.history, self.run.record
