@@ -105,6 +105,34 @@ def sort_into_groups(column: "array[int]", groups: int) -> "tuple[array[int], ar
     return array("i", sorted(range(len(column)), key=column.__getitem__)), array("i", accumulate(sizes))
 
 
+def time_range(times: "array[int]") -> tuple[int, int]:
+    """Return the least and the greatest time in a column of type `q`, or zeros if it is empty."""
+    return _reader.time_range(times) if NATIVE else (min(times, default=0), max(times, default=0))
+
+
+def time_differences(ends: "array[int]", starts: "array[int]") -> "array[int]":
+    """Subtract two columns of type `q` row by row."""
+    if NATIVE:
+        return array("q", _reader.time_differences(ends, starts))
+    return array("q", [clamped_time(end - start) for end, start in zip(ends, starts, strict=True)])
+
+
+def clamped_time(time: int) -> int:
+    """Return the nearest number that fits in a column of type `q`."""
+    return max(-(2**63), min(int(time), 2**63 - 1))
+
+
+def rows_by_time(times: "array[int]") -> "array[int]":
+    """Return the rows of a column of type `q`, stably sorted by their times."""
+    return array("i", _reader.rows_by_time(times) if NATIVE else sorted(range(len(times)), key=times.__getitem__))
+
+
+def sorted_times(*columns: "array[int]") -> "array[int]":
+    """Merge columns of type `q` into a sorted one."""
+    times = array("q", b"".join(columns))
+    return take_rows(times, rows_by_time(times))
+
+
 def times_rise(call: "array[int]", invoked: "array[int]", return_: "array[int]", completed: "array[int]") -> bool:
     """Whether no call or return has an earlier time than the event before it."""
     if NATIVE:

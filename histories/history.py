@@ -16,6 +16,7 @@ from splitbrain.errors import HistoryError, UsageError
 from splitbrain.support.loading import resolve
 
 from .argument_errors import argument_error, conversion_advice
+from .column_functions import time_range
 from .columns import OUTCOMES, Columns
 from .event import Event, NemesisEvent
 from .field_mapping import FieldMapping, Options, RawOption
@@ -366,7 +367,10 @@ class ColumnarHistory(History):
     def span(self) -> tuple[int, int]:
         invoked, completed = self.outline.invoked, self.outline.completed
         times = [event.time for event in self.nemesis]
-        times += [min(invoked), max(max(invoked), max(completed))] if invoked else []  # `completed` is never the least
+        if invoked:
+            first, last_invoked = time_range(invoked)
+            _, last_completed = time_range(completed)  # `completed` is never the least
+            times += [first, max(last_invoked, last_completed)]
         return (min(times), max(times)) if times else (0, 0)
 
     @cached_property

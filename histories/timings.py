@@ -4,9 +4,16 @@ from array import array
 from collections.abc import Sequence
 from functools import cached_property
 from itertools import pairwise
-from operator import sub
 
-from .column_functions import GREATER, compare_columns, group_equal_rows, sort_into_groups, take_rows
+from .column_functions import (
+    compare_columns,
+    group_equal_rows,
+    rows_by_time,
+    sort_into_groups,
+    sorted_times,
+    take_rows,
+    time_differences,
+)
 from .columns import NO_TIME, OUTCOMES, Columns
 from .history import History
 
@@ -21,10 +28,10 @@ class Timings:
         self.f = str(columns.values[columns.f[rows[0]]])
         self.outcome = OUTCOMES[columns.outcome[rows[0]]]
         self.is_completed = columns.completed[rows[0]] != NO_TIME
-        self.rows = _sorted_by(columns.invoked, rows)
+        self.rows = take_rows(rows, rows_by_time(take_rows(columns.invoked, rows)))
         self.invoked = take_rows(columns.invoked, self.rows)
         self._ended = take_rows(columns.completed, self.rows) if self.is_completed else self.invoked
-        self.latencies: Sequence[int] = [*map(sub, self._ended, self.invoked)] if self.is_completed else []
+        self.latencies = time_differences(self._ended, self.invoked) if self.is_completed else array("q")
 
     def __len__(self) -> int:
         return len(self.rows)
@@ -32,21 +39,26 @@ class Timings:
     @cached_property
     def ends(self) -> Sequence[int]:
         """The sorted completion times, or else the invocation times."""
-        return sorted(self._ended)
+        return sorted_times(self._ended)
+
+    @cached_property
+    def latency_order(self) -> "array[int]":
+        """The positions in `latencies`, from the shortest to the longest."""
+        return rows_by_time(self.latencies)
+
+    @cached_property
+    def sorted_latencies(self) -> "array[int]":
+        return take_rows(self.latencies, self.latency_order)
 
 
 def timings_of(history: History) -> list[Timings]:
     """Divide all operations into groups. Several groups may have the same type and outcome."""
     columns = history.outline
-    has_completion = compare_columns(columns.completed, array("q", [NO_TIME]) * len(columns))
-    groups, first_rows = group_equal_rows(columns.f, columns.outcome, has_completion)
+    groups, first_rows = group_equal_rows(columns.f, columns.outcome, completion_flags(columns))
     rows, ends = sort_into_groups(groups, len(first_rows))
     return [Timings(columns, rows[start:end]) for start, end in pairwise([0, *ends])]
 
 
-def _sorted_by(times: "array[int]", rows: "array[int]") -> "array[int]":
-    """Rows are in order already, unless the recorder's clock went backwards."""
-    selected = take_rows(times, rows)
-    if GREATER not in compare_columns(selected[:-1], selected[1:]).tobytes():
-        return rows
-    return array("i", sorted(rows, key=times.__getitem__))
+def completion_flags(columns: Columns) -> "array[int]":
+    """GREATER for each row that has a completion time, and EQUAL for the others."""
+    return compare_columns(columns.completed, array("q", [NO_TIME]) * len(columns))

@@ -11,7 +11,8 @@ ambiguities, and its `answers` the meanings of responses. `history.reread` reads
 """
 
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import cache
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
@@ -163,8 +164,13 @@ class _Check(Struct, frozen=True):
         """Yield the result of each stage, or one unknown result if an ambiguity or assumption decides the verdict."""
         history = reread_for(self.options, source)
 
+        @cache  # The comparison of interpretations needs this verdict too.
+        def start() -> tuple[CheckResult, Iterator[CheckResult]]:
+            stages = self._stages(history)
+            return next(stages), stages
+
         try:
-            comparison = self._compare_interpretations(history)
+            comparison = self._compare_interpretations(history, lambda: start()[0])
         except OutOfTimeError:
             choose = Advice("the options shown under `Read as`", "fields= and answers=")
             advice = f"increase {TIME_OPTION}, or choose one with {choose}"
@@ -176,8 +182,7 @@ class _Check(Struct, frozen=True):
             yield replace(result, alternatives=comparison.alternatives)
             return
 
-        stages = self._stages(history)
-        first_result = next(stages)
+        first_result, stages = start()
         if question := self._ask_about_status_codes(history, first_result):
             yield question
             return
@@ -191,7 +196,9 @@ class _Check(Struct, frozen=True):
             choice = replace(result.choice, notes=(*result.choice.notes, *notes))
             yield replace(result, choice=choice, agreement=comparison.sentence if comparison else "")
 
-    def _compare_interpretations(self, history: History) -> "Comparison | None":
+    def _compare_interpretations(
+        self, history: History, check_default: Callable[[], CheckResult]
+    ) -> "Comparison | None":
         """Check each interpretation that the file allows. Return None if there is only one."""
         if history.reading is None or not history.reading.questions:
             return None
@@ -200,7 +207,8 @@ class _Check(Struct, frozen=True):
         def decide(interpretation: History, budget: Budget) -> InterpretationGrade:
             if self._is_misread(interpretation, history):
                 return InterpretationGrade("unknown", has_model=False, interrupted=False)
-            result = next(replace(self, budget=budget)._stages(interpretation))
+            is_default = interpretation is history
+            result = check_default() if is_default else next(replace(self, budget=budget)._stages(interpretation))
             # Only `_unknown` sets the model to None. Checkers that need no model omit the key.
             has_model = result.verdicts[0].details.get("model", "") is not None
             return InterpretationGrade(result.grade, has_model, result.stage.interrupted, result.has_only_writes)

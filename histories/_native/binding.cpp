@@ -14,6 +14,7 @@
 #include "passes.hpp"
 #include "records.hpp"
 #include "scanned.hpp"
+#include "time_columns.hpp"
 
 namespace {
 
@@ -213,6 +214,30 @@ PyObject* py_are_times_monotonic(PyObject*, PyObject* arguments) {
         const size_t size = common_length(call, invoked, returned, completed);
         return PyBool_FromLong(
             are_times_monotonic(call.data(), invoked.data(), returned.data(), completed.data(), size));
+    });
+}
+
+PyObject* py_time_range(PyObject*, PyObject* source) {
+    return guarded([&] {
+        const Column<int64_t> times(source);
+        const auto [least, greatest] = time_range(times.data(), times.size());
+        return Py_BuildValue("LL", static_cast<long long>(least), static_cast<long long>(greatest));
+    });
+}
+
+PyObject* py_time_differences(PyObject*, PyObject* arguments) {
+    PyObject *first, *second;
+    if (!PyArg_ParseTuple(arguments, "OO", &first, &second)) return nullptr;
+    return guarded([&] {
+        const Column<int64_t> ends(first), starts(second);
+        return bytes_of(time_differences(ends.data(), starts.data(), common_length(ends, starts)));
+    });
+}
+
+PyObject* py_rows_by_time(PyObject*, PyObject* source) {
+    return guarded([&] {
+        const Column<int64_t> times(source);
+        return bytes_of(rows_by_time(times.data(), times.size()));
     });
 }
 
@@ -433,6 +458,9 @@ PyMethodDef methods[] = {
      "Order operations by their times, and assign their processes."},
     {"scatter", py_scatter, METH_VARARGS, "Copy cells into some rows of a column."},
     {"compare", py_compare, METH_VARARGS, "Compare two columns row by row."},
+    {"time_range", py_time_range, METH_O, "The least and the greatest time in a column."},
+    {"time_differences", py_time_differences, METH_VARARGS, "Subtract two columns of times row by row."},
+    {"rows_by_time", py_rows_by_time, METH_O, "The rows in the order of their times."},
     {"kinds", py_group_equal_rows, METH_VARARGS,
      "Numbers for the distinct rows of some columns, and the first row of each."},
     {"rows_with", py_rows_with, METH_VARARGS, "The rows that hold one of some numbers."},

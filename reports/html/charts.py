@@ -7,13 +7,16 @@ positions. The others are rounded and merged, which bounds the page size without
 The *culprit* is the operation whose response is reported as wrong. `info` is an unknown outcome.
 """
 
+from array import array
+from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
-from itertools import chain, count, pairwise
+from itertools import count, pairwise
 from math import ceil, floor, log10
 from typing import Final, TypeVar
 
+from splitbrain.histories.column_functions import distinct, scatter
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.selection import rows_of_indexes
 from splitbrain.histories.timings import Timings
@@ -135,13 +138,19 @@ class LatencyScale:
 
     @classmethod
     def of(cls, timings: Sequence[Timings]) -> "LatencyScale":
-        latencies = [*chain.from_iterable(group.latencies for group in timings)]
-        positive = [latency for latency in latencies if latency > 0]
+        positive: list[int] = []  # The least and the greatest of each group.
+        has_zero = False
+        for group in timings:
+            latencies = group.sorted_latencies
+            zeros = bisect_right(latencies, 0)
+            has_zero |= zeros > 0
+            if zeros < len(latencies):
+                positive += latencies[zeros], latencies[-1]
         # Without any, show the scale from 1 ms.
         low = floor(log10(min(positive, default=1_000_000)))
         high = ceil(log10(max(positive, default=1_000_000)))
         has_endless = not all(group.is_completed for group in timings)
-        return cls(low, max(low + 1, high), has_endless, has_zero=len(positive) < len(latencies))
+        return cls(low, max(low + 1, high), has_endless, has_zero)
 
     @property
     def height(self) -> int:
@@ -159,15 +168,24 @@ class LatencyScale:
         return labels
 
     def y(self, latency: int | None) -> int:
-        return 0 if latency is None else self.ys([latency])[0]
+        if latency is None:
+            return 0
+        if latency <= 0:
+            return self.height
+        from_top = (self.high - log10(latency)) / (self.high - self.low)
+        return EXTRA_ROW * self.has_endless + round(from_top * LATENCY_HEIGHT)
 
-    def ys(self, latencies: Iterable[int]) -> list[int]:
-        top, bottom = EXTRA_ROW * self.has_endless, self.height
-        high, decades = self.high, self.high - self.low
-        return [
-            top + round((high - log10(latency)) / decades * LATENCY_HEIGHT) if latency > 0 else bottom
-            for latency in latencies
-        ]
+    def ys(self, group: Timings) -> "array[int]":
+        """Return each operation's y. Sorted latencies with the same y are adjacent, so it takes one step per pixel."""
+        ys = array("i", [self.y(None)]) * len(group)
+        latencies = group.sorted_latencies
+        start = 0
+        while start < len(latencies):
+            y = self.y(latencies[start])
+            stop = bisect_right(latencies, -y, start, key=lambda latency: -self.y(latency))
+            scatter(ys, group.latency_order[start:stop], y)
+            start = stop
+        return ys
 
 
 def _by_type(timings: Sequence[Timings]) -> Mapping[str, list[Timings]]:
@@ -186,13 +204,13 @@ def _points(
     points: dict[str, defaultdict[float, set[int]]] = {}
     for group in timings:
         ys_at = points.setdefault(group.outcome, defaultdict(set))
-        ys = scale.ys(group.latencies) if group.is_completed else [scale.y(None)] * len(group)
+        ys = scale.ys(group)
         for number, column in enumerate(replace(intervals, number=ROUNDED_COLUMNS).slices(group.invoked)):
             if column.start == column.stop:
                 continue
             middle = round((number + 0.5) * SPAN / ROUNDED_COLUMNS)
             if exact_rows.isdisjoint(group.rows[column]):
-                ys_at[middle].update(ys[column])
+                ys_at[middle].update(distinct(ys[column]))
                 continue
             for row, invoked, y in zip(group.rows[column], group.invoked[column], ys[column], strict=True):
                 ys_at[_x(intervals, invoked) if row in exact_rows else middle].add(y)

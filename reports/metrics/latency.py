@@ -1,14 +1,16 @@
 """Counts operations, and computes their latencies and their rate over time."""
 
+from array import array
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
-from itertools import chain, pairwise
+from itertools import pairwise
 from math import ceil
 from typing import Final
 
+from splitbrain.histories.column_functions import sorted_times
 from splitbrain.histories.timings import Timings
 from splitbrain.support.units import SECOND
 
@@ -88,12 +90,12 @@ def quantiles(timings: Sequence[Timings], intervals: Intervals) -> dict[float, l
     """
 
     @cache
-    def samples(number: int) -> list[list[int]]:
-        bins: list[list[int]] = [[] for _ in range(number)]
+    def samples(number: int) -> list[Sequence[int]]:
+        bins = [array("q") for _ in range(number)]
         for group in timings:
             for index, part in enumerate(replace(intervals, number=number).slices(group.invoked)):
                 bins[index] += group.latencies[part]
-        return [*map(sorted, bins)]
+        return [*map(sorted_times, bins)]
 
     series = {}
     for fraction, min_samples in MIN_SAMPLES.items():
@@ -118,7 +120,7 @@ def rates(timings: Iterable[Timings], intervals: Intervals) -> dict[str, list[fl
 
 
 def _count(f: str, outcome: str, timings: Sequence[Timings]) -> LatencyStats:
-    ordered = [] if outcome == "info" else sorted(chain.from_iterable(group.latencies for group in timings))
+    ordered: Sequence[int] = [] if outcome == "info" else sorted_times(*(group.sorted_latencies for group in timings))
     return LatencyStats(
         f=f,
         outcome=outcome,

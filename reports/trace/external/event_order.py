@@ -1,24 +1,26 @@
 """Sorts the events of a run. The position of an event is its id."""
 
 from array import array
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator
-from itertools import chain
 from typing import Final, get_args
 
 from splitbrain.histories.column_functions import (
     EQUAL,
     GREATER,
     LESS,
+    clamped_time,
     compare_columns,
     filter_rows,
+    rows_by_time,
     rows_with,
     take_rows,
 )
-from splitbrain.histories.columns import NO_TIME, Columns
+from splitbrain.histories.columns import Columns
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value
 from splitbrain.histories.selection import indexes_of, rows_on
+from splitbrain.histories.timings import completion_flags
 
 from ...traffic.transfer import Transfer
 from .faults import FaultEnd
@@ -44,19 +46,20 @@ class EventOrder:
         # An operation's position is its row. The positions of the others follow.
         by_position = dict(enumerate(others, len(history)))
         positions = [array("i") for _ in _RANKS]
-        times: list[list[int]] = [[] for _ in _RANKS]
+        times = [array("q") for _ in _RANKS]
         for rank, rows, column in _operation_events(history.outline):
             positions[rank] += rows
             times[rank] += take_rows(column, rows)
         for position, ref in by_position.items():
             rank = _rank(ref)
             positions[rank].append(position)
-            times[rank].append(ref.time)
+            times[rank].append(clamped_time(ref.time))
 
         # List the events by rank. A stable sort by time then orders them by (time, rank, position), without tuples.
-        self._times = [*chain.from_iterable(times)]
-        self._order = array("i", sorted(range(len(self._times)), key=self._times.__getitem__))
-        self._positions = take_rows(sum(positions, array("i")), self._order)
+        listed_times = array("q", b"".join(times))
+        self._order = rows_by_time(listed_times)
+        self._times = take_rows(listed_times, self._order)
+        self._positions = take_rows(array("i", b"".join(positions)), self._order)
         first_invocation = sum(map(len, positions[:_INVOKE]))
         self._invocations = range(first_invocation, first_invocation + len(history))
         self.others = {id: by_position[self._positions[id]] for id in rows_with(self._positions, by_position.keys())}
@@ -68,13 +71,12 @@ class EventOrder:
     def __getitem__(self, id: int) -> Ref:
         if id in self.others:
             return self.others[id]
-        listed_at = self._order[id]
-        stage: Stage = "invoke" if listed_at in self._invocations else "complete"
-        return Ref(self._times[listed_at], stage, self._indexes[self._positions[id]])
+        stage: Stage = "invoke" if self._order[id] in self._invocations else "complete"
+        return Ref(self._times[id], stage, self._indexes[self._positions[id]])
 
     def ids_at(self, time: int) -> range:
-        time_of = self._times.__getitem__
-        return range(bisect_left(self._order, time, key=time_of), bisect_left(self._order, time + 1, key=time_of))
+        time = clamped_time(time)
+        return range(bisect_left(self._times, time), bisect_right(self._times, time))
 
     def ids_of(self, ref: Ref) -> list[int]:
         return [id for id in self.ids_at(ref.time) if self[id] == ref]
@@ -87,7 +89,7 @@ class EventOrder:
 def _operation_events(columns: Columns) -> "Iterator[tuple[int, array[int], array[int]]]":
     """Yield each rank of operation events, with the rows that have such an event and the column of its times."""
     to_invocation = compare_columns(columns.completed, columns.invoked)
-    completed_rows = rows_with(compare_columns(columns.completed, array("q", [NO_TIME]) * len(columns)), {GREATER})
+    completed_rows = rows_with(completion_flags(columns), {GREATER})
     yield _INVOKE, array("i", range(len(columns))), columns.invoked
     yield _COMPLETE, filter_rows(completed_rows, to_invocation, {LESS, GREATER}), columns.completed
     yield _LAST, filter_rows(completed_rows, to_invocation, {EQUAL}), columns.completed
