@@ -33,17 +33,22 @@ def read(
     more: Options = NO_OPTIONS,
     *,
     spellings: Spellings | None = None,
+    parsed: History | None = None,
 ) -> History:
     """Parse the content of the file called `name`. The `more` options override `options`.
+
+    `parsed` is the native reader's earlier result with `options`. Other meanings of responses do not change it.
 
     A MemoryError is not converted, because callers take a HistoryError to mean that the options do not fit the file.
     """
     options = {**options, **more}
+    if any(flag != "answers" for flag, _ in more):
+        parsed = None
     try:
         with without_collector():  # Pauses the garbage collector.
             format = format or detect(name, data)
             if format != "splitbrain":
-                return _with_or_without_calls(name, data, format, options, spellings)
+                return _with_or_without_calls(name, data, format, options, spellings, parsed)
             if any(flag not in ("f", "model") for flag, _ in options):
                 options_text = f"{spelled('fields')} and {spelled('answers')}"
                 raise UsageError(f"{options_text} apply only to third-party history files: omit them for a run")
@@ -57,11 +62,11 @@ def read(
 
 
 def _with_or_without_calls(
-    name: str, data: bytes, format: str, options: Options, spellings: Spellings | None
+    name: str, data: bytes, format: str, options: Options, spellings: Spellings | None, parsed: History | None
 ) -> History:
     """Read the file. If it is a Jepsen history with only completions, add the earliest possible invocations."""
     try:
-        return _read_third_party(name, data, format, options, spellings)
+        return _read_third_party(name, data, format, options, spellings, parsed)
     except HistoryError:
         from .formats.excerpts import completions
 
@@ -72,12 +77,17 @@ def _with_or_without_calls(
     return history.with_reader(partial(read, name, data, format, options, spellings=spellings))
 
 
-def _read_third_party(name: str, data: bytes, format: str, options: Options, spellings: Spellings | None) -> History:
+def _read_third_party(
+    name: str, data: bytes, format: str, options: Options, spellings: Spellings | None, parsed: History | None = None
+) -> History:
     from .formats.inference.infer import infer
     from .formats.mapping.apply import apply  # slow to load
 
+    fast = parsed
     # The fast readers see only `data`, so they cannot use separate spellings.
-    fast = _read_fast(name, data, format, options) if NATIVE and not spellings else None
+    if not fast and NATIVE and not spellings:
+        fast, is_sampled = _read_fast(name, data, format, options)
+        parsed = None if is_sampled else fast
     if fast and fast.reading and fast.reading.format == "records":  # The sampled reader has done all inference.
         return fast.with_reader(partial(read, name, data, format, options))
     # This is a `History` if the format's fixed field mapping applies, and otherwise a table of records.
@@ -94,16 +104,22 @@ def _read_third_party(name: str, data: bytes, format: str, options: Options, spe
         mapping = infer(records, options)
     if mapping.format == "etcd":
         mapping = etcd_report.with_watches(mapping, files.watch_files(name), options)
-    return apply(mapping, records).with_reader(partial(read, name, data, format, options, spellings=spellings))
+    reusable = parsed if mapping.questions else None  # An ambiguous file is read once per interpretation.
+    reread = partial(read, name, data, format, options, spellings=spellings, parsed=reusable)
+    return apply(mapping, records).with_reader(reread)
 
 
-def _read_fast(name: str, data: bytes, format: str, options: Options) -> History | None:
-    """Read the file with its format's fixed mapping, or by a sample. Return None if Python must parse all of it."""
+def _read_fast(name: str, data: bytes, format: str, options: Options) -> tuple[History | None, bool]:
+    """Read the file with its format's fixed mapping, or by a sample, and also return whether it was sampled.
+
+    The history is None if Python must parse all of the file.
+    """
     if format in ("jepsen-log", "etcd"):
-        return None
+        return None, False
     frame = frame_of(name, data)
-    history = plain_history(frame.records, format, options) or read_by_sample(name, frame.records, format, options)
-    return frame.applied_to(history) if history else None
+    plain = plain_history(frame.records, format, options)
+    history = plain or read_by_sample(name, frame.records, format, options)
+    return (frame.applied_to(history), not plain) if history else (None, False)
 
 
 def read_by_sample(name: str, data: bytes, format: str, options: Options) -> History | None:
