@@ -4,6 +4,7 @@
     python benchmarks/checking/checker.py --quick              # one minute
     python benchmarks/checking/checker.py --only formats       # other JSON and CSV formats, against `paired`
     python benchmarks/checking/checker.py --only stale-replica # five values, with timeouts and a bug
+    python benchmarks/checking/checker.py --only scaling       # time per operation, up to ten million
     python benchmarks/checking/checker.py --only ordinary --peer './porcupine {file}'
     python benchmarks/checking/checker.py --only five --peer 'java -jar checker.jar {file}' --peer-format jepsen
 
@@ -13,7 +14,7 @@ generated from seeds. porcupine-py is the pure Python port of Porcupine.
 
 The time of a `--peer` includes its startup and parsing. For a fair comparison, `--only process` times the whole
 `splitbrain check` command, on six seeds each. So does `--only ordinary`, whose peer must read the `paired` format and
-exit with 0 for valid and 1 for invalid.
+exit with 0 for valid and 1 for invalid. It prints wall time, CPU time and memory as a Markdown table.
 """
 
 import os
@@ -42,8 +43,20 @@ Results = dict[tuple[str, int, str], Cell]
 @click.option(
     "--plot", "picture", type=click.Path(dir_okay=False, path_type=Path), help="Write an SVG plot to this file."
 )
+@click.option(
+    "--histories",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    help="Keep the ordinary histories in this directory, and reuse them.",
+)
 def main(
-    quick: bool, only: str, limit: int, memory: int, peer: str | None, peer_format: str, picture: Path | None
+    quick: bool,
+    only: str,
+    limit: int,
+    memory: int,
+    peer: str | None,
+    peer_format: str,
+    picture: Path | None,
+    histories: Path | None,
 ) -> None:
     """Print the measurements and the targets. Exits with 1 if a target is missed."""
     limits = Limits(min(limit, 3) if quick else limit, memory, quick)
@@ -54,12 +67,18 @@ def main(
     missed = False
     with TemporaryDirectory() as folder:
         ordinary_targets = [target for target in ordinary.TARGETS if only in f"ordinary {target.title}"]
+        scaling_targets = [target for target in ordinary.SCALING_TARGETS if only in f"scaling {target.title}"]
         chosen_formats = [format for format in formats.FORMATS if only in f"formats {format.title}"]
         tables = (
             (
                 bool(ordinary_targets),
                 ordinary.HEADING,
-                ordinary.compared(ordinary_targets, peer_checker, Path(folder), limits),
+                ordinary.compared(ordinary_targets, peer_checker, histories or Path(folder), limits),
+            ),
+            (
+                bool(scaling_targets) and not quick,
+                ordinary.HEADING,
+                ordinary.compared(scaling_targets, None, histories or Path(folder), limits),
             ),
             (bool(chosen_formats), formats.HEADING, formats.compared(chosen_formats, Path(folder), limits)),
             (only in "stale-replica", stale_replica.HEADING, stale_replica.measured(Path(folder), limits)),

@@ -10,14 +10,15 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 WRONG_AT: Final = 0.98
+UNWRITTEN: Final = 999_999_999
 
 
 @dataclass(frozen=True)
 class Load:
     """The parameters of a history. `kind` is a key of OBJECTS, and half of the operations are reads.
 
-    Unique values start at `first`. With `wrong`, one read near the end returns an impossible result (`letters` and
-    `bank` only).
+    Unique values start at `first`. With `wrong`, one read near the end returns an impossible result (not for
+    `set`).
     """
 
     kind: str
@@ -59,8 +60,12 @@ def records(load: Load, random: Random) -> Iterator[dict[str, Any]]:
 
 
 def _corrupt(result: Any) -> Any:
-    """Add appends that never happened to a string, or change two balances while preserving their total."""
-    return result + "abb" * 6 if isinstance(result, str) else [result[0] + 1, result[1] - 1, *result[2:]]
+    """Add appends that never happened, change two balances but not their total, or return an unwritten number."""
+    if isinstance(result, str):
+        return result + "abb" * 6
+    if isinstance(result, list):
+        return [result[0] + 1, result[1] - 1, *result[2:]]
+    return UNWRITTEN
 
 
 Change: TypeAlias = tuple[str, Any, Any, Any]

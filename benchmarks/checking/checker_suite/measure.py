@@ -3,7 +3,6 @@
 import json
 import os
 import pickle
-import resource
 import shlex
 import subprocess
 import sys
@@ -46,6 +45,7 @@ class Cell:
     seconds: float | None = None
     megabytes: float | None = None
     missing: str = ""
+    wall_seconds: float | None = None
 
     @property
     def gave_up(self) -> bool:
@@ -160,10 +160,9 @@ def measure_peer(row: Row, peer: Peer, folder: Path, limits: Limits) -> Cell:
 
 def process(command: list[str], limits: Limits) -> tuple[Cell, int]:
     """Run a command, and return its resource usage and exit code."""
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as child:
-        resource.prlimit(child.pid, resource.RLIMIT_CPU, (limits.seconds + 1, limits.seconds + 1))
-        _, status, usage = os.wait4(child.pid, 0)
-        code = child.returncode = os.waitstatus_to_exitcode(status)
+    launcher = [sys.executable, "-IS", str(Path(__file__).with_name("launcher.py")), str(limits.seconds + 1)]
+    status, wall, cpu, megabytes = subprocess.check_output([*launcher, *command]).split()
+    code = int(status)
     if code < 0:
         return Cell(missing=f"> {limits.seconds} s" if code in (-9, -24) else f"signal {-code}"), code
-    return Cell(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024), code
+    return Cell(float(cpu), float(megabytes), wall_seconds=float(wall)), code
